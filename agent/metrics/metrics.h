@@ -46,7 +46,7 @@ class Metrics {
   void sample(std::string_view name, Sum values);
 
   // From now on, sums since then are kept as well, for who comes and looks now and then.
-  void keep_totals() { totals_.emplace(); }
+  void keep_totals() { totals_ = Interval{}; }
   struct Total {
     std::string_view name;
     enum class Kind : std::uint8_t { counter, gauge, sample } kind;
