@@ -68,11 +68,12 @@ class Packets {
       std::array<std::byte, 2'048> room;
       Writer known(room);
       CompoundBuilder builder(room);
-      if (ids) encode(SyncCookie{1}, RumourKnown{}, known);
+      if (ids) encode(SyncCookie{1}, RumourKnown{EventIds({}, true)}, known);
       for (std::size_t j = 0; j < each; ++j) {
         const UserEvent event = event_of(++time, payload);
         if (ids) {
-          known.u64(to_number(EventBuffer::id_of(event.time, {event.name, event.payload})));
+          const EventId id = EventBuffer::id_of(event.time, {event.name, event.payload});
+          known.u32(static_cast<std::uint32_t>(to_number(short_id(id))));
         } else {
           CHECK(builder.add(event_message(event)));
         }

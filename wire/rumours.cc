@@ -1,7 +1,9 @@
 #include "wire/rumours.h"
 
+#include <algorithm>
 #include <array>
 
+#include "wire/base/check.h"
 #include "wire/varint.h"
 
 namespace starling {
@@ -14,6 +16,14 @@ Bytes take_whole(Reader& in, const char* field, std::size_t piece_bytes, std::si
   if (in.ok() && in.left() % piece_bytes != 0) in.fail(WireFault::truncated);
   if (in.ok() && in.left() > pieces_max * piece_bytes) in.fail(WireFault::too_large);
   return in.take(in.left());
+}
+
+constexpr std::uint8_t short_ids_bit = 128;  // of a kind
+
+EventIds read_event_ids(Reader& in, std::uint8_t kind) {
+  const bool all_short = (kind & short_ids_bit) != 0;
+  const std::size_t bytes = all_short ? short_id_bytes : event_id_bytes;
+  return EventIds(take_whole(in, "ids", bytes, rumour_ids_max), all_short);
 }
 
 RumourList read_list(Reader& in) {
@@ -75,15 +85,31 @@ MemberIds read_member_ids(Reader& in) {
 }
 
 template <class Body>
-void put_head(SyncCookie cookie, Writer& out) {
+void put_head(SyncCookie cookie, Writer& out, bool short_ids = false) {
   out.u8(rumour_message_type);
-  out.u8(static_cast<std::uint8_t>(RumourBody(Body{}).index()));
+  out.u8(static_cast<std::uint8_t>(RumourBody(Body{}).index() | (short_ids ? short_ids_bit : 0)));
   out.u32(to_number(cookie));
 }
 
 }  // namespace
 
+EventIds::EventIds(std::span<const EventId> ids, Room& room)
+    : all_short_(std::ranges::all_of(ids, is_short)) {
+  CHECK(ids.size() <= rumour_ids_max);
+  Writer out(room);
+  for (const EventId id : ids) {
+    if (all_short_) {
+      out.u32(static_cast<std::uint32_t>(to_number(id)));
+    } else {
+      out.u64(to_number(id));
+    }
+  }
+  raw_ = out.written();
+}
+
 EventId EventIds::operator[](std::size_t index) const {
+  if (all_short_)
+    return EventId{Reader(raw_.subspan(index * short_id_bytes, short_id_bytes)).u32()};
   Reader in(raw_.subspan(index * event_id_bytes, event_id_bytes));
   return EventId{in.u64()};
 }
@@ -109,7 +135,7 @@ MemberId MemberIds::read(Reader& in) {
 bool is_about_members(Bytes message) {
   constexpr std::size_t first = RumourBody(RumourMembers{}).index();
   return message.size() > 1 && message[0] == std::byte{rumour_message_type} &&
-         std::to_integer<std::size_t>(message[1]) >= first;
+         std::to_integer<std::size_t>(message[1] & ~std::byte{short_ids_bit}) >= first;
 }
 
 Decoded<RumourMessage> decode_rumour(Bytes body) {
@@ -121,10 +147,12 @@ Decoded<RumourMessage> decode_rumour(Bytes body) {
   message.cookie = SyncCookie{in.u32()};
   switch (kind) {
     case 0:
-      message.body = RumourKnown{EventIds(take_whole(in, "ids", event_id_bytes, rumour_ids_max))};
+    case 0 | short_ids_bit:
+      message.body = RumourKnown{read_event_ids(in, kind)};
       break;
     case 1:
-      message.body = RumourWanted{EventIds(take_whole(in, "ids", event_id_bytes, rumour_ids_max))};
+    case 1 | short_ids_bit:
+      message.body = RumourWanted{read_event_ids(in, kind)};
       break;
     case 2:
       message.body = read_list(in);
@@ -164,11 +192,11 @@ Decoded<RumourMessage> decode_rumour(Bytes body) {
 }
 
 void encode(SyncCookie cookie, const RumourKnown& message, Writer& out) {
-  put_head<RumourKnown>(cookie, out);
+  put_head<RumourKnown>(cookie, out, message.ids.all_short());
   out.put(message.ids.raw());
 }
 void encode(SyncCookie cookie, const RumourWanted& message, Writer& out) {
-  put_head<RumourWanted>(cookie, out);
+  put_head<RumourWanted>(cookie, out, message.ids.all_short());
   out.put(message.ids.raw());
 }
 void encode(SyncCookie cookie, const RumourList& message, Writer& out) {

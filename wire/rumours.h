@@ -27,6 +27,9 @@
 //
 // An id is the 64-bit hash of an event's time, name and payload, and of its stamp; a mark is the
 // event's time after `from`, u16, and its id. An event that somebody wants is sent as any event is.
+// A short id is the lower half of an id, and means the event that its sender knows by it
+// (core/serf/event_buffer.h). Where all ids of `known` or `wanted` are short they take four bytes
+// each, and the kind has 128 added; among whole ones their upper half is zero.
 // A member is named by the hash of its name (core/base/hash.h); the answer is an alive message.
 //
 // An event is longer than the question for it, so a forged sender must not get one. The cookie of
@@ -36,6 +39,8 @@
 // allocates. All values.
 #pragma once
 
+#include <array>
+#include <span>
 #include <variant>
 
 #include "wire/base/bytes.h"
@@ -48,7 +53,7 @@ namespace starling {
 inline constexpr std::uint8_t rumour_message_type = 84;
 inline constexpr std::size_t rumour_header_bytes = 6;  // with the type byte
 inline constexpr std::size_t rumour_cookie_offset = 2;
-inline constexpr std::size_t event_id_bytes = 8;
+inline constexpr std::size_t event_id_bytes = 8, short_id_bytes = 4;
 inline constexpr std::size_t event_mark_bytes = 10;
 // In one message: a datagram on any usual path.
 inline constexpr std::size_t rumour_ids_max = 160;
@@ -59,18 +64,30 @@ enum class EventId : std::uint64_t {};
 constexpr std::uint64_t to_number(EventId id) {
   return static_cast<std::uint64_t>(id);
 }
+constexpr EventId short_id(EventId id) {
+  return EventId{to_number(id) & UINT32_MAX};
+}
+constexpr bool is_short(EventId id) {
+  return id == short_id(id);
+}
 
 class EventIds {
  public:
   EventIds() = default;
-  // `raw` must be whole ids.
-  explicit EventIds(Bytes raw) : raw_(raw) {}
-  std::size_t size() const { return raw_.size() / event_id_bytes; }
+  // `raw` must end with the end of an id.
+  explicit EventIds(Bytes raw, bool all_short = false) : raw_(raw), all_short_(all_short) {}
+  // At most rumour_ids_max, written into `room` as briefly as they can be.
+  using Room = std::array<std::byte, rumour_ids_max * event_id_bytes>;
+  EventIds(std::span<const EventId> ids, Room& room);
+
+  std::size_t size() const { return raw_.size() / (all_short_ ? short_id_bytes : event_id_bytes); }
   EventId operator[](std::size_t index) const;
   Bytes raw() const { return raw_; }
+  bool all_short() const { return all_short_; }
 
  private:
   Bytes raw_;
+  bool all_short_ = false;
 };
 
 struct EventMark {

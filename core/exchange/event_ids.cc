@@ -43,14 +43,23 @@ bool knows_past(const Node& node) {
          (!swim.streams && !leaves_past_out(node));
 }
 
+// RumourKnown or RumourWanted, with at most rumour_ids_max.
+template <class Message>
+void send_message_of_ids(Node& node, const Endpoint& to, SyncCookie cookie,
+                         std::span<const EventId> ids) {
+  EventIds::Room ids_room;
+  std::array<std::byte, rumour_header_bytes + sizeof ids_room> room;
+  Writer out(room);
+  encode(cookie, Message{EventIds(ids, ids_room)}, out);
+  send_uncompressed(node, to, out.written());
+}
+
 void send_ids(Node& node, const Endpoint& to, std::span<const EventId> ids) {
-  std::array<std::byte, rumour_header_bytes + rumour_ids_max * event_id_bytes> room;
-  for (; !ids.empty(); ids = ids.subspan(std::min(rumour_ids_max, ids.size()))) {
-    Writer out(room);
-    encode(cookie_for(node, to.address), RumourKnown{}, out);
-    for (const EventId id : ids.first(std::min(rumour_ids_max, ids.size()))) out.u64(to_number(id));
-    node.counters.event_ids_out += std::min(rumour_ids_max, ids.size());
-    send_uncompressed(node, to, out.written());
+  node.counters.event_ids_out += ids.size();
+  while (!ids.empty()) {
+    const std::size_t count = std::min(rumour_ids_max, ids.size());
+    send_message_of_ids<RumourKnown>(node, to, cookie_for(node, to.address), ids.first(count));
+    ids = ids.subspan(count);
   }
 }
 
@@ -106,11 +115,10 @@ struct RumourIn {
   void operator()(const RumourKnown& message) {
     std::optional<EventSource> way;  // looked for when an event is missing
     for (std::size_t i = 0; i < message.ids.size(); ++i) {
-      const auto known = node.events.find(message.ids[i]);
-      if (known) {
+      if (EventStory* const known = node.events.story_of(message.ids[i])) {
         ++node.counters.event_ids_known;
-        count_up(known->story->ids);
-        count_up(known->story->course.heard);
+        count_up(known->ids);
+        count_up(known->course.heard);
       } else {
         if (!way) way = answers_list(node, now, from) ? EventSource::repaired : EventSource::asked;
         node.wanted_events.hear(message.ids[i], {from, cookie}, now, *way);
@@ -128,7 +136,7 @@ struct RumourIn {
     for (std::size_t i = 0; i < std::min(message.ids.size(), asked_at_once); ++i) {
       const auto event = node.events.find(message.ids[i]);
       if (!event || !fits_datagram(node, *event)) continue;
-      held[count++] = event->id;
+      held[count++] = message.ids[i];
       event->story->asked = true;
       if (!trusted) continue;
       const Bytes text = event_message(node, *event);
@@ -362,16 +370,12 @@ void send_event_list(Node& node, Instant now, const Endpoint& peer) {
 void ask_for_events(Node& node, Instant now) {
   const Instant again = now + node.options.swim.probe_timeout / answers_a_probe;
   std::array<EventId, asked_at_once> ids;
-  std::array<std::byte, rumour_header_bytes + asked_at_once * event_id_bytes> room;
   WantedEvents::Teller teller;
   while (may_answer(node)) {
     const std::size_t count = node.wanted_events.take_due(now, again, teller, ids);
     if (count == 0) break;
-    Writer out(room);
-    encode(teller.cookie, RumourWanted{}, out);
-    for (const EventId id : std::span(ids).first(count)) out.u64(to_number(id));
     node.counters.events_asked += count;
-    send_uncompressed(node, teller.at, out.written());
+    send_message_of_ids<RumourWanted>(node, teller.at, teller.cookie, std::span(ids).first(count));
   }
   arm(node, now);
 }

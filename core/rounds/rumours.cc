@@ -81,6 +81,8 @@ void send_body(Node& node, Slot to, std::size_t bytes) {
   const Endpoint at = node.members.endpoint(to);
   const MutableBytes body = node.packet_scratch.first(bytes);
   give_cookies(node, body, at.address);
+  // Ids cannot be compressed, and a garbled one costs a question: no checksum beside UDP's.
+  if (body.front() == std::byte{rumour_message_type}) return send_uncompressed(node, at, body);
   send_datagram(node, at, body, node.members.versions(to).protocol_max >= 5);
 }
 
@@ -101,13 +103,12 @@ Target target_of(const Talking& talking, std::uint32_t number) {
 class Telling {
  public:
   Telling(Node& node, Target target)
-      : node_(node), target_(target), builder_(node.packet_scratch), ids_(MutableBytes{}) {
-    begin_ids();
-  }
+      : node_(node), target_(target), builder_(node.packet_scratch) {}
 
   void id(EventId id) {
-    if (ids_.size() + event_id_bytes > std::min(ids_room_.size(), packet_room(node_))) finish_ids();
-    ids_.u64(to_number(id));
+    const std::size_t bytes = rumour_header_bytes + (ids_count_ + 1) * event_id_bytes;
+    if (ids_count_ == ids_.size() || bytes > packet_room(node_)) finish_ids();
+    ids_[ids_count_++] = node_.events.shortest(id);
     ++node_.counters.event_ids_out;
   }
   void sum() {
@@ -131,13 +132,14 @@ class Telling {
   }
 
  private:
-  void begin_ids() {
-    ids_ = Writer(ids_room_);
-    encode(SyncCookie{}, RumourKnown{}, ids_);
-  }
   void finish_ids() {
-    if (ids_.size() > rumour_header_bytes) add(ids_.written());
-    begin_ids();
+    if (ids_count_ == 0) return;
+    EventIds::Room ids_room;
+    const EventIds ids{std::span(ids_).first(std::exchange(ids_count_, 0)), ids_room};
+    std::array<std::byte, rumour_header_bytes + sizeof ids_room> room;
+    Writer out(room);
+    encode(SyncCookie{}, RumourKnown{ids}, out);
+    add(out.written());
   }
   bool fits(std::size_t bytes) const {
     if (builder_.parts() == 0) return true;
@@ -167,8 +169,8 @@ class Telling {
   Node& node_;
   Target target_;
   CompoundBuilder builder_;
-  std::array<std::byte, rumour_header_bytes + rumour_ids_max * event_id_bytes> ids_room_;
-  Writer ids_;
+  std::array<EventId, rumour_ids_max> ids_;
+  std::size_t ids_count_ = 0;
 };
 
 // What the last round has led to, as far as the rule wants to know.

@@ -118,16 +118,39 @@ EventBuffer::Held EventBuffer::held(Record& record) {
 }
 
 std::optional<EventBuffer::Held> EventBuffer::find(EventId id) {
-  const std::uint32_t number = *place_of_id(to_number(id));
-  if (number == 0 || !live(records_[number - 1])) return std::nullopt;
-  if (records_[number - 1].uncertain != 0) return std::nullopt;
-  return held(records_[number - 1]);
+  Record* const record = record_of(id);
+  if (record == nullptr) return std::nullopt;
+  return held(*record);
 }
 
-// Where the record with this id is noted, or would be.
-std::uint32_t* EventBuffer::place_of_id(std::uint64_t hash) {
-  std::size_t at = key_.of(NameHash{hash}) & index_mask_;
-  while (ids_[at] != 0 && records_[ids_[at] - 1].hash != hash) at = (at + 1) & index_mask_;
+EventStory* EventBuffer::story_of(EventId id) {
+  Record* const record = record_of(id);
+  return record != nullptr ? &record->story : nullptr;
+}
+
+EventId EventBuffer::shortest(EventId id) {
+  const Record* const first = noted_as(short_id(id));
+  return first != nullptr && first->hash == to_number(id) ? short_id(id) : id;
+}
+
+EventBuffer::Record* EventBuffer::record_of(EventId id) {
+  Record* record = noted_as(short_id(id));
+  if (!is_short(id) && (record == nullptr || record->hash != to_number(id))) record = noted_as(id);
+  return record != nullptr && record->uncertain == 0 ? record : nullptr;
+}
+
+EventBuffer::Record* EventBuffer::noted_as(EventId id) {
+  const std::uint32_t number = *place_of_id(id);
+  return number != 0 && live(records_[number - 1]) ? &records_[number - 1] : nullptr;
+}
+
+// Where the record is noted under this id, whole or short, or would be.
+std::uint32_t* EventBuffer::place_of_id(EventId id) {
+  const std::uint64_t told = is_short(id) ? UINT32_MAX : UINT64_MAX;
+  std::size_t at = key_.of(NameHash{to_number(id)}) & index_mask_;
+  while (ids_[at] != 0 && (records_[ids_[at] - 1].hash & told) != to_number(id)) {
+    at = (at + 1) & index_mask_;
+  }
   return &ids_[at];
 }
 
@@ -324,8 +347,10 @@ void EventBuffer::link(std::uint32_t number) {
     while (stamps_[at] != 0) at = (at + 1) & index_mask_;
     stamps_[at] = number + 1;
   }
+  const EventId whole{record.hash};
+  const EventId id = noted_as(short_id(whole)) == nullptr ? short_id(whole) : whole;
   for (std::uint32_t* const noted :
-       {place_of_words(record.place, record.time, view(record)), place_of_id(record.hash)}) {
+       {place_of_words(record.place, record.time, view(record)), place_of_id(id)}) {
     if (*noted == 0 || !live(records_[*noted - 1])) *noted = number + 1;
   }
 }

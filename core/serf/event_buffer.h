@@ -13,7 +13,8 @@
 // Members of our kind talk about events by their ids, so an event is found by its id, too, and has
 // a story: by which rule it travels, and what has happened to it here. Ids have no key, so whoever
 // chooses payloads can make two events with one id; the later one is then found by its words only,
-// and travels by push/pull.
+// and travels by push/pull. Half of an id nearly always tells an event from all others that are
+// held: the first event with that half is found by it, too, and later ones by their whole id only.
 //
 // What a push/pull brings has lost what Serf does not know of, such as the stamp of an ordered
 // event. It may be taken as uncertain: then it counts as missing wherever members of our kind
@@ -110,7 +111,12 @@ class EventBuffer {
   bool has_words(LamportTime time, const Event& event) {
     return find(time, id_of(time, event), event, {}) != nullptr;
   }
+  // By a whole id or a short one.
   std::optional<Held> find(EventId id);
+  // The same for who wants nothing else; nullptr: not held.
+  EventStory* story_of(EventId id);
+  // The short id if that means this event here, and else the whole one.
+  EventId shortest(EventId id);
   // Calls on_event(Held) for the events before the time `before`, newest time first, until it says
   // false. At most `slots` steps beside the events.
   template <class OnEvent>
@@ -199,7 +205,9 @@ class EventBuffer {
   Event view(const Record& record) const;
   Held held(Record& record);
   Record* find(LamportTime time, EventId id, const Event& event, Bytes stamp);
-  std::uint32_t* place_of_id(std::uint64_t hash);
+  std::uint32_t* place_of_id(EventId id);
+  Record* noted_as(EventId id);
+  Record* record_of(EventId id);
   std::uint32_t* place_of_words(std::uint32_t place, LamportTime time, const Event& event);
   bool make_room(LamportTime time, std::size_t bytes);
   bool crowded(std::size_t bytes) const;
@@ -222,7 +230,7 @@ class EventBuffer {
   // their stamps: those lie apart, and of each words there is one more entry.
   std::span<std::uint32_t> stamps_;
   std::span<std::uint32_t> words_;
-  std::span<std::uint32_t> ids_;  // one for each id
+  std::span<std::uint32_t> ids_;  // one for each short id, and for each id that shares its own
   std::span<std::byte> storage_;
   std::uint32_t index_mask_ = 0;
   std::uint32_t records_used_ = 0, storage_used_ = 0;  // dead ones included

@@ -4,10 +4,13 @@
 
 namespace starling {
 
-// `size_` when it is not there.
+// `size_` when it is not there. One says the short id, another the whole: one question will do.
 std::uint32_t WantedEvents::find(EventId id) const {
   std::uint32_t at = 0;
-  while (at < size_ && ids_[at] != id) ++at;
+  const auto same = [&](EventId other) {
+    return short_id(other) == short_id(id) && (other == id || is_short(other) || is_short(id));
+  };
+  while (at < size_ && !same(ids_[at])) ++at;
   return at;
 }
 

@@ -189,10 +189,11 @@ std::uint32_t Model::size_of(Kind kind) const {
 }
 
 void Model::send(const Message& message, bool told) {
+  const bool event = message.kind == Kind::event;
   ++outcome_.packets;
-  outcome_.bytes += packet_bytes(size_of(message.kind) + (told ? crc_bytes : 0));
+  outcome_.bytes += packet_bytes(size_of(message.kind) + (told && event ? crc_bytes : 0));
   if (told) ++outcome_.told;
-  if (message.kind == Kind::event) ++outcome_.copies;
+  if (event) ++outcome_.copies;
   if (message.kind == Kind::id || message.kind == Kind::checksum) ++outcome_.ids;
   // Most ids reach members that know, which changes nothing.
   const bool news = message.kind == Kind::event || message.kind == Kind::id;

@@ -36,7 +36,7 @@ std::uint32_t event_size(StopRule rule, std::uint32_t name_and_payload) {
 
 WireSizes wire_sizes(StopRule rule, std::uint32_t name_and_payload) {
   return {.event = event_size(rule, name_and_payload),
-          .id = rumour_size(RumourKnown{}) + static_cast<std::uint32_t>(event_id_bytes),
+          .id = rumour_size(RumourKnown{}) + static_cast<std::uint32_t>(short_id_bytes),
           .checksum = rumour_size(RumourSum{}),
           .answer = rumour_size(RumourAnswer{}),
           .list = rumour_size(RumourList{}) +

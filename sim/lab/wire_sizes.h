@@ -10,8 +10,8 @@
 
 namespace starling::sim::lab {
 
-// A datagram with the headers of IPv4 and UDP. What members tell each other of their own accord has
-// memberlist's checksum as well, answers have none.
+// A datagram with the headers of IPv4 and UDP. An event that a member tells of its own accord has
+// memberlist's checksum as well; ids and answers have none.
 constexpr std::uint32_t packet_bytes(std::uint32_t message) {
   return 28 + message;
 }

@@ -139,5 +139,21 @@ TEST(EventParts, AreFoundAmongOthers) {
   EXPECT_TRUE(find_event_part({}, EventPart::gossip).empty());
 }
 
+TEST(RumourMessages, ShortIdsTakeFourBytesUnlessAWholeOneIsAmongThem) {
+  EventIds::Room room;
+  std::vector ids{short_id(EventId{0x1112131415161718}), EventId{5}};
+  const ByteVector known = encoded(RumourKnown{EventIds(ids, room)});
+  EXPECT_EQ(known, hex("54 80 01020304 15161718 00000005"));
+  EXPECT_EQ(decoded<RumourKnown>(known).ids.size(), 2u);
+  EXPECT_EQ(decoded<RumourKnown>(known).ids[1], EventId{5});
+  EXPECT_FALSE(is_about_members(known));
+  EXPECT_EQ(encoded(RumourWanted{EventIds(ids, room)}), hex("54 81 01020304 15161718 00000005"));
+  ids[1] = EventId{0x2122232425262728};
+  EXPECT_EQ(encoded(RumourKnown{EventIds(ids, room)}),
+            hex("54 00 01020304 0000000015161718 2122232425262728"));
+  EXPECT_FALSE(decode_rumour(hex("80 01020304 111213")));
+  EXPECT_FALSE(decode_rumour(hex("83 01020304 11121314"))) << "only ids are short";
+}
+
 }  // namespace
 }  // namespace starling::test

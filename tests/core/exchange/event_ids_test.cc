@@ -350,5 +350,25 @@ TEST(EventIds, LeadToTheFrontLaneFromEveryOther) {
   EXPECT_EQ(sent<RumourList>(node).size(), 1u);
 }
 
+TEST(EventIds, ThatAreShortAreAskedForAndAnsweredAsSuch) {
+  LoneNode node = quiet_node();
+  const EventId id = id_of(numbered(1));
+  node.receive(rumour(SyncCookie{77}, RumourKnown{}, {short_id(id)}));
+  node.receive(list(1, UINT64_MAX, {{.after = 0, .id = id}}));
+  const std::vector<Sent> questions = sent<RumourWanted>(node);
+  ASSERT_EQ(questions.size(), 1u) << "the whole id names the same";
+  EXPECT_EQ(questions[0].bytes.size(), rumour_header_bytes + short_id_bytes);
+  node.receive(user_datagram(numbered(1)));
+  node.advance(10s);
+  EXPECT_TRUE(sent<RumourWanted>(node).empty());
+
+  node.receive(questions[0].bytes);
+  EXPECT_EQ(sent<RumourKnown>(node).at(0).bytes.size(), questions[0].bytes.size()) << "no cookie";
+  const SyncCookie cookie = cookie_of(node);
+  node.take_packets();
+  node.receive(rumour(cookie, RumourWanted{}, {short_id(id)}));
+  EXPECT_EQ(node.take_messages(MessageType::user), std::vector{user_datagram(numbered(1))});
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -403,5 +403,30 @@ TEST(EventBuffer, UncertainEventsWaitForTheirOwnWords) {
   EXPECT_EQ(buffer.events.events(), 8u);
 }
 
+TEST(EventBuffer, OfTwoWithOneShortIdTheLaterGoesByItsWholeId) {
+  const auto id_of = [](int number) {
+    return EventBuffer::id_of(LamportTime{1u + number % 2u}, {std::to_string(number), {}});
+  };
+  // Even numbers are sent at time 1, odd ones at time 2.
+  std::map<EventId, int> early;
+  for (int number = 0; number < 100'000; number += 2) early[short_id(id_of(number))] = number;
+  int later = 1;
+  while (!early.contains(short_id(id_of(later)))) later += 2;
+  const int first = early[short_id(id_of(later))];
+
+  Buffer buffer({.slots = 4, .events_max = 16, .storage_bytes = 1'024});
+  EventBuffer& events = buffer.events;
+  buffer.accept(1, std::to_string(first));
+  EXPECT_FALSE(events.find(id_of(later)));
+  buffer.accept(2, std::to_string(later));
+  EXPECT_EQ(events.shortest(id_of(first)), short_id(id_of(first)));
+  EXPECT_EQ(events.shortest(id_of(later)), id_of(later));
+  EXPECT_EQ(events.find(short_id(id_of(later))).value().id, id_of(first));
+  EXPECT_EQ(events.find(id_of(later)).value().id, id_of(later));
+  buffer.accept(5, "takes the slot of the first");
+  EXPECT_FALSE(events.find(id_of(first)));
+  EXPECT_EQ(events.find(events.shortest(id_of(later))).value().id, id_of(later));
+}
+
 }  // namespace
 }  // namespace starling

@@ -179,10 +179,8 @@ TEST(LabModel, KnowsItsSizes) {
   const std::uint32_t counted = wire_sizes({.kind = StopKind::count}, 100).event + crc_bytes;
   EXPECT_NEAR(figures_of(in_rounds("count"), 2).bytes, 16 * packet_bytes(counted), 1);
   const WireSizes sizes = wire_sizes({}, 100);
-  EXPECT_NEAR(
-      figures_of(in_rounds("auto"), 2).bytes,
-      10 * packet_bytes(sizes.id + crc_bytes) + packet_bytes(sizes.id) + packet_bytes(sizes.event),
-      8);
+  EXPECT_NEAR(figures_of(in_rounds("auto"), 2).bytes,
+              10 * packet_bytes(sizes.id) + packet_bytes(sizes.id) + packet_bytes(sizes.event), 8);
 }
 
 }  // namespace

@@ -8,7 +8,7 @@ namespace {
 // tests/sim/lab/engines_test.cc compares them with what engines send.
 TEST(LabWireSizes, AreThoseOfTheEncoders) {
   const WireSizes usual = wire_sizes({}, 100);
-  EXPECT_EQ(usual.id, 14u);
+  EXPECT_EQ(usual.id, 10u);
   EXPECT_EQ(usual.list, 674u);
   EXPECT_GT(usual.event, 100u);
   EXPECT_LT(usual.event, 140u);
