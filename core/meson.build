@@ -12,6 +12,6 @@ subdir('rounds')
 subdir('shard')
 subdir('engine')
 core_lib = static_library('starling_core', core_sources, include_directories: root,
-  dependencies: [wire, xxhash], override_options: simulated_options)
+  dependencies: [wire, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
 core = declare_dependency(link_with: core_lib, include_directories: root,
   dependencies: [wire, xxhash])

@@ -22,9 +22,10 @@ namespace starling {
 
 class CanonicalReader {
  public:
-  explicit CanonicalReader(Bytes input) : input_(input) {}
+  explicit CanonicalReader(Bytes input)
+      : start_(input.data()), at_(start_), end_(start_ + input.size()) {}
 
-  std::size_t used() const { return at_; }
+  std::size_t used() const { return static_cast<std::size_t>(at_ - start_); }
 
   // The header of a map of up to 15 pairs.
   [[gnu::always_inline]] bool map(unsigned pairs) {
@@ -34,8 +35,10 @@ class CanonicalReader {
   template <std::size_t Size>
   [[gnu::always_inline]] bool key(const char (&text)[Size]) {
     static_assert(Size > 1 && Size <= 32);
-    if (left() < Size || lead() != 0xa0 + (Size - 1)) return false;
-    if (std::memcmp(input_.data() + at_ + 1, text, Size - 1) != 0) return false;
+    if (left() < Size || lead() != 0xa0 + (Size - 1)) [[unlikely]]
+      return false;
+    if (std::memcmp(at_ + 1, text, Size - 1) != 0) [[unlikely]]
+      return false;
     at_ += Size;
     return true;
   }
@@ -61,29 +64,33 @@ class CanonicalReader {
   }
 
  private:
-  std::size_t left() const { return input_.size() - at_; }
+  std::size_t left() const { return static_cast<std::size_t>(end_ - at_); }
   std::uint8_t octet(std::size_t offset) const {
-    return std::to_integer<std::uint8_t>(input_[at_ + offset]);
+    return std::to_integer<std::uint8_t>(at_[offset]);
   }
   std::uint8_t lead() const { return octet(0); }
   bool byte(std::uint8_t wanted) {
-    if (left() == 0 || lead() != wanted) return false;
+    if (left() == 0 || lead() != wanted) [[unlikely]]
+      return false;
     ++at_;
     return true;
   }
 
   // A fixraw or a raw with 16 bits of length.
   [[gnu::always_inline]] bool blob(Bytes& value) {
-    if (left() == 0) return false;
+    if (left() == 0) [[unlikely]]
+      return false;
     std::size_t header = 1;
     std::size_t length = lead() & 0x1fU;
     if ((lead() & 0xe0) != 0xa0) {
-      if (lead() != 0xda || left() < 3) return false;
+      if (lead() != 0xda || left() < 3) [[unlikely]]
+        return false;
       header = 3;
       length = static_cast<std::size_t>(octet(1)) << 8 | octet(2);
     }
-    if (length > left() - header) return false;
-    value = input_.subspan(at_ + header, length);
+    if (length > left() - header) [[unlikely]]
+      return false;
+    value = {at_ + header, length};
     at_ += header + length;
     return true;
   }
@@ -91,7 +98,8 @@ class CanonicalReader {
   // A fixint, cc, cd or ce; none wider than the field.
   template <std::size_t BytesMax, class Number>
   [[gnu::always_inline]] bool number(Number& value) {
-    if (left() == 0) return false;
+    if (left() == 0) [[unlikely]]
+      return false;
     if (lead() < 0x80) {
       value = lead();
       ++at_;
@@ -110,7 +118,8 @@ class CanonicalReader {
   }
   template <std::size_t Width, std::size_t BytesMax, class Number>
   [[gnu::always_inline]] bool wide(Number& value) {
-    if (Width > BytesMax || left() <= Width) return false;
+    if (Width > BytesMax || left() <= Width) [[unlikely]]
+      return false;
     std::uint32_t bits = 0;
     for (std::size_t i = 1; i <= Width; ++i) bits = bits << 8 | octet(i);
     value = static_cast<Number>(bits);
@@ -118,8 +127,9 @@ class CanonicalReader {
     return true;
   }
 
-  Bytes input_;
-  std::size_t at_ = 0;
+  const std::byte* start_;
+  const std::byte* at_;
+  const std::byte* end_;
 };
 
 // Writes that layout into room that was found to suffice once, not again for each field. A value on

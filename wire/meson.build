@@ -51,6 +51,6 @@ else
   crc_arguments = []
 endif
 wire_lib = static_library('starling_wire', wire_sources, include_directories: root,
-  dependencies: [openssl, ipsec_mb, crc_library], cpp_args: aead_arguments + crc_arguments,
+  dependencies: [openssl, ipsec_mb, crc_library], cpp_args: engine_arguments + aead_arguments + crc_arguments,
   override_options: simulated_options)
 wire = declare_dependency(link_with: wire_lib, include_directories: root, dependencies: [openssl])

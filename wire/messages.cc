@@ -64,18 +64,6 @@ bool read_canonical(Bytes body, Accusation& message) {
   return read;
 }
 
-bool read_canonical(Bytes body, Alive& alive) {
-  CanonicalReader in(body);
-  std::uint32_t incarnation = 0;
-  const bool read = in.map(6) && in.key("Addr") && in.bytes(alive.address) &&
-                    in.key("Incarnation") && in.u32(incarnation) && in.key("Meta") &&
-                    in.bytes(alive.meta) && in.key("Node") && in.text(alive.node) &&
-                    in.key("Port") && in.u16(alive.port) && in.key("Vsn") &&
-                    in.bytes(alive.versions);
-  alive.incarnation = Incarnation{incarnation};
-  return read;
-}
-
 // Suspect and Dead have the same fields.
 template <class Accusation>
 Decoded<Accusation> decode_accusation(Bytes body, Scratch& scratch, const char* layer) {
@@ -403,10 +391,22 @@ Decoded<Alive> decode_any_alive(Bytes body, Scratch& scratch) {
 }
 }  // namespace
 
+bool read_canonical_alive(Bytes body, Alive& alive) {
+  CanonicalReader in(body);
+  std::uint32_t incarnation = 0;
+  const bool read = in.map(6) && in.key("Addr") && in.bytes(alive.address) &&
+                    in.key("Incarnation") && in.u32(incarnation) && in.key("Meta") &&
+                    in.bytes(alive.meta) && in.key("Node") && in.text(alive.node) &&
+                    in.key("Port") && in.u16(alive.port) && in.key("Vsn") &&
+                    in.bytes(alive.versions);
+  alive.incarnation = Incarnation{incarnation};
+  return read && in.used() == body.size();
+}
+
 Decoded<Alive> decode_alive(Bytes body, Scratch& scratch) {
-  // Filled where it is returned: most of gossip comes through here.
+  // Filled where it is returned.
   Decoded<Alive> message(std::in_place, Incarnation{});
-  if (!read_canonical(body, *message)) message = decode_any_alive(body, scratch);
+  if (!read_canonical_alive(body, *message)) message = decode_any_alive(body, scratch);
   return message;
 }
 

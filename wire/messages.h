@@ -117,6 +117,10 @@ Decoded<Dead> decode_dead(Bytes body, Scratch& scratch);
 Decoded<ErrorMessage> decode_error(Bytes body, Scratch& scratch);
 Decoded<Compressed> decode_compressed(Bytes body, Scratch& scratch);
 
+// Reads an alive message that is laid out as Go writes it, with nothing behind it. False: it is
+// not, `alive` has no meaning, and decode_alive says what it is.
+bool read_canonical_alive(Bytes body, Alive& alive);
+
 // The member that an alive, suspect or dead message (type byte first) is about, if the message is
 // laid out as Go writes it; empty otherwise. A hint, to fetch the member's row ahead of decoding.
 std::string_view peek_node(Bytes message);

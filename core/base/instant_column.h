@@ -46,7 +46,6 @@ class InstantColumn {
     const std::uint32_t age = static_cast<std::uint32_t>(newest_) - stored;
     return Instant{} + static_cast<std::int64_t>(newest_ - age) * tick;
   }
-  void prefetch(std::size_t row) const { __builtin_prefetch(&ticks_[row]); }
 
  private:
   static constexpr std::uint32_t never = 0;

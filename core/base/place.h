@@ -25,7 +25,8 @@ inline IpAddress unmapped(const IpAddress& address) {
 }
 
 inline bool same_place(const Endpoint& one, const Endpoint& other) {
-  return one.port == other.port && unmapped(one.address) == unmapped(other.address);
+  return one == other ||
+         (one.port == other.port && unmapped(one.address) == unmapped(other.address));
 }
 
 }  // namespace starling

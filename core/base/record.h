@@ -15,6 +15,7 @@
 #pragma once
 
 #include <array>
+#include <cstddef>
 #include <cstring>
 #include <string_view>
 #include <tuple>
@@ -23,6 +24,7 @@
 #include <variant>
 
 #include "core/base/ring.h"
+#include "core/base/short_bytes.h"
 #include "wire/base/check.h"
 #include "wire/base/types.h"
 
@@ -62,7 +64,7 @@ class Records<Header, std::variant<Kinds...>> {
   static void write(MutableBytes room, const Header& header, const Kind& message) {
     std::size_t at = write_struct(room, header, message);
     for_each_view(message, [&](const auto& view) {
-      if (!view.empty()) std::memcpy(room.data() + at, view.data(), view.size());
+      copy_short(view.data(), view.size(), room.data() + at);
       at += view.size();
     });
   }
@@ -72,10 +74,12 @@ class Records<Header, std::variant<Kinds...>> {
   // Everything but the bytes of the views, which the caller puts behind it; their place.
   template <class Kind>
   static std::size_t write_struct(MutableBytes room, const Header& header, const Kind& message) {
-    const Label label{header, number_of<Kind>()};
-    std::memcpy(room.data(), &label, sizeof label);
-    std::memcpy(room.data() + sizeof label, &message, sizeof message);
-    return sizeof label + sizeof message;
+    // Each part by itself: a label that was just put together would be waited for when it is read.
+    constexpr std::uint32_t kind = number_of<Kind>();
+    if constexpr (!std::is_empty_v<Header>) std::memcpy(room.data(), &header, sizeof header);
+    std::memcpy(room.data() + offsetof(Label, kind), &kind, sizeof kind);
+    std::memcpy(room.data() + sizeof(Label), &message, sizeof message);
+    return sizeof(Label) + sizeof message;
   }
 
   // False when the ring has no room: nothing is written. `Kind` is one of them, or a Message.

@@ -46,6 +46,11 @@ void RingWriter::commit(std::size_t bytes) {
   write_length(*memory_, claimed_at_, static_cast<std::uint32_t>(bytes));
   tail_ = claimed_at_ + round_up(RingRecord::header_bytes + bytes, 8);
   claimed_bytes_ = 0;
+  // A ring is larger than the caches, and its reader had these lines last.
+  for (const std::size_t lines : {6, 7, 8}) {
+    prefetch_to_write(memory_->bytes +
+                      ((tail_ + lines * cache_line_bytes) & (memory_->capacity - 1)));
+  }
   // Pairs with the acquire load of tail in RingReader::drain() and empty().
   memory_->tail.store(tail_, std::memory_order_release);
 }

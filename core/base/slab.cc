@@ -3,6 +3,7 @@
 #include <bit>
 #include <cstring>
 
+#include "core/base/short_bytes.h"
 #include "wire/base/check.h"
 
 namespace starling {
@@ -43,11 +44,9 @@ std::size_t Slab::block_bytes(std::size_t string_bytes) {
   return class_bytes(class_for(string_bytes + header_bytes));
 }
 
-SlabRef Slab::put(Bytes bytes) {
+[[gnu::flatten]] SlabRef Slab::put(Bytes bytes) {
   const SlabRef ref = reserve(bytes.size());
-  if (ref != SlabRef::none && !bytes.empty()) {
-    std::memcpy(edit(ref).data(), bytes.data(), bytes.size());
-  }
+  if (ref != SlabRef::none) copy_short(bytes.data(), bytes.size(), edit(ref).data());
   return ref;
 }
 
@@ -62,11 +61,6 @@ SlabRef Slab::reserve(std::size_t string_bytes) {
   std::memcpy(at, &header, sizeof header);
   used_bytes_ += class_bytes(size_class);
   return ref;
-}
-
-MutableBytes Slab::edit(SlabRef ref) {
-  const Bytes string = get(ref);
-  return memory_.subspan(static_cast<std::size_t>(string.data() - memory_.data()), string.size());
 }
 
 void Slab::release(SlabRef ref) {

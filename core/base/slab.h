@@ -41,7 +41,10 @@ class Slab {
     DCHECK(is_live(header));
     return {block(ref) + header_bytes, length_of(header)};
   }
-  MutableBytes edit(SlabRef ref);
+  MutableBytes edit(SlabRef ref) {
+    const Bytes string = get(ref);
+    return memory_.subspan(static_cast<std::size_t>(string.data() - memory_.data()), string.size());
+  }
   void release(SlabRef ref);
   void prefetch(SlabRef ref) const { __builtin_prefetch(block(ref)); }
 

@@ -92,7 +92,7 @@ std::size_t DigestTable::footprint(std::uint32_t cells) {
   return sum.total();
 }
 
-void DigestTable::add_to_leaf(const DigestMark& mark) {
+inline void DigestTable::add_to_leaf(const DigestMark& mark) {
   Leaf& leaf = leaves_[to_number(bucket_of(mark.symbol))];
   put(leaf.sum, leaf.sum + mark.weight);
   ++leaf.count;
@@ -100,7 +100,7 @@ void DigestTable::add_to_leaf(const DigestMark& mark) {
   put_root({before.sum + mark.weight, before.count + 1});
 }
 
-void DigestTable::remove_from_leaf(const DigestMark& mark) {
+inline void DigestTable::remove_from_leaf(const DigestMark& mark) {
   Leaf& leaf = leaves_[to_number(bucket_of(mark.symbol))];
   DCHECK(leaf.count > 0);
   put(leaf.sum, leaf.sum - mark.weight);

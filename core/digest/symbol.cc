@@ -80,7 +80,8 @@ DigestMark mark_of(const DigestKey& key, const MemberRecord& record) {
                   .versions = record.versions});
 }
 
-TextMarks::TextMarks(const DigestKey& key, NameHash hash, std::string_view text, Bytes meta)
+[[gnu::flatten]] TextMarks::TextMarks(const DigestKey& key, NameHash hash, std::string_view text,
+                                      Bytes meta)
     : name(hash),
       name_bytes(static_cast<std::uint16_t>(text.size())),
       meta_bytes(static_cast<std::uint16_t>(meta.size())),

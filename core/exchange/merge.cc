@@ -38,7 +38,8 @@ bool MergeSink::on_node(const NodeState& state) {
   if (!session_.versions.compatible()) session_.merge_refused = true;
   if (session_.merge_refused) return true;
   ++session_.nodes_merged;
-  if (!node_.owns(hash_name(state.name))) {
+  const NameHash hash = hash_name(state.name);
+  if (!node_.owns(hash)) {
     pass_on(state);
     return true;
   }
@@ -53,7 +54,7 @@ bool MergeSink::on_node(const NodeState& state) {
                    .port = state.port,
                    .meta = state.meta,
                    .versions = state.versions},
-                  {});
+                  {.subject = hash});
       break;
     case MergeAction::suspect:
       apply_suspect(

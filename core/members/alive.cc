@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/place.h"
+#include "core/base/short_bytes.h"
 #include "core/members/status.h"
 #include "core/node/broadcast.h"
 #include "core/node/health.h"
@@ -50,15 +51,22 @@ std::string_view why_not_moved(const AliveFacts& facts, const SwimOptions& swim)
   return "the member has failed and not left: it may move once the dead are forgotten";
 }
 
+// A row outlives memberlist's memory of the dead, for as long as a round of probes takes.
+bool reclaim_due(const Node& node, Instant now, Slot slot) {
+  const Duration reclaim = node.options.swim.dead_node_reclaim_time;
+  const Duration dead_for = now - node.members.state_changed(slot);
+  return dead_for > node.options.swim.gossip_to_the_dead_time ||
+         (reclaim.count() > 0 && dead_for > reclaim);
+}
+
 // Gives an unknown member a row, if it has none, and a place in the node list; no_slot when the
 // table is full.
-Slot enlist(Node& node, Instant now, NameHash hash, std::string_view name, Slot row) {
+Slot enlist(Node& node, NameHash hash, std::string_view name, Slot row) {
   if (row == no_slot) row = node.members.insert(hash, name);
   if (row == no_slot) return no_slot;
   node.members.listed(row) = true;
   node.members.state(row) = MemberState::dead;
   node.members.incarnation(row) = Incarnation{0};
-  node.members.set_state_changed(row, now);
   node.peers.insert(node.rng, row);
   return row;
 }
@@ -76,23 +84,41 @@ void note_known(Node& node, NameHash hash, const AliveFacts& facts, const AliveO
   }
 }
 
-void carry_out(Node& node, Instant now, Slot slot, const Alive& alive, const Versions& versions,
-               const Endpoint& at, const AliveOrigin& origin) {
-  const RowDigest digest(node, slot);
+// As we understood it: unknown fields and versions vanish, a missing port is filled in. That is
+// nearly always how it came.
+Bytes to_pass_on(const Alive& alive, const Versions& versions, const Endpoint& at,
+                 const AliveOrigin& origin, MutableBytes room) {
+  const std::size_t numbers = versions_bytes + (versions.abilities != 0 ? 1 : 0);
+  if (origin.canonical && alive.port == at.port && alive.versions.size() == numbers) {
+    return origin.message;
+  }
+  Writer out(room);
+  encode(Alive{.incarnation = alive.incarnation,
+               .node = alive.node,
+               .address = alive.address,
+               .port = at.port,
+               .meta = alive.meta,
+               .versions = alive.versions.first(numbers)},
+         out);
+  CHECK(out.ok());  // names and metadata are bounded when they come in
+  return out.written();
+}
+
+void carry_out(Node& node, Instant now, Slot slot, NameHash hash, const Alive& alive,
+               const Versions& versions, const Endpoint& at, const AliveOrigin& origin) {
+  const RowDigest digest(node, slot, hash);
   const MemberState before = node.members.state(slot);
-  const bool meta_changed = !equal(node.members.meta(slot), alive.meta);
-  // Sent on as we understood it: unknown fields and versions vanish, a missing port is filled in.
-  Alive passed_on = alive;
-  passed_on.port = at.port;
-  passed_on.address = at.address.bytes();
-  passed_on.versions = alive.versions.first(versions_bytes + (versions.abilities != 0 ? 1 : 0));
+  const bool meta_changed = !equal_short(node.members.meta(slot), alive.meta);
+  std::array<std::byte, 4096> room;
+  const Bytes passed_on = origin.quiet ? Bytes{} : to_pass_on(alive, versions, at, origin, room);
   if (!origin.quiet) {
     // What ends a suspicion, or takes back a death, is urgent. So is a claim to a name that others
     // may have: it goes out in full.
     const bool unheard_of = node.members.incarnation(slot) == Incarnation{0};
     const bool changed = before == MemberState::alive && meta_changed;
     const bool by_id = changed || (unheard_of && origin.bootstrap == nullptr);
-    (by_id ? broadcast_by_id : broadcast<Alive>)(node, subject_of(slot), passed_on, origin.ticket);
+    node.broadcasts.enqueue(subject_of(slot), passed_on, origin.ticket);
+    if (by_id) let_go_by_id(node, subject_of(slot));
     // The row may have been forgotten and taken anew since it failed; Serf remembers.
     if (before == MemberState::dead &&
         (!unheard_of || node.serf.status(slot) == MemberStatus::failed)) {
@@ -100,10 +126,9 @@ void carry_out(Node& node, Instant now, Slot slot, const Alive& alive, const Ver
     }
   }
 
-  {
+  if (before != MemberState::alive || node.members.versions(slot) != versions) {
     const LiveRow live(node, slot);
-    // Mostly the same: memory that is not written need not be fetched to be.
-    if (node.members.versions(slot) != versions) node.members.versions(slot) = versions;
+    node.members.versions(slot) = versions;
     node.members.state(slot) = MemberState::alive;
   }
   node.members.incarnation(slot) = alive.incarnation;
@@ -111,7 +136,8 @@ void carry_out(Node& node, Instant now, Slot slot, const Alive& alive, const Ver
   if (meta_changed && !node.members.set_meta(slot, alive.meta)) {
     refuse_meta(node, now, alive);
     // We could not tell anybody who asks.
-    if (!origin.quiet && origin.ticket == 0) broadcast(node, subject_of(slot), passed_on);
+    if (!origin.quiet && origin.ticket == 0)
+      node.broadcasts.enqueue(subject_of(slot), passed_on, 0);
   }
   if (before != MemberState::alive) {
     node.members.set_state_changed(slot, now);
@@ -175,7 +201,8 @@ void refute(Node& node, Instant now, Hosted& member, Incarnation accused) {
 }
 
 void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin& origin) {
-  const NameHash hash = hash_name(alive.node);
+  const NameHash hash = origin.subject != NameHash{} ? origin.subject : hash_name(alive.node);
+  DCHECK(hash == hash_name(alive.node));
   if (node.wanted_members.size() > 0) {
     node.wanted_members.forget(EventId{to_number(hash)}, to_number(alive.incarnation));
   }
@@ -207,7 +234,8 @@ void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin&
   // Whom we do not understand would keep us from exchanging states with everybody else. What is
   // said about ourselves must be answered, whatever it is.
   const Versions versions = versions_in(alive.versions);
-  if (self == nullptr && !versions_overlap(node.options.versions, versions)) {
+  if (self == nullptr && !same_protocols(node.options.versions, versions) &&
+      !versions_overlap(node.options.versions, versions)) {
     return report_ignored(node, now, alive, "versions do not overlap with ours");
   }
   AliveFacts facts{.exists = slot && node.members.listed(*slot),
@@ -220,11 +248,7 @@ void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin&
     facts.stored = node.members.incarnation(*slot);
     facts.state = node.members.state(*slot);
     facts.address_differs = !same_place(node.members.endpoint(*slot), at);
-    // A row outlives memberlist's memory of the dead, for as long as a round of probes takes.
-    const Duration reclaim = node.options.swim.dead_node_reclaim_time;
-    const Duration dead_for = now - node.members.state_changed(*slot);
-    facts.reclaim_due = dead_for > node.options.swim.gossip_to_the_dead_time ||
-                        (reclaim.count() > 0 && dead_for > reclaim);
+    facts.reclaim_due = facts.address_differs && reclaim_due(node, now, *slot);
     facts.same_content = facts.is_self && node.members.endpoint(*slot) == at &&
                          equal(node.members.meta(*slot), alive.meta) &&
                          same_protocols(versions, node.members.versions(*slot));
@@ -254,7 +278,7 @@ void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin&
       break;
   }
   if (!facts.exists) {
-    const Slot row = enlist(node, now, hash, alive.node, slot.value_or(no_slot));
+    const Slot row = enlist(node, hash, alive.node, slot.value_or(no_slot));
     if (row == no_slot) return refuse_member(node, now, alive);
     slot = row;
   }
@@ -264,7 +288,7 @@ void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin&
     node.suspicions.forget(*slot);
     node.wheel.cancel(node.suspicion_timer(*slot));
   }
-  carry_out(node, now, *slot, alive, versions, at, origin);
+  carry_out(node, now, *slot, hash, alive, versions, at, origin);
   note_known(node, hash, facts, origin);
 }
 

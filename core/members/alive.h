@@ -15,8 +15,10 @@ struct AliveOrigin {
       nullptr;             // datagrams only: their source is checked against the allow list
   Ticket ticket = 0;       // bootstrap: who waits for the broadcast
   bool quiet = false;      // not gossiped on
+  bool canonical = false;  // the message has these fields and no others, as Go lays them out
   Bytes message;           // datagrams only: as it came, type byte first
   KnownAlives::Sum sum{};  // of the message, if somebody has taken it
+  NameHash subject{};      // of the name, if somebody has taken it
 };
 
 void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin& origin);

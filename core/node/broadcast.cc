@@ -62,10 +62,6 @@ std::size_t fill_events(Node& node, CompoundBuilder& builder, std::size_t bytes_
 
 }  // namespace
 
-Subject subject_of(Slot slot) {
-  return Subject{static_cast<std::uint32_t>(slot)};
-}
-
 Subject refutation_subject(const Node& node, const Hosted& member) {
   return Subject{node.members.capacity() + to_number(member.id)};
 }

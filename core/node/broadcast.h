@@ -10,7 +10,9 @@ namespace starling {
 
 // memberlist names a broadcast after its subject, so that the newest statement about a member
 // replaces the older ones; refutations have a name of their own (section 10.5).
-Subject subject_of(Slot slot);
+constexpr Subject subject_of(Slot slot) {
+  return Subject{to_number(slot)};
+}
 Subject refutation_subject(const Node& node, const Hosted& member);
 
 // Encodes and queues a statement about a member. `ticket` as in Waiters; 0: nobody waits.

@@ -20,15 +20,11 @@ bool strangers_about(const Node& node) {
 
 }  // namespace
 
-void broadcast_by_id(Node& node, Subject subject, const Alive& alive, Ticket ticket) {
+void let_go_by_id(Node& node, Subject subject) {
+  const MutableBytes queued = node.broadcasts.about(subject);
   // Who has no digests is not told ids, and could not answer.
-  if (!node.sync) return broadcast(node, subject, alive, ticket);
-  std::array<std::byte, 4096> room;
-  Writer out(room);
-  encode(alive, out);
-  CHECK(out.ok());  // names and metadata are bounded when they come in
-  room.front() = by_id_mark;
-  node.broadcasts.enqueue(subject, out.written(), ticket);
+  if (!node.sync || queued.empty()) return;
+  queued.front() = by_id_mark;
   node.news_by_id = kin_about(node) > 0;
 }
 

@@ -18,8 +18,8 @@
 
 namespace starling {
 
-// Queues an alive message whose id is enough for members of our kind; otherwise as broadcast().
-void broadcast_by_id(Node& node, Subject subject, const Alive& alive, Ticket ticket = 0);
+// The id of the alive message that was just queued about the subject is enough for our kind.
+void let_go_by_id(Node& node, Subject subject);
 
 // Of a message in the queue: whether it was queued so, and the message as others take it. Valid
 // until the next call.

@@ -12,11 +12,6 @@ bool counts(const Node& node, Slot slot) {
   return members.occupied(slot) && members.listed(slot) && is_digested(members.state(slot));
 }
 
-void mark_texts(const Node& node, Slot slot, std::optional<TextMarks>& texts) {
-  const std::string_view name = node.members.name(slot);
-  texts.emplace(node.sync->digest.key(), hash_name(name), name, node.members.meta(slot));
-}
-
 DigestMark mark_with(const Node& node, Slot slot, const TextMarks& texts) {
   return mark_of(node.sync->digest.key(), texts,
                  {.incarnation = node.members.incarnation(slot),
@@ -27,9 +22,10 @@ DigestMark mark_with(const Node& node, Slot slot, const TextMarks& texts) {
 
 }  // namespace
 
-RowDigest::RowDigest(Node& node, Slot slot)
+[[gnu::flatten]] RowDigest::RowDigest(Node& node, Slot slot, NameHash hash)
     : node_(node),
       slot_(slot),
+      hash_(hash),
       watches_(node.sync && node.sync->watched != slot),
       outer_(watches_ ? std::exchange(node.sync->watched, slot) : no_slot),
       before_(watches_ ? mark() : DigestMark{}) {}
@@ -37,12 +33,15 @@ RowDigest::RowDigest(Node& node, Slot slot)
 DigestMark RowDigest::mark() {
   if (!counts(node_, slot_)) return {};
   const std::uint32_t as_of = node_.members.text_changes();
-  if (!texts_ || texts_as_of_ != as_of) mark_texts(node_, slot_, texts_);
+  if (!texts_ || texts_as_of_ != as_of) {
+    texts_.emplace(node_.sync->digest.key(), hash_, node_.members.name(slot_),
+                   node_.members.meta(slot_));
+  }
   texts_as_of_ = as_of;
   return mark_with(node_, slot_, *texts_);
 }
 
-RowDigest::~RowDigest() {
+[[gnu::flatten]] RowDigest::~RowDigest() {
   if (!watches_) return;
   node_.sync->watched = outer_;
   const DigestMark after = mark();
@@ -61,9 +60,7 @@ RowDigest::~RowDigest() {
 
 DigestMark mark_of_row(const Node& node, Slot slot) {
   if (!counts(node, slot)) return {};
-  std::optional<TextMarks> texts;
-  mark_texts(node, slot, texts);
-  return mark_with(node, slot, *texts);
+  return mark_of(node.sync->digest.key(), record_of(node, slot));
 }
 
 MemberRecord record_of(const Node& node, Slot slot) {

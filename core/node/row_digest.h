@@ -13,7 +13,9 @@ namespace starling {
 
 class RowDigest {
  public:
-  RowDigest(Node& node, Slot slot);
+  RowDigest(Node& node, Slot slot) : RowDigest(node, slot, node.members.hash(slot)) {}
+  // For who has the hash of the row's name at hand.
+  RowDigest(Node& node, Slot slot, NameHash hash);
   ~RowDigest();
   RowDigest(const RowDigest&) = delete;
   RowDigest& operator=(const RowDigest&) = delete;
@@ -23,6 +25,7 @@ class RowDigest {
 
   Node& node_;
   const Slot slot_;
+  const NameHash hash_;
   const bool watches_;
   const Slot outer_;
   std::optional<TextMarks> texts_;  // of the row as it was marked last

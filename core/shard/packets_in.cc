@@ -8,6 +8,7 @@
 #include "core/members/alive.h"
 #include "core/members/dead.h"
 #include "core/members/suspect.h"
+#include "core/node/broadcast.h"
 #include "core/node/route.h"
 #include "core/rounds/probe.h"
 #include "core/shard/user_messages.h"
@@ -50,6 +51,21 @@ void apply_decoded(Node& node, Instant now, const Endpoint& from, const Decoded<
   report_fault(node, now, TraceKind::message_dropped, from, message.error());
 }
 
+// Most of gossip comes through here.
+void apply_alive_message(Node& node, Instant now, const Parcel& parcel, const Endpoint& from) {
+  const Bytes body = parcel.message.subspan(1);
+  Alive usual;
+  const AliveOrigin origin{.sender = &from,
+                           .canonical = read_canonical_alive(body, usual),
+                           .message = parcel.message,
+                           .sum = parcel.sum,
+                           .subject = parcel.subject};
+  if (origin.canonical) return apply_alive(node, now, usual, origin);
+  apply_decoded(node, now, from, decode_alive(body, node.decode_scratch), [&](const Alive& alive) {
+    apply_alive(node, now, alive, {.sender = &from, .message = parcel.message, .sum = parcel.sum});
+  });
+}
+
 }  // namespace
 
 void apply_message(Node& node, Instant now, const Parcel& parcel, const Endpoint& from) {
@@ -82,9 +98,7 @@ void apply_message(Node& node, Instant now, const Parcel& parcel, const Endpoint
       return apply_decoded(node, now, from, decode_suspect(body, scratch),
                            [&](const Suspect& suspect) { apply_suspect(node, now, suspect); });
     case MessageType::alive:
-      return apply_decoded(node, now, from, decode_alive(body, scratch), [&](const Alive& alive) {
-        apply_alive(node, now, alive, {.sender = &from, .message = message, .sum = parcel.sum});
-      });
+      return apply_alive_message(node, now, parcel, from);
     case MessageType::dead:
       return apply_decoded(node, now, from, decode_dead(body, scratch),
                            [&](const Dead& dead) { apply_dead(node, now, dead, 0); });
@@ -119,6 +133,7 @@ bool is_query(Bytes message) {
 
 // Senders put the newest first. What they asked one after another is taken in that order.
 void order_queries(Node& node, std::span<Parcel> parcels) {
+  if (std::ranges::count_if(parcels, is_query, &Parcel::message) < 2) return;
   std::array<std::pair<LamportTime, Bytes>, messages_ahead> queries;
   std::size_t count = 0;
   for (const Parcel& parcel : parcels) {
@@ -127,7 +142,6 @@ void order_queries(Node& node, std::span<Parcel> parcels) {
     const auto query = decode_query(parcel.message.subspan(2), node.decode_scratch);
     queries[count++] = {query ? query->time : LamportTime{}, parcel.message};
   }
-  if (count < 2) return;
   std::ranges::sort(std::span(queries).first(count), {}, &std::pair<LamportTime, Bytes>::first);
   const std::pair<LamportTime, Bytes>* next = queries.data();
   for (Parcel& parcel : parcels) {
@@ -143,7 +157,8 @@ void fetch_rows(const Node& node, std::span<const Parcel> parcels) {
   }
   for (const Parcel& parcel : parcels) {
     if (parcel.subject == NameHash{}) continue;
-    node.members.prefetch_row(parcel.subject);
+    const Slot row = node.members.prefetch_row(parcel.subject);
+    if (row != no_slot) node.broadcasts.prefetch(subject_of(row));
     if (node.sync) node.sync->digest.prefetch(parcel.subject);
     if (shared && parcel.sum != KnownAlives::Sum::none) {
       node.view->known->prefetch_to_note(parcel.subject);
@@ -253,6 +268,14 @@ std::size_t keep_modest(std::span<Bytes> messages, std::size_t bytes) {
   return kept;
 }
 
+// A device or another core has written it, and its messages are found by jumping through it.
+void fetch_datagram(Bytes datagram) {
+  constexpr std::size_t bytes_max = 2'048;
+  for (std::size_t at = 0; at < std::min(datagram.size(), bytes_max); at += cache_line_bytes) {
+    __builtin_prefetch(datagram.data() + at);
+  }
+}
+
 void apply_packet(Node& node, Instant now, const RxPacket& packet) {
   ++node.counters.packets_in;
   node.counters.bytes_in += packet.bytes.size();
@@ -288,7 +311,7 @@ void apply_packet(Node& node, Instant now, const RxPacket& packet) {
 
 void apply_parcels(Node& node, Instant now, const Endpoint& from, std::span<Parcel> parcels) {
   fetch_rows(node, parcels);
-  if (parcels.size() > 1) order_queries(node, parcels);
+  order_queries(node, parcels);
   for (const Parcel& parcel : parcels) apply_message(node, now, parcel, from);
 }
 
@@ -296,8 +319,8 @@ std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> pac
   std::size_t taken = 0;
   for (const RxPacket& packet : packets) {
     if (node.out.packets_left() < node.out.packets_reserved() + replies_usual) break;
+    if (++taken < packets.size()) fetch_datagram(packets[taken].bytes);
     apply_packet(node, now, packet);
-    ++taken;
   }
   return taken;
 }

@@ -21,7 +21,7 @@ class AllowList {
   // Adds a network like "10.0.0.0/8" or "fd00::/8". False: not a network, or the list is full.
   bool add(std::string_view cidr);
 
-  bool allows(const IpAddress& address) const;
+  bool allows(const IpAddress& address) const { return empty() || lists(address); }
   bool empty() const { return count_ == 0; }
   std::size_t size() const { return count_; }
 
@@ -30,6 +30,7 @@ class AllowList {
     IpAddress base;  // 4 or 16 bytes, host bits zero
     std::uint8_t bits = 0;
   };
+  bool lists(const IpAddress& address) const;
   static std::optional<Network> parse(std::string_view cidr);
   static bool contains(const Network& network, const IpAddress& address);
 

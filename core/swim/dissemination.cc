@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstring>
 
 namespace starling {
 namespace {
@@ -47,7 +48,7 @@ std::size_t Dissemination::footprint(const DisseminationLimits& limits) {
   return sum.total();
 }
 
-void Dissemination::enqueue(Subject subject, Bytes message, std::uint32_t ticket) {
+[[gnu::flatten]] void Dissemination::enqueue(Subject subject, Bytes message, std::uint32_t ticket) {
   CHECK(!fetching_);
   if (subject != no_subject) {
     const std::uint32_t older = update_about_[static_cast<std::size_t>(subject)];
@@ -99,7 +100,8 @@ void Dissemination::enqueue(Subject subject, Bytes message, std::uint32_t ticket
 void Dissemination::renew(std::uint32_t update, Bytes message, std::uint32_t ticket) {
   Update& renewed = update_at(update);
   report(renewed.ticket);
-  std::ranges::copy(message, slab_.edit(renewed.message).begin());
+  if (!message.empty())
+    std::memcpy(slab_.edit(renewed.message).data(), message.data(), message.size());
   renewed.id = id_next_++;
   renewed.ticket = ticket;
   renewed.transmits = 0;

@@ -99,10 +99,14 @@ class Dissemination {
   // Exact to a millisecond, up to 49 days. A step for each length that is in use.
   Duration oldest_age() const;
 
+  // For batches: fetches what enqueue reads first.
+  void prefetch(Subject subject) const {
+    __builtin_prefetch(&update_about_[static_cast<std::size_t>(subject)]);
+  }
   // What is queued about a subject, empty: nothing. Valid until the next change.
-  Bytes about(Subject subject) const {
+  MutableBytes about(Subject subject) {
     const std::uint32_t update = update_about_[static_cast<std::size_t>(subject)];
-    return update == nil ? Bytes{} : slab_.get(update_at(update).message);
+    return update == nil ? MutableBytes{} : slab_.edit(update_at(update).message);
   }
 
   // Drops the last in order until at most `keep` remain.

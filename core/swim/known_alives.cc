@@ -1,7 +1,5 @@
 #include "core/swim/known_alives.h"
 
-#include <bit>
-
 namespace starling {
 
 std::size_t KnownAlives::lines_for(std::uint32_t members_max) {
@@ -21,6 +19,7 @@ bool KnownAlives::contains(NameHash subject, Sum message) const {
   const std::uint64_t place = key_.of(subject);
   const Print wanted = print_of(place, message);
   bool found = false;
+#pragma GCC unroll 8
   for (Print& print : line_of(place).prints) {
     found |= load(print) == wanted;
   }
@@ -32,17 +31,18 @@ void KnownAlives::note(NameHash subject, Sum message) {
   const Print fresh = print_of(place, message);
   Line& line = line_of(place);
   // Nobody can foretell where in the line it lies, so there is no branch to foretell.
-  std::uint32_t same = 0, unused = 0;
-  for (std::uint32_t i = 0; i < prints_per_line; ++i) {
-    const Print known = load(line.prints[i]);
-    const bool is_free = known == 0;
-    unused |= std::uint32_t{is_free} << i;
-    same |= std::uint32_t{!is_free && ((known ^ fresh) & owner_bits) == 0} << i;
-  }
+  const auto last_of = [&](std::uint16_t owner, std::size_t otherwise) {
+#pragma GCC unroll 8
+    for (std::size_t i = 0; i < prints_per_line; ++i) {
+      const bool same = static_cast<std::uint16_t>(load(line.prints[i])) == owner;
+      otherwise = __builtin_expect_with_probability(same, true, 0.5) ? i : otherwise;
+    }
+    return otherwise;
+  };
   // The member's last one gives way, or else a free place, or else anybody's.
-  const std::uint32_t anybody = 1u << (fresh >> 61);
-  const std::uint32_t chosen = same != 0 ? same : unused != 0 ? unused : anybody;
-  store(line.prints[static_cast<std::size_t>(std::countr_zero(chosen))], fresh);
+  std::size_t chosen = last_of(static_cast<std::uint16_t>(fresh), prints_per_line);
+  if (chosen == prints_per_line) chosen = last_of(0, fresh >> 61);
+  store(line.prints[chosen], fresh);
 }
 
 void KnownAlives::forget(NameHash subject) {

@@ -51,8 +51,9 @@ std::size_t MemberTable::footprint(std::uint32_t members_max, std::size_t slab_b
 
 Slot MemberTable::insert(NameHash hash, std::string_view name) {
   DCHECK(!find(hash, name));
-  const Slot slot = taken_.lowest_free();
-  if (slot == no_slot) return no_slot;
+  if (size_ == capacity()) return no_slot;
+  // A table that only grows has no holes to look for.
+  const Slot slot = size_ == slots_end_ ? Slot{size_} : taken_.lowest_free();
   const SlabRef stored_name = names_.put(as_bytes(name));
   if (stored_name == SlabRef::none) return no_slot;
 

@@ -17,6 +17,7 @@
 #include "core/base/bucket.h"
 #include "core/base/hash.h"
 #include "core/base/instant_column.h"
+#include "core/base/short_bytes.h"
 #include "core/base/slab.h"
 #include "core/base/time.h"
 #include "core/swim/bucket_lists.h"
@@ -37,7 +38,7 @@ class MemberTable {
 
   std::optional<Slot> find(NameHash hash, std::string_view name) const {
     const Slot slot = index_.find(hash, name, [&](const NameIndex::Entry& entry) {
-      return as_text(names_.get(entry.name)) == name;
+      return equal_short(names_.get(entry.name), as_bytes(name));
     });
     if (slot == no_slot) return std::nullopt;
     return slot;
@@ -46,10 +47,11 @@ class MemberTable {
   std::optional<Slot> find(NameHash hash) const;
   // For batches: hash all, prefetch all, prefetch_row all, then find.
   void prefetch(NameHash hash) const { index_.prefetch(hash); }
-  void prefetch_row(NameHash hash) const {
-    bool found = false;
+  // Returns the row that it seems to be, or no_slot.
+  Slot prefetch_row(NameHash hash) const {
+    Slot found = no_slot;
     index_.prefetch_matches(hash, [&](const NameIndex::Entry& entry) {
-      found = true;
+      found = entry.slot;
       const std::size_t row = index_of(entry.slot);
       names_.prefetch(entry.name);
       __builtin_prefetch(&state_[row]);
@@ -57,9 +59,11 @@ class MemberTable {
       __builtin_prefetch(&endpoint_[row]);
       __builtin_prefetch(&versions_[row]);
       __builtin_prefetch(&meta_[row]);
-      state_changed_.prefetch(row);
+      __builtin_prefetch(&name_[row]);
+      __builtin_prefetch(&listed_[row]);
     });
-    if (!found) buckets_.prefetch(bucket_of(hash));  // it seems to be new
+    if (found == no_slot) buckets_.prefetch(bucket_of(hash));
+    return found;
   }
 
   // A new row: state dead, incarnation 0, versions all zero, no endpoint, not listed, no meta (what

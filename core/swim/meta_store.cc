@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "core/base/hash.h"
+#include "core/base/short_bytes.h"
 #include "wire/base/check.h"
 
 namespace starling {
@@ -38,7 +39,7 @@ SlabRef MetaStore::put(Bytes meta) {
   for (Place& place : bucket(hash)) {
     if (place.ref == SlabRef::none) {
       if (free == nullptr) free = &place;
-    } else if (place.hash == tag && equal(get(place.ref), meta)) {
+    } else if (place.hash == tag && equal_short(get(place.ref), meta)) {
       set_users(place.ref, users_of(place.ref) + 1);
       return place.ref;
     }

@@ -100,7 +100,9 @@ class NameIndex {
   static std::uint32_t matches(const Group& group, std::uint8_t tag) {
 #ifdef __SSE2__
     const __m128i tags = _mm_load_si128(reinterpret_cast<const __m128i*>(&group));
-    const __m128i equal = _mm_cmpeq_epi8(tags, _mm_set1_epi8(static_cast<char>(tag)));
+    // As a word: a byte may go through memory, and is then waited for.
+    const __m128i equal =
+        _mm_cmpeq_epi8(tags, _mm_set1_epi32(static_cast<int>(tag * 0x0101'0101u)));
     return static_cast<std::uint32_t>(_mm_movemask_epi8(equal)) & all_tags;
 #else
     return matches_portable(group, tag);

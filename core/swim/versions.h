@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <cstring>
 #include <optional>
 
 #include "wire/base/types.h"
@@ -24,21 +25,18 @@ constexpr bool speaks_rumours(const Versions& versions) {
   return (versions.abilities & ability_rumours) != 0;
 }
 // Whether they are the same to Go.
-constexpr bool same_protocols(const Versions& one, Versions other) {
-  other.abilities = one.abilities;
-  return one == other;
+inline bool same_protocols(const Versions& one, const Versions& other) {
+  return std::memcmp(&one, &other, versions_bytes) == 0;
 }
 
 // The numbers in wire order, of which there must be six. Those after the seventh are ignored.
 inline Versions versions_in(Bytes wire) {
-  const auto number = [&](std::size_t at) { return std::to_integer<std::uint8_t>(wire[at]); };
-  return {.protocol_min = number(0),
-          .protocol_max = number(1),
-          .protocol_current = number(2),
-          .delegate_min = number(3),
-          .delegate_max = number(4),
-          .delegate_current = number(5),
-          .abilities = wire.size() > versions_bytes ? number(6) : std::uint8_t{0}};
+  static_assert(offsetof(Versions, abilities) == versions_bytes);
+  Versions versions;
+  std::memcpy(static_cast<void*>(&versions), wire.data(), versions_bytes);
+  if (wire.size() > versions_bytes)
+    versions.abilities = std::to_integer<std::uint8_t>(wire[versions_bytes]);
+  return versions;
 }
 // The same; nothing when there are fewer.
 inline std::optional<Versions> read_versions(Bytes wire) {

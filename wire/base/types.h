@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -99,8 +100,11 @@ class IpAddress {
   Bytes bytes() const { return Bytes(octets_).first(size_); }
   bool empty() const { return size_ == 0; }
   friend bool operator==(const IpAddress& one, const IpAddress& other) {
-    // Octets that do not count are zeros.
-    return std::memcmp(&one, &other, sizeof one) == 0;
+    // Octets that do not count are zeros. By words: where the compiler takes a branch for rare it
+    // would call memcmp.
+    using Words = std::array<std::uint64_t, 2>;
+    const auto a = std::bit_cast<Words>(one.octets_), b = std::bit_cast<Words>(other.octets_);
+    return ((a[0] ^ b[0]) | (a[1] ^ b[1])) == 0 && one.size_ == other.size_;
   }
   friend auto operator<=>(const IpAddress&, const IpAddress&) = default;
 

@@ -65,6 +65,17 @@ TEST(SwimAlive, PassesOnSixBytesOfVersionsHoweverManyCome) {
   EXPECT_GT(passed_on, 0u);
 }
 
+TEST(SwimAlive, PassesOnNothingThatStandsBehindTheMessage) {
+  LoneNode node = node_named("me");
+  std::array<std::byte, 1'024> room{};
+  Writer out(room);
+  encode(Peer{.name = "peer"}.alive(1), out);
+  node.receive(room);
+  node.advance(1s);
+  EXPECT_GT(std::ranges::count(node.take_messages(MessageType::alive), to_vector(out.written())),
+            0);
+}
+
 // Whatever a member is called and says, statements about it fit into every room they pass.
 TEST(SwimAlive, TheLongestStatementsArePassedOn) {
   EngineOptions options = LoneNode::options_named("me");
