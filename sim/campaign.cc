@@ -32,6 +32,15 @@ LatencyModel draw_latency(Random& random) {
   }
 }
 
+void switch_everything_on(WorldOptions& world) {
+  world.encrypted = world.compress = true;
+  world.label = "cluster-a";
+  if (world.guests == 0) world.guests = 2;
+  if (!world.swim.detect_others) world.swim.detect_others.within = seconds(3);
+  // Not both: Serf's members hand over their list by a stream alone.
+  if (world.strangers == 0) world.streamless = 0.5;
+}
+
 std::string describe(const WorldOptions& options) {
   const SwimOptions& swim = options.swim;
   std::string text = std::to_string(options.nodes) + " nodes, ";
@@ -114,8 +123,8 @@ class Run {
 
   void chaos() {
     const Duration length = random_.between(Duration(seconds(20)), Duration(seconds(120)));
-    FaultPlan plan =
-        draw_plan(Random(result_.seed).fork("plan"), nodes(), length, options_.without);
+    FaultPlan plan = draw_plan(Random(result_.seed).fork("plan"), nodes(), length, options_.without,
+                               options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
     Chaos chaos(world_, questions_, std::move(plan));
     world_.run_until(world_.now() + length + milliseconds(1));
@@ -325,6 +334,7 @@ WorldOptions draw_world(std::uint64_t seed, const RunOptions& options) {
   }
   // Members that left are forgotten soon in half of the runs, so that Serf's reaper has work.
   if (random.chance(0.5)) world.serf.tombstone_timeout = seconds(30);
+  if (options.everything) switch_everything_on(world);
   return world;
 }
 

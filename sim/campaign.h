@@ -20,6 +20,7 @@ struct RunOptions {
   FaultMask without;                 // kinds of fault left out
   std::optional<std::size_t> nodes;  // instead of the seed's own choice
   std::uint32_t lanes = 1;           // of every node
+  bool everything = false;           // features and kinds of fault are not drawn: all are on
 };
 
 struct RunResult {

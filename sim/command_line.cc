@@ -50,6 +50,7 @@ std::string_view usage() {
          "                      partition crash power_loss pause stall slow_streams stream_loss\n"
          "                      leave set_meta user_event force_leave query move host\n"
          "                      rotate_keys claim odd_message slow_owner\n"
+         "  --everything        every feature and every kind of fault in each seed\n"
          "  --nodes N           instead of what the seed draws; for measurements 64\n"
          "  --quiet             no line per seed\n"
          "  --demand-all        fail when a kind of fault or behaviour was never seen\n"
@@ -72,6 +73,10 @@ std::expected<CommandLine, std::string> read_command_line(
     if (argument == "--help" || argument == "-h") return CommandLine{};
     if (argument == "--quiet") {
       line.quiet = true;
+      continue;
+    }
+    if (argument == "--everything") {
+      line.run.everything = true;
       continue;
     }
     if (argument == "--demand-all") {
@@ -117,16 +122,16 @@ std::expected<CommandLine, std::string> read_command_line(
       line.first_seed = line.probe.first_seed = line.stalls.seed = *number;
     } else if (argument == "--nodes") {
       if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes: 2 to 4096");
-      line.nodes = line.probe.nodes = line.stalls.nodes = *number;
+      line.run.nodes = line.probe.nodes = line.stalls.nodes = *number;
     } else if (argument == "--lanes") {
       if (*number < 1 || *number > lanes_max) return std::unexpected("--lanes: 1 to 32");
-      line.lanes = line.probe.lanes = line.stalls.lanes = static_cast<std::uint32_t>(*number);
+      line.run.lanes = line.probe.lanes = line.stalls.lanes = static_cast<std::uint32_t>(*number);
     } else if (argument == "--repeat") {
       line.probe.repeats = *number;
     } else if (argument == "--victims") {
       line.probe.victims = *number;
     } else if (argument == "--without") {
-      if (!read_kinds(value, line.without)) {
+      if (!read_kinds(value, line.run.without)) {
         return std::unexpected("no such kind of fault: " + std::string(value));
       }
     } else if (argument == "--profile") {

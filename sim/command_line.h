@@ -5,12 +5,11 @@
 
 #include <cstdint>
 #include <expected>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
-#include "sim/faults.h"
+#include "sim/campaign.h"
 #include "sim/probe.h"
 #include "sim/stalls.h"
 
@@ -24,9 +23,7 @@ struct CommandLine {
   std::uint64_t first_seed = 1;  // campaign: this one and the next ones
   bool quiet = false;            // campaign: no line per seed
   bool demand_all = false;       // campaign: fail when something was never exercised
-  FaultMask without;
-  std::optional<std::size_t> nodes;
-  std::uint32_t lanes = 1;
+  RunOptions run;
   ProbeOptions probe;
   StallOptions stalls;
   std::string json;  // probes: the file; empty: standard output

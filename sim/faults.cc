@@ -148,12 +148,13 @@ std::vector<FaultPlan::Change> FaultPlan::changes() const {
   return changes;
 }
 
-FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without) {
+FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
+                    bool every_kind) {
   FaultPlan plan;
   for (std::size_t i = 0; i < fault_kinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
     Random own = random.fork(to_text(kind));
-    const bool on = own.chance(0.55);
+    const bool on = own.chance(0.55) || every_kind;
     const std::uint64_t episodes = own.between(1, episodes_max(kind));
     for (std::uint64_t episode = 0; episode < episodes; ++episode) {
       Fault fault = draw_fault(kind, own, nodes, length);

@@ -75,7 +75,8 @@ struct FaultPlan {
   std::vector<Change> changes() const;
 };
 
-// `without` takes kinds away from what the seed's own mask allows.
-FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without);
+// `without` takes kinds away from what the seed's own mask allows; `every_kind`: it allows all.
+FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
+                    bool every_kind = false);
 
 }  // namespace starling::sim

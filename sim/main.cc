@@ -36,7 +36,8 @@ void print_violations(const RunResult& result) {
   if (result.violations > result.kept.size()) {
     std::printf("  and %zu more\n", result.violations - result.kept.size());
   }
-  std::printf("again: scripts/sim %llu\n", static_cast<unsigned long long>(result.seed));
+  std::printf("again: scripts/sim %llu, with the same options\n",
+              static_cast<unsigned long long>(result.seed));
 }
 
 void print_result(const RunResult& result) {
@@ -50,11 +51,9 @@ void print_result(const RunResult& result) {
 }
 
 int print_trace(const CommandLine& line) {
-  const RunResult result =
-      run_seed(line.seed, {.without = line.without, .nodes = line.nodes, .lanes = line.lanes},
-               [](std::string_view text) {
-                 std::printf("%.*s\n", static_cast<int>(text.size()), text.data());
-               });
+  const RunResult result = run_seed(line.seed, line.run, [](std::string_view text) {
+    std::printf("%.*s\n", static_cast<int>(text.size()), text.data());
+  });
   print_result(result);
   return result.ok() ? 0 : 1;
 }
@@ -65,8 +64,7 @@ int run_campaign(const CommandLine& line) {
   std::uint64_t done = 0;
   for (std::uint64_t seed = line.first_seed; line.seeds == 0 || done < line.seeds; ++seed, ++done) {
     seed_under_way = seed;
-    const RunResult result =
-        run_seed(seed, {.without = line.without, .nodes = line.nodes, .lanes = line.lanes});
+    const RunResult result = run_seed(seed, line.run);
     total.merge(result.report);
     slowest = std::max(slowest, result.converged_after);
     if (!line.quiet || !result.ok()) print_result(result);
@@ -87,11 +85,13 @@ int run_campaign(const CommandLine& line) {
 
 // Leaves out one kind of fault after the other while the seed still fails.
 int reduce(const CommandLine& line) {
-  FaultMask without = line.without;
-  const auto fails = [&](const FaultMask& mask) {
-    seed_under_way = line.seed;
-    return !run_seed(line.seed, {.without = mask, .nodes = line.nodes, .lanes = line.lanes}).ok();
+  FaultMask without = line.run.without;
+  const auto run_without = [&](const FaultMask& mask) {
+    RunOptions options = line.run;
+    options.without = mask;
+    return run_seed(line.seed, options);
   };
+  const auto fails = [&](const FaultMask& mask) { return !run_without(mask).ok(); };
   if (!fails(without)) {
     std::printf("seed %llu does not fail\n", static_cast<unsigned long long>(line.seed));
     return 1;
@@ -104,8 +104,7 @@ int reduce(const CommandLine& line) {
     without = less;
     list += (list.empty() ? "" : ",") + std::string(to_text(static_cast<FaultKind>(i)));
   }
-  const RunResult result =
-      run_seed(line.seed, {.without = without, .nodes = line.nodes, .lanes = line.lanes});
+  const RunResult result = run_without(without);
   print_result(result);
   for (const std::string& fault : result.faults) std::printf("  %s\n", fault.c_str());
   std::printf("still fails with: --without %s\n", list.empty() ? "(nothing)" : list.c_str());

@@ -167,18 +167,6 @@ void SwimChecker::on_timeout(Instant now, NodeId observer, NodeId subject) {
   known.timed_out_at = now;
 }
 
-// Who looks after a member tells it that it has failed in his own name, whoever found out.
-bool SwimChecker::holds_for_dead(std::string_view who, NodeId subject,
-                                 Incarnation incarnation) const {
-  for (std::size_t node = 0; node < nodes_; ++node) {
-    const NodeId observer{static_cast<std::uint16_t>(node)};
-    if (name_of(observer) != who) continue;
-    const View& known = view(observer, subject);
-    return known.listed && gone(known.state) && known.incarnation == incarnation;
-  }
-  return false;
-}
-
 void SwimChecker::on_gone(Instant now, NodeId observer, NodeId subject,
                           const events::Trace& event) {
   View& known = view(observer, subject);
@@ -205,11 +193,12 @@ void SwimChecker::on_gone(Instant now, NodeId observer, NodeId subject,
       }
       declared_.insert(death);
     } else if (!declared_.contains(death) && !unheard_.contains(std::get<0>(death)) &&
-               !holds_for_dead(event.from, subject, incarnation)) {
+               !held_dead_.contains(death)) {
       fault(Rule::dead_without_accuser, now, observer, subject,
             std::string(event.from) + " never declared it dead at " + number(incarnation));
     }
   }
+  held_dead_.emplace(name_of(observer), subject, incarnation);
   known.timed_out = false;
   known.state = left ? MemberState::left : MemberState::dead;
   known.changed = now;

@@ -64,7 +64,6 @@ class SwimChecker {
   void on_suspect(Instant now, NodeId observer, NodeId subject, Incarnation incarnation);
   void on_timeout(Instant now, NodeId observer, NodeId subject);
   void on_gone(Instant now, NodeId observer, NodeId subject, const events::Trace& event);
-  bool holds_for_dead(std::string_view who, NodeId subject, Incarnation incarnation) const;
   void on_reaped(Instant now, NodeId observer, NodeId subject);
   void on_refuted(Instant now, NodeId observer, NodeId subject, Incarnation incarnation);
   bool rises(Instant now, NodeId observer, NodeId subject, Incarnation incarnation);
@@ -84,6 +83,9 @@ class SwimChecker {
   std::set<std::string> unheard_;  // whose own declarations may have been lost, at any time
   // Accuser, accused, incarnation: deaths that a node declared from its own suspicion.
   std::set<std::tuple<std::string, NodeId, Incarnation>> declared_;
+  // The same for what it has believed. It tells that to who has missed it, in its own name, and may
+  // know better by the time that arrives.
+  std::set<std::tuple<std::string, NodeId, Incarnation>> held_dead_;
 };
 
 }  // namespace starling::sim

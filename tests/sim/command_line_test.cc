@@ -26,9 +26,9 @@ TEST(CommandLine, Tasks) {
 TEST(CommandLine, FaultsToLeaveOut) {
   const auto line = read({"3", "--without", "crash,partition"});
   ASSERT_TRUE(line.has_value());
-  EXPECT_TRUE(line->without[static_cast<std::size_t>(FaultKind::crash)]);
-  EXPECT_TRUE(line->without[static_cast<std::size_t>(FaultKind::partition)]);
-  EXPECT_EQ(line->without.count(), 2U);
+  EXPECT_TRUE(line->run.without[static_cast<std::size_t>(FaultKind::crash)]);
+  EXPECT_TRUE(line->run.without[static_cast<std::size_t>(FaultKind::partition)]);
+  EXPECT_EQ(line->run.without.count(), 2U);
 }
 
 TEST(CommandLine, SaysWhatIsWrong) {
