@@ -103,7 +103,7 @@ void Sequencer::take_heads(const Asker& asker, const Heads& heads) {
     behind_ |= more && rival_.name.empty();
     note_reached(head.topic, head.last);
   }
-  if (std::ranges::find(levelled_by_, asker.at) == levelled_by_.end()) {
+  if (levelled_by_.size() < options_.asked && std::ranges::count(levelled_by_, asker.at) == 0) {
     levelled_by_.push_back(asker.at);
   }
 }

@@ -135,7 +135,7 @@ MemberId MemberIds::read(Reader& in) {
 bool is_about_members(Bytes message) {
   constexpr std::size_t first = RumourBody(RumourMembers{}).index();
   return message.size() > 1 && message[0] == std::byte{rumour_message_type} &&
-         std::to_integer<std::size_t>(message[1] & ~std::byte{short_ids_bit}) >= first;
+         (message[1] == std::byte{first} || message[1] == std::byte{first + 1});
 }
 
 Decoded<RumourMessage> decode_rumour(Bytes body) {
@@ -181,6 +181,11 @@ Decoded<RumourMessage> decode_rumour(Bytes body) {
       break;
     case 9:
       message.body = RumourMembersWanted{read_member_ids(in)};
+      break;
+    case 10:
+      message.body = RumourClocks{.asks = read_flag(in, "asks"),
+                                  .members = LamportTime{in.u64()},
+                                  .queries = LamportTime{in.u64()}};
       break;
     default:
       if (in.ok()) in.fail_at(WireFault::unsupported, 0);
@@ -247,6 +252,12 @@ void encode(SyncCookie cookie, const RumourMembers& message, Writer& out) {
 void encode(SyncCookie cookie, const RumourMembersWanted& message, Writer& out) {
   put_head<RumourMembersWanted>(cookie, out);
   out.put(message.ids.raw());
+}
+void encode(SyncCookie cookie, const RumourClocks& message, Writer& out) {
+  put_head<RumourClocks>(cookie, out);
+  out.u8(message.asks ? 1 : 0);
+  out.u64(to_number(message.members));
+  out.u64(to_number(message.queries));
 }
 
 void put_mark(const EventMark& mark, Writer& out) {

@@ -24,6 +24,9 @@
 //   members         name u64, incarnation varint, each
 //                                    we have news of these members
 //   members_wanted  the same         tell us; the incarnations mean nothing
+//   clocks  asks u8, members u64, queries u64
+//                                    what are your Lamport clocks? Or, with the question's cookie:
+//                                    these
 //
 // An id is the 64-bit hash of an event's time, name and payload, and of its stamp; a mark is the
 // event's time after `from`, u16, and its id. An event that somebody wants is sent as any event is.
@@ -192,10 +195,14 @@ struct RumourMembers {
 struct RumourMembersWanted {
   MemberIds ids;
 };
+struct RumourClocks {
+  bool asks = false;
+  LamportTime members{}, queries{};
+};
 // The place in the variant is the kind on the wire: only append.
 using RumourBody =
     std::variant<RumourKnown, RumourWanted, RumourList, RumourSum, RumourAnswer, RumourTaleWanted,
-                 RumourTale, RumourNote, RumourMembers, RumourMembersWanted>;
+                 RumourTale, RumourNote, RumourMembers, RumourMembersWanted, RumourClocks>;
 struct RumourMessage {
   SyncCookie cookie{};
   RumourBody body;
@@ -203,7 +210,7 @@ struct RumourMessage {
 
 // Expects the bytes after the type byte.
 Decoded<RumourMessage> decode_rumour(Bytes body);
-// Whether a message, type byte included, is one of the last two.
+// Whether a message, type byte included, is `members` or `members_wanted`.
 bool is_about_members(Bytes message);
 
 // Each writes the type byte and all of the message; ids and marks may be appended afterwards
@@ -218,6 +225,7 @@ void encode(SyncCookie cookie, const RumourTale& message, Writer& out);
 void encode(SyncCookie cookie, const RumourNote& message, Writer& out);
 void encode(SyncCookie cookie, const RumourMembers& message, Writer& out);
 void encode(SyncCookie cookie, const RumourMembersWanted& message, Writer& out);
+void encode(SyncCookie cookie, const RumourClocks& message, Writer& out);
 void put_mark(const EventMark& mark, Writer& out);
 void put_member_id(const MemberId& id, Writer& out);
 

@@ -342,6 +342,12 @@ struct RumourShown {
   Json operator()(const RumourWanted& message) const {
     return {{"kind", "wanted"}, {"events", shown_ids(message.ids)}};
   }
+  Json operator()(const RumourClocks& message) const {
+    if (message.asks) return {{"kind", "clocks_wanted"}};
+    return {{"kind", "clocks"},
+            {"member_time", to_number(message.members)},
+            {"query_time", to_number(message.queries)}};
+  }
   Json operator()(const RumourList& message) const {
     return {{"kind", "list"},
             {"from", to_number(message.from)},

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/exchange/clocks.h"
 #include "core/exchange/event_trace.h"
 #include "core/exchange/member_news.h"
 #include "core/exchange/notes.h"
@@ -205,6 +206,7 @@ struct RumourIn {
   void operator()(const RumourMembersWanted& message) {
     tell_members(node, {from, cookie}, message);
   }
+  void operator()(const RumourClocks& message) { take_clocks(node, from, cookie, message); }
 
   void compare_older(const RumourList& theirs);
   void end_past(const RumourList& theirs);

@@ -1,4 +1,5 @@
 core_sources += files(
+  'clocks.cc',
   'event_ids.cc',
   'event_repair.cc',
   'event_trace.cc',

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/digest/answer.h"
+#include "core/exchange/clocks.h"
 #include "core/exchange/event_ids.h"
 #include "core/exchange/gone.h"
 #include "core/exchange/node_records.h"
@@ -100,7 +101,11 @@ void exchange_events(Node& node, Instant now, const Endpoint& peer, std::uint32_
 
 void begin_exchange(Node& node, Instant now, const Endpoint& peer, SyncCookie cookie) {
   SyncState& sync = *node.sync;
-  if (sync.exchange.running() || !digests_complete(node) || now < sync.quiet_until) return;
+  if (sync.exchange.running()) return;
+  if (!digests_complete(node) || now < sync.quiet_until) {
+    sync.waiting.reset();  // the key has changed meanwhile
+    return end_join(node, now, CommandResult::no_capacity);
+  }
   if (!cells_ready(node, now)) {
     const Instant until = sync.waiting ? sync.waiting->until : now + cells_wait_max;
     if (now >= until) {
@@ -193,8 +198,6 @@ void join_by_digests(Node& node, Instant now, const SyncState::Ask& question,
   }
   sync.joins = question.dial;
   begin_exchange(node, now, question.peer, theirs->cookie);
-  const bool begun = sync.exchange.running() || sync.waiting.has_value();
-  if (!begun) end_join(node, now, CommandResult::no_capacity);
 }
 
 // One join at a time: it is asked again in a moment.
@@ -216,6 +219,7 @@ void answered(Node& node, Instant now, SyncState::Ask& question,
     ask(node, now, {}, SyncState::Ask(question));
     return;
   }
+  if (theirs && !node.options.swim.streams) ask_for_clocks(node, question.peer);
   if (!question.periodic && !node.options.swim.streams) {
     const bool busy = node.sync->exchange.running() || node.sync->waiting;
     return busy ? wait_for_exchange(node, now, question)

@@ -141,6 +141,7 @@ void carry_out(Node& node, Instant now, Slot slot, NameHash hash, const Alive& a
   }
   if (before != MemberState::alive) {
     node.members.set_state_changed(slot, now);
+    node.addresses.note(at, slot);
     node.report.trace(now, TraceKind::member_alive,
                       {.name = alive.node, .endpoint = at, .number = to_number(alive.incarnation)},
                       node.counters);

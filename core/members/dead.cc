@@ -1,5 +1,7 @@
 #include "core/members/dead.h"
 
+#include <algorithm>
+
 #include "core/members/alive.h"
 #include "core/members/status.h"
 #include "core/node/broadcast.h"
@@ -14,6 +16,16 @@ namespace {
 
 enum class Tell : std::uint8_t { everybody, nobody };
 
+void note_quiet_death(Node& node, Slot slot) {
+  using Death = QuietDeaths::Death;
+  QuietDeaths& quiet = node.quiet_deaths;
+  const Death death{slot, node.members.endpoint(slot), node.members.state_changed(slot)};
+  auto place = std::ranges::find(quiet.last, death.at, &Death::at);
+  if (place == quiet.last.end()) place = std::ranges::min_element(quiet.last, {}, &Death::since);
+  *place = death;
+  quiet.newest = death.since;
+}
+
 void carry_out(Node& node, Instant now, Slot slot, const Dead& dead, Ticket ticket, Tell tell) {
   const RowDigest digest(node, slot);
   const bool left = dead.node == dead.from;
@@ -25,6 +37,7 @@ void carry_out(Node& node, Instant now, Slot slot, const Dead& dead, Ticket tick
   }
   node.members.set_state_changed(slot, now);
   if (tell == Tell::everybody && !left) make_urgent(node, now, subject_of(slot));
+  if (tell == Tell::nobody) note_quiet_death(node, slot);
   ++node.counters.deads_applied;
   node.report.trace(now, left ? TraceKind::member_left : TraceKind::member_dead,
                     {.name = dead.node, .from = dead.from, .number = to_number(dead.incarnation)},
@@ -85,6 +98,20 @@ void apply_dead(Node& node, Instant now, const Dead& dead, Ticket ticket) {
 
 void apply_dead_quietly(Node& node, Instant now, const Dead& dead) {
   judge_and_apply(node, now, dead, 0, Tell::nobody);
+}
+
+std::uint32_t addresses_given_up(const Node& node, Instant now) {
+  const auto counts = [&](const QuietDeaths::Death& death) {
+    return node.members.occupied(death.slot) &&
+           node.members.state(death.slot) == MemberState::dead &&
+           node.members.state_changed(death.slot) == death.since &&
+           now - death.since <= node.options.swim.gossip_to_the_dead_time;
+  };
+  return static_cast<std::uint32_t>(std::ranges::count_if(node.quiet_deaths.last, counts));
+}
+
+bool death_is_confirmed(const Node& node, Slot slot) {
+  return node.members.state_changed(slot) > node.quiet_deaths.newest;
 }
 
 }  // namespace starling

@@ -11,5 +11,9 @@ namespace starling {
 void apply_dead(Node& node, Instant now, const Dead& dead, Ticket ticket);
 // What we believe and cannot prove: it is not passed on.
 void apply_dead_quietly(Node& node, Instant now, const Dead& dead);
+// At how many addresses somebody has failed in that way lately; sixteen at most.
+std::uint32_t addresses_given_up(const Node& node, Instant now);
+// Of a dead member: whether it has surely not failed in that way, so that others may be told.
+bool death_is_confirmed(const Node& node, Slot slot);
 
 }  // namespace starling

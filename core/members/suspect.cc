@@ -1,6 +1,7 @@
 #include "core/members/suspect.h"
 
 #include "core/members/alive.h"
+#include "core/members/dead.h"
 #include "core/node/broadcast.h"
 #include "core/node/keep_up.h"
 #include "core/node/row_digest.h"
@@ -57,6 +58,7 @@ void tell_late_one(Node& node, Instant now, Slot slot, const Suspect& suspect) {
   constexpr Duration between = std::chrono::milliseconds(10);
   if (node.members.state(slot) != MemberState::dead || !detect_time(node, slot)) return;
   if (suspect.incarnation != node.members.incarnation(slot)) return;
+  if (!death_is_confirmed(node, slot)) return;
   const std::optional<Slot> accuser = node.members.find(hash_name(suspect.from), suspect.from);
   if (!accuser || node.is_self(*accuser) || !is_exposed(node.members.state(*accuser))) return;
   if (now - node.urgency.told_late_one < between || node.out.packets_left() == 0) return;

@@ -37,8 +37,9 @@ struct Jury {
   std::uint8_t steps = 0;  // it sits for so many
   Duration step_length{};
   Slot accused{};
-  NameHash accused_hash{};  // the row may be taken by another name meanwhile
-  Instant suspected{};      // when the suspicion began that it is about
+  NameHash accused_hash{};    // the row may be taken by another name meanwhile
+  Incarnation incarnation{};  // the accused's, when the jury was called
+  Instant suspected{};        // when the suspicion began that it is about
   Instant began{};
   std::uint32_t generation = 0;  // tells the answers to one jury from those to the next
   std::uint32_t step = 0;

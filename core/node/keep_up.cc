@@ -8,6 +8,7 @@
 namespace starling {
 
 void note_turn(Node& node, Instant now) {
+  node.pace.turn = now;
   if (node.pace.turn_due < now) note_delay(node, now, node.pace.turn_due);
 }
 
@@ -16,10 +17,6 @@ void note_delay(Node& node, Instant now, Instant due) {
   if (now - due <= timeout / 2) return;
   node.counters.late_turns += now >= node.pace.late_until;
   node.pace.late_until = now + timeout;
-}
-
-bool reads_all(const Node& node) {
-  return node.pace.full_turns == 0;
 }
 
 bool keeps_up(const Node& node, Instant now) {

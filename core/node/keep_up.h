@@ -18,10 +18,6 @@ void note_turn(Node& node, Instant now);
 // Something was due at `due`, and is only done now.
 void note_delay(Node& node, Instant now, Instant due);
 
-// Whether this turn was handed all that had come in. Otherwise the answer that somebody waits for
-// may lie unread.
-bool reads_all(const Node& node);
-
 bool keeps_up(const Node& node, Instant now);
 // Whether what waits to be gossiped will have been sent before a suspicion ends.
 bool news_drain(const Node& node);

@@ -83,6 +83,7 @@ struct Gossip {
 };
 // A datagram's body for those members of the receiver that follow the node, see rounds/urgent.h.
 struct Urgent {
+  bool lone = false;  // only for those that gossip would miss among gateways
   Bytes body;
   static constexpr auto views = std::tuple(&Urgent::body);
   static constexpr bool gives_way = true;

@@ -38,6 +38,7 @@
 #include "core/serf/open_queries.h"
 #include "core/serf/query_buffer.h"
 #include "core/serf/wanted_events.h"
+#include "core/swim/addresses.h"
 #include "core/swim/admission.h"
 #include "core/swim/dissemination.h"
 #include "core/swim/member_table.h"
@@ -225,6 +226,8 @@ struct Node {
   Juries juries;
   WatchList watched;
   Urgency urgency;
+  Addresses addresses;
+  QuietDeaths quiet_deaths;
   Comeback comeback;
   Fallen fallen;
   HostedMembers hosted;

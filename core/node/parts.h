@@ -57,17 +57,26 @@ struct Gossiping {
     return none;
   }();
   std::array<RecentTargets, lanes_max> recent;  // members here, by the lane whose rounds they got
+  // Who has just got news along with pings and acks, by a hash of its address.
+  struct Served {
+    Endpoint at;
+    std::uint32_t times = 0;
+    Instant since{};
+  };
+  std::array<Served, 64> served{};
+  std::uint64_t refutations = 0;  // as counted when the last of them got some
 };
 
 // Urgent news: node/urgent, rounds/urgent.
 struct Urgency {
-  static constexpr std::uint32_t news_max = 256;
+  static constexpr std::uint32_t news_max = 2'048;
   std::span<Subject> news;   // that those who follow us have not been told yet, the oldest first
   std::uint32_t count = 0;   // of them
   std::uint32_t next = 0;    // the follower who is told next,
   std::uint32_t packed = 0;  // of so many, if some have been told already
   std::uint32_t rounds = 0;  // left
   bool at_once = false;      // one of them begins in this turn
+  std::uint64_t queued = 0;  // statements ever, when lone followers were told last
   Instant told_late_one{};   // who had missed a death: members/suspect
   // How often something was urgent lately, by subject.
   struct Said {
@@ -88,14 +97,17 @@ struct FallenPlace {
   };
   Phase phase = Phase::none;
   Endpoint at;
-  Instant since{};      // nobody has answered there
-  Duration step{};      // of the jury; zero: none is needed
-  Slot witness{};       // of the others the one who is to be missed soonest
-  Duration patience{};  // his
+  Instant since{};            // nobody has answered there
+  Duration step{};            // of the jury; zero: none is needed
+  Slot witness{};             // of the others the one who is to be missed soonest
+  Duration patience{};        // his
+  std::uint32_t unclear = 0;  // juries
 };
 struct Fallen {
   std::array<FallenPlace, 16> places;
-  Slot next{};  // where the search of the table goes on
+  Slot next{};       // where the search of the table goes on
+  Endpoint dialled;  // last, because somebody there came back
+  Instant dialled_at{};
 };
 
 // The engine's first member was called dead, more than once: rounds/comeback, members/dead.
@@ -108,8 +120,20 @@ struct Comeback {
   Instant refuted{};      // when it was called dead last and said no; zero: never
 };
 
+// Members that have failed for us though no jury could confirm it: members/dead. We may be cut off.
+struct QuietDeaths {
+  struct Death {
+    Slot slot = no_slot;
+    Endpoint at;
+    Instant since{};  // as its row has it
+  };
+  std::array<Death, 16> last;  // as many as a jury, each at another address
+  Instant newest{};
+};
+
 // How the lane keeps up: node/keep_up.
 struct Pace {
+  Instant turn{};                     // when this one began
   Instant turn_due = Instant::max();  // when this lane asked to be called again
   Instant late_until{};
   std::uint32_t full_turns = 0;  // turns in a row that were handed a full burst

@@ -1,6 +1,7 @@
 #include "core/node/send.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/node/broadcast.h"
 #include "core/node/cookie.h"
@@ -39,6 +40,21 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool kin) {
   Decoded<CompoundReader> parts = CompoundReader::open(body.subspan(1));
   if (!parts) return;
   for (Bytes part; parts->next(part);) add(part);
+}
+
+// Each statement is sent a fixed number of times. Pings of a gateway come in bursts: their acks
+// would take all copies to one address, and others would never hear it. But whoever accuses a
+// member of ours gets the refutation.
+bool gets_news_along(Node& node, const Endpoint& to) {
+  constexpr Duration a_burst = std::chrono::milliseconds(5);
+  constexpr std::uint32_t times_max = 2;
+  Gossiping& gossiping = node.gossiping;
+  const Instant now = node.pace.turn;
+  auto& served =
+      gossiping.served[hash_bytes(to.address.bytes(), to.port) % gossiping.served.size()];
+  if (served.at != to || now - served.since >= a_burst) served = {.at = to, .since = now};
+  const std::uint64_t before = std::exchange(gossiping.refutations, node.counters.refutations);
+  return ++served.times <= times_max || before != node.counters.refutations;
 }
 
 // The finished datagram, with the cookies that are for this address.
@@ -93,7 +109,9 @@ void send_with_gossip(Node& node, const Endpoint& to, Bytes message, std::size_t
                       bool kin) {
   // By itself it is short and says nothing twice: an attempt to compress it costs more than all
   // else that a ping does.
-  if (!anything_to_gossip(node)) return send_uncompressed(node, to, message);
+  if (!anything_to_gossip(node) || !gets_news_along(node, to)) {
+    return send_uncompressed(node, to, message);
+  }
   CompoundBuilder builder(node.packet_scratch);
   if (node.out.packets_left() == 0 || !builder.add(message)) {
     ++node.counters.packets_not_sent;

@@ -26,7 +26,9 @@ void make_urgent(Node& node, Instant now, Subject subject) {
 
 void watch_again(Node& node, Instant now, Slot slot) {
   Watched* const row = node.watched.find(slot);
-  if (row == nullptr || !row->time || row->judged) return;
+  if (row == nullptr) return;
+  row->sent = row->acks_while_dead = 0;
+  if (!row->time || row->judged) return;
   row->due = now;
   node.wheel.arm(node.watch_timer(node.watched.place_of(*row)), now);
 }

@@ -66,6 +66,11 @@ void comeback_due(Node& node, Instant now) {
   if (!called) node.wheel.arm(timer(FixedTimer::comeback), now + first_pause);
 }
 
+void comeback_unjudged(Node& node, Instant now) {
+  if (!node.comeback.waits) return comeback_due(node, now);
+  comeback_judged(node, now, {.jurors = 1, .questions = 1});
+}
+
 void comeback_judged(Node& node, Instant now, const Evidence& seen) {
   Comeback& comeback = node.comeback;
   if (!comeback.asks) return;

@@ -16,5 +16,7 @@ namespace starling {
 // The timer: the next jury.
 void comeback_due(Node& node, Instant now);
 void comeback_judged(Node& node, Instant now, const Evidence& seen);
+// We were too late to hear its answers. For who waits it counts as in vain, so that the wait ends.
+void comeback_unjudged(Node& node, Instant now);
 
 }  // namespace starling

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "core/exchange/reconnect.h"
 #include "core/members/dead.h"
 #include "core/node/urgent.h"
 #include "core/rounds/jury.h"
 #include "core/swim/rules.h"
+#include "core/swim/versions.h"
 
 namespace starling {
 
@@ -17,6 +19,7 @@ using Phase = FallenPlace::Phase;
 constexpr std::uint32_t rows_a_turn = 8'192;
 constexpr std::uint32_t deaths_a_turn = 128;
 constexpr std::uint8_t jury_steps = 5;
+constexpr std::uint32_t place_juries_max = 4;
 constexpr Duration patience_with_others = std::chrono::seconds(1);
 // Whoever may be missed later is left to SWIM.
 constexpr Duration patience_max = std::chrono::seconds(2);
@@ -95,7 +98,20 @@ void look_for_others_at(Node& node, Instant now, const mails::FellAt& fell) {
   search_again(node, now);
 }
 
+void bring_back_others_at(Node& node, Instant now, Slot returned) {
+  if (!speaks_rumours(node.members.versions(returned))) return;  // only our kind has guests
+  Fallen& fallen = node.fallen;
+  const Endpoint at = node.members.endpoint(returned);
+  if (at == fallen.dialled && now - fallen.dialled_at < patience_with_others) return;
+  fallen.dialled = at;
+  fallen.dialled_at = now;
+  dial_again(node, now, at);
+}
+
 void fallen_due(Node& node, Instant now) {
+  const Instant soon = now + std::chrono::milliseconds(1);
+  // No faster than others can be told.
+  if (node.urgency.count > 0) return node.wheel.arm(timer(FixedTimer::fallen), soon);
   Fallen& fallen = node.fallen;
   const std::uint32_t end = to_number(node.members.slots_end());
   std::uint32_t row = to_number(fallen.next);
@@ -120,8 +136,7 @@ void fallen_due(Node& node, Instant now) {
     }
   }
   fallen.next = Slot{row};
-  if (row < end)
-    return node.wheel.arm(timer(FixedTimer::fallen), now + std::chrono::milliseconds(1));
+  if (row < end) return node.wheel.arm(timer(FixedTimer::fallen), soon);
   search_ended(node, now);
 }
 
@@ -130,7 +145,12 @@ void place_judged(Node& node, Instant now, Slot witness, Finding finding) {
     if (place.phase != Phase::asked || place.witness != witness) continue;
     // Somebody else was sooner with the witness: then there may be another one.
     const bool lives = node.members.occupied(witness) && is_exposed(node.members.state(witness));
-    place.phase = finding == Finding::gone ? Phase::gone : lives ? Phase::none : Phase::sought;
+    // Jurors may have been busy: the next ones get more time.
+    const bool again = lives && finding == Finding::unclear && ++place.unclear < place_juries_max;
+    if (again) place.step *= 2;
+    place.phase = finding == Finding::gone ? Phase::gone
+                  : lives && !again        ? Phase::none
+                                           : Phase::sought;
     place.witness = no_slot;
     if (place.phase != Phase::none) search_again(node, now);
   }

@@ -18,5 +18,8 @@ void look_for_others_at(Node& node, Instant now, const mails::FellAt& fell);
 // The timer: the next portion of the table.
 void fallen_due(Node& node, Instant now);
 void place_judged(Node& node, Instant now, Slot witness, Finding finding);
+// A member that we have declared dead is back. Nobody tells those that fell with it, so we exchange
+// tables with its host: then they refute.
+void bring_back_others_at(Node& node, Instant now, Slot returned);
 
 }  // namespace starling

@@ -141,7 +141,8 @@ bool backlogged(const Node& node) {
 }
 
 bool may_send_surplus(Node& node, Instant now) {
-  if (node.overrun()) return false;
+  // Urgent news that waits for the allowance has it first.
+  if (node.overrun() || node.urgency.count > 0) return false;
   const std::size_t round_bytes =
       node.options.swim.gossip_nodes * node.options.swim.udp_buffer_bytes;
   const std::size_t round_packets = gossip_packets_max(node);

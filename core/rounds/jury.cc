@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/members/dead.h"
 #include "core/members/suspect.h"
 #include "core/node/keep_up.h"
 #include "core/node/route.h"
@@ -17,6 +18,7 @@ namespace starling {
 namespace {
 
 constexpr std::uint32_t steps_to_ask_in = 5;  // the rest is for the answers
+constexpr std::uint32_t jurors_of_last_look = 4;
 
 // The suspicion that the jury was called for still runs, or the silence lasts.
 bool still_wanted(const Node& node, const Jury& jury) {
@@ -25,6 +27,9 @@ bool still_wanted(const Node& node, const Jury& jury) {
     return false;
   }
   if (jury.charge == Charge::ourselves) return node.comeback.asks;
+  // It has spoken since. That ends a silence, but who is half there does so all the time.
+  const bool spoke = node.members.incarnation(jury.accused) != jury.incarnation;
+  if (spoke && (jury.charge == Charge::silence || jury.charge == Charge::place)) return false;
   if (jury.charge == Charge::place) return is_exposed(node.members.state(jury.accused));
   if (jury.charge != Charge::suspicion) {
     const Watched* const row = node.watched.find(jury.accused);
@@ -49,17 +54,22 @@ void add_juror(Jury& jury, const Endpoint& at) {
 // Members at different addresses, neither ours nor `accused`: those who share one may share its
 // trouble. Suspected ones may sit: where a third of all fails, many of the others are suspected.
 std::size_t draw_jurors(Node& node, const Endpoint& accused, std::span<Endpoint> out) {
-  std::array<Slot, PeerList::sample_max> drawn;
-  const std::size_t count = node.peers.sample(node.rng, drawn, [&](Slot slot) {
+  const auto unfit = [&](Slot slot) {
     return node.is_self(slot) || !is_exposed(node.members.state(slot)) ||
            node.members.endpoint(slot) == accused;
-  });
+  };
   std::size_t found = 0;
-  for (const Slot slot : std::span(drawn).first(count)) {
-    const Endpoint at = node.members.endpoint(slot);
+  const auto take = [&](Slot slot) {
+    const Endpoint& at = node.members.endpoint(slot);
+    if (found < out.size() && std::ranges::count(out.first(found), at) == 0) out[found++] = at;
+  };
+  std::array<Slot, PeerList::sample_max> drawn;
+  for (const Slot slot : std::span(drawn).first(node.peers.sample(node.rng, drawn, unfit)))
+    take(slot);
+  // Most members may live behind a few gateways.
+  for (const Slot slot : node.addresses.all()) {
     if (found == out.size()) break;
-    if (std::ranges::find(out.first(found), at) == out.begin() + static_cast<std::ptrdiff_t>(found))
-      out[found++] = at;
+    if (node.members.occupied(slot) && !unfit(slot)) take(slot);
   }
   return found;
 }
@@ -152,7 +162,10 @@ bool ask(Node& node, Jury& jury) {
       continue;
     }
     const Juror& juror = jury.juror[jury.asked - 1];
-    if (juror.there() && !counts(jury.charge)) continue;
+    // A few look once more at the end: our own way to the accused may be what is broken.
+    const bool last_look = jury.step + 1 == std::min<std::uint32_t>(jury.steps, steps_to_ask_in) &&
+                           jury.asked <= jurors_of_last_look;
+    if (juror.there() && !counts(jury.charge) && !last_look) continue;
     ++jury.questions;
     send_pair(
         node, juror.at(),
@@ -178,7 +191,9 @@ bool heard_in_time(const Node& node, Instant now, const Jury& jury, const Juror&
 }
 
 void end(Node& node, Instant now, Jury& jury) {
-  Evidence seen{.jurors = jury.jurors + jury.missing,
+  // Who is cut off gives up the others one by one. Those who are left must not become a majority.
+  const std::uint32_t absent = jury.charge == Charge::ourselves ? 0 : addresses_given_up(node, now);
+  Evidence seen{.jurors = std::min(jury.jurors + jury.missing + absent, jurors_max),
                 .there = 0,
                 .reached = jury.reached,
                 .questions = jury.questions,
@@ -232,6 +247,7 @@ bool call_jury(Node& node, Instant now, const Summons& summons) {
   if (summons.charge == Charge::suspicion) {
     jury->suspected = node.suspicions.started(summons.accused);
   }
+  jury->incarnation = node.members.incarnation(summons.accused);
   jury->began = now;
   ++node.counters.juries;
   draw_jury(node, *jury);
@@ -255,7 +271,7 @@ void jury_due(Node& node, Instant now, std::uint32_t place) {
     const Charge charge = jury.charge;
     dismiss(node, jury);
     if (charge == Charge::suspicion) return hear_again(node, now, accused);
-    if (charge == Charge::ourselves) return comeback_due(node, now);
+    if (charge == Charge::ourselves) return comeback_unjudged(node, now);
     if (charge == Charge::place) return place_judged(node, now, accused, Finding::unclear);
     return silence_unjudged(node, now, accused);
   }

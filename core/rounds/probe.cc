@@ -325,10 +325,11 @@ void apply_indirect_ping(Node& node, Instant now, const IndirectPing& ping,
       to_number(ours) % static_cast<std::uint32_t>(node.probing.relays.size());
   ProbeRelay& relay = node.probing.relays[place];
   const Hosted* speaker = node.hosted.speaker();
-  if (target.address.empty() || requester.address.empty() || relay.used || speaker == nullptr) {
+  if (target.address.empty() || requester.address.empty() || speaker == nullptr) {
     ++node.counters.messages_dropped;
     return;
   }
+  // The oldest gives way: a juror that answers for itself and asks nobody would vote without cause.
   relay = {.used = true,
            .nack = ping.nack,
            .ours = ours,

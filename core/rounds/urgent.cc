@@ -47,11 +47,11 @@ Packed pack(Node& node) {
 }
 
 // Sends the body to the followers from `next` on; false when the blanks ran out.
-bool tell_followers(Node& node, Bytes body, std::uint32_t& next) {
+bool tell_followers(Node& node, Bytes body, std::uint32_t& next, bool lone = false) {
   const std::uint64_t bytes_before = node.counters.bytes_out;
   for (; next < node.watched.end(); ++next) {
     const Watched& follower = node.watched.at(next);
-    if (!hears(node, follower)) continue;
+    if ((lone && !follower.lone()) || !hears(node, follower)) continue;
     if (node.out.packets_left() <= node.out.packets_reserved()) break;
     send_datagram(node, node.members.endpoint(follower.slot), body,
                   node.members.versions(follower.slot).protocol_max >= 5);
@@ -60,10 +60,6 @@ bool tell_followers(Node& node, Bytes body, std::uint32_t& next) {
   spend_on_gossip(node, node.counters.bytes_out - bytes_before);
   return next >= node.watched.end();
 }
-
-}  // namespace
-
-namespace {
 
 // Each of the news to all who follow us. False: the rest waits for blanks, or for the allowance.
 bool tell_news(Node& node, Instant now) {
@@ -84,7 +80,31 @@ bool tell_news(Node& node, Instant now) {
   return true;
 }
 
+// Whether most members, as far as we look after them or host them, share their address.
+bool among_gateways(const Node& node) {
+  constexpr std::uint32_t members_an_address = 4, members_least = 32;
+  return node.watched.living() + node.hosted.size() >
+         members_least + members_an_address * node.watched.addresses();
+}
+
 }  // namespace
+
+void tell_lone_followers(Node& node, Instant now) {
+  constexpr std::uint64_t statements_a_packet = 12, packets_max = 4;
+  if (!among_gateways(node) || (node.alone() && node.watched.lone() == 0)) return;
+  const std::uint64_t queued = node.broadcasts.queued() + node.intent_queue.queued() +
+                               node.query_queue.queued() + node.event_queue.queued();
+  const std::uint64_t fresh = queued - std::exchange(node.urgency.queued, queued);
+  if (fresh == 0 || node.overrun() || node.urgency.count > 0) return;
+  if (node.options.swim.gossip_bytes_per_second_max == 0) return;
+  for (auto left = std::min(packets_max, 1 + fresh / statements_a_packet); left > 0; --left) {
+    if (!may_send_more(node, now)) return;
+    const mails::Urgent mail{.lone = true, .body = gossip_body(node, false)};
+    if (mail.body.empty()) return;
+    if (!node.alone()) post_all(node, mail);
+    tell_followers_for(node, mail);
+  }
+}
 
 void urgent_turn(Node& node, Instant now) {
   Urgency& urgency = node.urgency;
@@ -117,7 +137,7 @@ void urgent_due(Node& node, Instant now) {
 void tell_followers_for(Node& node, const mails::Urgent& mail) {
   std::uint32_t next = 0;
   // Who is missed for want of blanks hears of it by gossip.
-  tell_followers(node, mail.body, next);
+  tell_followers(node, mail.body, next, mail.lone);
 }
 
 }  // namespace starling

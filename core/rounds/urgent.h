@@ -15,6 +15,10 @@ namespace starling {
 void urgent_turn(Node& node, Instant now);
 // Its timer.
 void urgent_due(Node& node, Instant now);
+// At the end of a turn, too. Gossip draws members, and a gateway passes news on once for all that
+// it hosts: beside a few large ones hardly any reaches a member with an address of its own. There
+// such followers are told whatever was queued in this turn.
+void tell_lone_followers(Node& node, Instant now);
 // Another lane's, for those of our members that follow the node.
 void tell_followers_for(Node& node, const mails::Urgent& mail);
 

@@ -25,6 +25,7 @@ double pings_a_second(Duration within) {
 // Who was called dead is not told more often than this, and more rarely the longer ago it was.
 constexpr Duration tell_least = std::chrono::milliseconds(100);
 constexpr int tell_share = 32;
+constexpr std::uint8_t acks_while_dead_max = 8;
 // Who never answered may not be there at all: anybody can say that a member lives somewhere. Nor
 // may his watchers, who have heard him. So after two pings a jury is called, and then at most once
 // a minute.
@@ -58,7 +59,7 @@ Steps steps_of(const Watched& row) {
   const std::int64_t count = std::min<std::int64_t>(most, within / 2 / length);
   if (count < least) return {.length = length};
   const std::int64_t alone = std::max<std::int64_t>(1, count - of_a_jury);
-  return {.length = length,
+  return {.length = within / 2 / count,
           .alone = static_cast<std::uint32_t>(alone),
           .jury = static_cast<std::uint32_t>(count - alone)};
 }
@@ -105,6 +106,18 @@ void ask(Node& node, Instant now, Watched& row) {
   repeat_ping(node, row);
 }
 
+// Who answers and does not refute has done so already, and all copies were lost. To it the old
+// accusation is settled. One of a later incarnation makes it speak again, a member of Serf's, too.
+void write_accusation(Node& node, const Watched& row, Writer& out) {
+  const Incarnation known = node.members.incarnation(row.slot);
+  const std::string_view name = node.members.name(row.slot);
+  const Incarnation later{to_number(known) + (2u << row.acks_while_dead)};
+  if (row.acks_while_dead == 0 || later < known) {
+    return encode(Dead{.incarnation = known, .node = name, .from = node.speaker_name()}, out);
+  }
+  encode(Suspect{.incarnation = later, .node = name, .from = node.speaker_name()}, out);
+}
+
 // A ping and the statement that it is dead, for the member to refute.
 void tell_the_failed(Node& node, Instant now, Watched& row) {
   row.sent = 0;
@@ -116,10 +129,7 @@ void tell_the_failed(Node& node, Instant now, Watched& row) {
   Ping question = ping_of(node, row);
   question.standing = {};
   encode(question, ping);
-  encode(Dead{.incarnation = node.members.incarnation(row.slot),
-              .node = node.members.name(row.slot),
-              .from = node.speaker_name()},
-         dead);
+  write_accusation(node, row, dead);
   CompoundBuilder builder(node.packet_scratch);
   if (ping.ok() && dead.ok() && builder.add(dead.written()) && builder.add(ping.written())) {
     send_datagram(node, node.members.endpoint(row.slot), builder.finish(), false);
@@ -130,7 +140,7 @@ void tell_the_failed(Node& node, Instant now, Watched& row) {
 
 // Others can be asked, and what they say will be heard in time.
 bool may_judge(const Node& node) {
-  return reads_all(node) && news_drain(node);
+  return !node.overrun() && news_drain(node);
 }
 
 // `step` is for look_for_others_at.
@@ -174,6 +184,7 @@ void answered(Node& node, Instant now, Watched& row) {
   row.verdict = {};
   row.sent = 0;
   row.in_vain = 0;
+  row.cut = false;
   row.judged = false;  // a jury that sits notices
   row.heard = now;
   look_soon(node, now, row);
@@ -226,11 +237,12 @@ void ask_the_unheard(Node& node, Instant now, Watched& row) {
       row.missed_at != Instant{} && now - row.missed_at < strangers_jury_interval;
   if (row.sent >= pings_to_a_stranger && !asked_lately && may_judge(node)) {
     row.missed_at = now;
-    row.judged = call_jury(node, now,
-                           {.accused = row.slot,
-                            .charge = Charge::silence,
-                            .step_length = std::max(steps_of(row).length, strangers_jury_step),
-                            .steps = strangers_jury_steps});
+    row.judged = call_jury(
+        node, now,
+        {.accused = row.slot,
+         .charge = Charge::silence,
+         .step_length = std::max(row.time.within / 2 / strangers_jury_steps, strangers_jury_step),
+         .steps = strangers_jury_steps});
     row.weighed = false;
     if (row.judged) return;
   }
@@ -305,6 +317,7 @@ void watch_due(Node& node, Instant now, std::uint32_t place) {
     }
     row.verdict = {};
     row.sent = 0;
+    bring_back_others_at(node, now, row.slot);
   }
   // Whoever oversleeps begins again: what was not heard while we were away is no evidence.
   if (now - row.due > steps.length + wheel_step) row.sent = 0;
@@ -313,12 +326,14 @@ void watch_due(Node& node, Instant now, std::uint32_t place) {
   const bool doubtful = !others && missed_before(row) >= missed_of_the_doubtful;
   const std::uint32_t alone = doubtful ? patience_of_two * steps.alone : steps.alone;
   if (steps.enough() && row.sent >= alone) {
+    // Where our own pings prove nothing, the jury's questions span half of its time.
+    const Duration step = row.cut && !weak ? row.time.within / 2 / (steps.jury - 1) : steps.length;
     if (!may_judge(node)) {
       row.sent = 0;
     } else if (call_jury(node, now,
                          {.accused = row.slot,
                           .charge = weak ? Charge::weakness : Charge::silence,
-                          .step_length = steps.length,
+                          .step_length = step,
                           .steps = static_cast<std::uint8_t>(steps.jury)})) {
       row.judged = true;
       row.weighed = weak;
@@ -339,6 +354,11 @@ void apply_watch_ack(Node& node, Instant now, SequenceNumber sequence) {
   ++node.counters.acks_received;
   row->missed &= ~(1u << age);
   if (row->heard != Instant{}) row->heard = now;
+  if (node.members.state(row->slot) == MemberState::dead &&
+      row->acks_while_dead < acks_while_dead_max) {
+    // The refutation may stand behind the ack.
+    if (++row->acks_while_dead == 1) look(node, *row, now + row->time.within / 4);
+  }
   if (row->judged && row->weighed) return;
   if (row->sent == 0 || !is_exposed(node.members.state(row->slot))) return;
   // While nobody answers the pings are a step apart.
@@ -356,7 +376,9 @@ void silence_judged(Node& node, Instant now, Slot slot, Finding finding, const E
   if (finding == Finding::gone || finding == Finding::half_there) return declare(node, now, *row);
   // Our way to it is broken, or we are cut off. Others look after it as well; each further jury
   // waits longer.
-  const int juries = std::min<int>(++row->in_vain, 4);
+  if (row->in_vain < 4) ++row->in_vain;
+  const int juries = row->in_vain;
+  row->cut = finding == Finding::alive;
   const Duration within = row->time.within;
   row->sent = 0;
   if (finding == Finding::alive) {

@@ -123,6 +123,7 @@ PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPa
   const bool all_fired = timers_wait ? all_read : fire_timers(now);
   rumours_turn(node_, now);
   urgent_turn(node_, now);
+  tell_lone_followers(node_, now);
   tell_events(node_, now);
   finish_broadcasts(node_, now);
   tell_stats(node_, now);

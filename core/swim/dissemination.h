@@ -114,6 +114,8 @@ class Dissemination {
 
   std::uint32_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+  // How many were ever queued.
+  std::uint64_t queued() const { return id_next_; }
   // The messages waiting, together, without what they cost in a packet.
   std::size_t bytes() const { return bytes_; }
   // Updates dropped because the queue or its slab was full, or the message too long.

@@ -31,6 +31,9 @@ struct Watched {
   bool judged = false;   // a jury sits
   bool weighed = false;  // ... that counts: single answers do not end it
   bool far = false;      // its round trips are too long for its time
+  std::uint8_t beside = 0;  // of one who speaks: followers at the same address, up to `crowd`
+  bool cut = false;         // the last jury reached it, and we do not
+  std::uint8_t acks_while_dead = 0;  // that brought no refutation
   Slot slot{};
   NameHash hash{};    // the row may be taken by another name meanwhile
   DetectTime time{};  // none: it is told of deaths, and not watched
@@ -49,6 +52,9 @@ struct Watched {
   std::uint8_t there = 0;    // and of them, those that were there
   Instant verdict{};         // when it was found to be gone; zero: it was not
   Instant missed_at{};       // when a jury was called on it, though it had never answered
+
+  static constexpr std::uint8_t crowd = 8;
+  bool lone() const { return speaks && beside < crowd; }
 };
 
 class WatchList {
@@ -108,6 +114,7 @@ class WatchList {
   template <class Lives, class EndpointOf>
   void choose_speakers(const Lives& lives, const EndpointOf& endpoint_of) {
     std::ranges::fill(speakers_, 0u);
+    living_ = lone_ = addresses_ = 0;
     const std::size_t mask = speakers_.size() - 1;
     for (std::uint32_t place = 0; place < end_; ++place) {
       Watched& row = rows_[place];
@@ -120,9 +127,21 @@ class WatchList {
         look = (look + 1) & mask;
       }
       row.speaks = speakers_[look] == 0;
-      if (row.speaks) speakers_[look] = place + 1;
+      ++living_;
+      if (row.speaks) {
+        speakers_[look] = place + 1;
+        row.beside = 0;
+        ++addresses_;
+        ++lone_;
+      } else if (Watched& speaker = rows_[speakers_[look] - 1]; speaker.lone()) {
+        lone_ -= ++speaker.beside == Watched::crowd;
+      }
     }
   }
+  // As of that call: followers that live, their addresses, and those of them with only a few.
+  std::uint32_t living() const { return living_; }
+  std::uint32_t addresses() const { return addresses_; }
+  std::uint32_t lone() const { return lone_; }
 
   Watched* find(Slot slot) {
     const std::uint32_t place = row_of_[index_of(slot)];
@@ -178,6 +197,7 @@ class WatchList {
   std::span<std::uint32_t> speakers_;  // place + 1, open addressing by address; 0: none
   std::uint32_t size_ = 0;
   std::uint32_t end_ = 0;
+  std::uint32_t living_ = 0, addresses_ = 0, lone_ = 0;
   std::uint32_t lowest_ = 0;  // all lower places are in use
 };
 

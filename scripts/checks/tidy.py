@@ -44,7 +44,7 @@ UNTESTED = {
 NODE_PARTS = {
     "probing": ["core/node/probes", "core/rounds/probe", "core/shard/shard"],
     "gossiping": ["core/node/send", "core/rounds/gossip"],
-    "pace": ["core/node/keep_up", "core/rounds/probe", "core/shard/shard"],
+    "pace": ["core/node/keep_up", "core/node/send", "core/rounds/probe", "core/shard/shard"],
     "reaping": ["core/node/forget", "core/rounds/reap"],
     "merging": ["core/exchange/merge"],
     "image": ["core/exchange/image_gather", "core/exchange/push_pull_image"],

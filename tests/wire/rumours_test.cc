@@ -117,7 +117,7 @@ TEST(RumourMessages, AreRefusedWithWhatIsWrong) {
   EXPECT_EQ(fault("").fault, WireFault::truncated);
   EXPECT_EQ(fault("00 0102").fault, WireFault::truncated);
   EXPECT_EQ(fault("00 01020304 11").fault, WireFault::truncated) << "half an id";
-  EXPECT_EQ(fault("0a 01020304").fault, WireFault::unsupported);
+  EXPECT_EQ(fault("7f 01020304").fault, WireFault::unsupported);
   EXPECT_EQ(fault("04 01020304 02").fault, WireFault::out_of_range);
   EXPECT_EQ(fault("04 01020304 01 00").fault, WireFault::malformed);
   EXPECT_EQ(fault("02 01020304 0000000000000009 0000000000000007 0000000000000000 00000000").fault,

@@ -353,7 +353,7 @@ TEST(EventIds, LeadToTheFrontLaneFromEveryOther) {
 TEST(EventIds, ThatAreShortAreAskedForAndAnsweredAsSuch) {
   LoneNode node = quiet_node();
   const EventId id = id_of(numbered(1));
-  node.receive(rumour(SyncCookie{77}, RumourKnown{}, {short_id(id)}));
+  node.receive(rumour(SyncCookie{9}, RumourKnown{}, {short_id(id)}));
   node.receive(list(1, UINT64_MAX, {{.after = 0, .id = id}}));
   const std::vector<Sent> questions = sent<RumourWanted>(node);
   ASSERT_EQ(questions.size(), 1u) << "the whole id names the same";
@@ -367,7 +367,8 @@ TEST(EventIds, ThatAreShortAreAskedForAndAnsweredAsSuch) {
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   node.receive(rumour(cookie, RumourWanted{}, {short_id(id)}));
-  EXPECT_EQ(node.take_messages(MessageType::user), std::vector{user_datagram(numbered(1))});
+  EXPECT_EQ(node.take_messages(MessageType::user),
+            std::vector<ByteVector>{user_datagram(numbered(1))});
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 core_exchange_test = executable('core_exchange_test',
   files(
+    'clocks_test.cc',
     'event_ids_test.cc',
     'event_repair_test.cc',
     'event_trace_test.cc',

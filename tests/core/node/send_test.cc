@@ -104,5 +104,21 @@ TEST(Compression, IsUsedOnlyWhenItMakesThePacketSmaller) {
   EXPECT_EQ(large[0].bytes.at(5), std::byte{9}) << "compressed, inside the checksum";
 }
 
+TEST(GossipPackets, AreNotSpentOnABurstOfPingsFromOneAddress) {
+  LoneNode node = talkative(LoneNode::options_named("me"));
+  const auto acks_with_news = [&] {
+    for (std::uint32_t i = 0; i < 20; ++i) {
+      node.receive_message(Ping{.sequence = SequenceNumber{i}, .node = "me", .source = {}});
+    }
+    return std::ranges::count_if(
+        node.take_packets(), [](const SentPacket& packet) { return packet.messages.size() > 1; });
+  };
+  EXPECT_EQ(acks_with_news(), 2);
+  node.receive_message(suspect("me", 1, "somebody"));
+  EXPECT_EQ(acks_with_news(), 1) << "for the refutation";
+  node.advance(10ms);
+  EXPECT_EQ(acks_with_news(), 2);
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -86,6 +86,9 @@ struct World {
       } else if (type == MessageType::dead) {
         const auto said = decode_dead(body_of(message), scratch);
         if (said->node == "me" && said->from == "me") left_with = to_number(said->incarnation);
+        if (said->node != "p" + std::to_string(to)) ++deaths_told;
+      } else if (type == MessageType::suspect) {
+        suspected_with = to_number(decode_suspect(body_of(message), scratch)->incarnation);
       }
     }
   }
@@ -103,7 +106,7 @@ struct World {
   std::multimap<Instant, SequenceNumber> due;
   std::map<std::string, Instant> failed;
   std::map<int, int> packets, watched, relayed;
-  std::uint32_t own_alive = 0, left_with = 0;
+  std::uint32_t own_alive = 0, left_with = 0, suspected_with = 0, deaths_told = 0;
 };
 
 // The usual course of a death: another watcher is first, while our jury still sits.
@@ -359,6 +362,108 @@ TEST(Detection, WhoHasFailedIsAskedForMoreThanAnAck) {
   world.watched.clear();
   world.run(3s);
   EXPECT_EQ(world.watched[0], 0) << "no brief pings";
+}
+
+TEST(Detection, AGatewayIsOneJurorAmongOthersHoweverManyItHosts) {
+  EngineOptions options = quiet_options();
+  options.capacity.members_max = 4'000;
+  LoneNode node(options);
+  World world(node, 8, "1s");
+  for (int i = 0; i < 3'000; ++i) {
+    node.receive_message(Peer{.name = "guest" + std::to_string(i), .host = 17}.alive(1));
+  }
+  world.run(10s);
+  world.silent({0, 1, 2, 3, 4, 5, 6});  // we are cut off, with the gateway
+  world.run(3s);
+  EXPECT_GT(node.stats().counters.juries, 0u);
+  EXPECT_TRUE(world.failed.empty());
+}
+
+TEST(Detection, WhoseRefutationWasLostIsMadeToSpeakAgain) {
+  LoneNode node(quiet_options());
+  World world(node, 20, "1s");
+  world.run(3s);
+  world.silent({0});
+  world.run(2s);
+  world.silent({});
+  world.run(1500ms);
+  EXPECT_GE(world.suspected_with, 2u) << "it has refuted 1 already";
+}
+
+TEST(Detection, WhoIsCutOffTellsNobodyOfTheDeathsThatItSees) {
+  LoneNode node(quiet_options());
+  World world(node, 6, "1s");
+  world.run(3s);
+  world.silent({0, 1, 2, 3, 4});
+  for (int i = 0; i < 200 && world.failed.size() < 5; ++i) world.run(1s);
+  ASSERT_EQ(world.failed.size(), 5u);
+  node.receive_message(suspect(world.failed.begin()->first, 1, "p5"));
+  world.run(1s);
+  EXPECT_EQ(world.deaths_told, 0u);
+}
+
+TEST(Detection, ABrokenWayIsTriedAgainAfterHundredsOfJuries) {
+  LoneNode node(quiet_options());
+  World world(node, 5, "", "32ms");
+  world.run(3s);
+  world.direct = [](int peer) { return peer == 0 ? std::nullopt : std::optional(0ms); };
+  world.run(45s);
+  ASSERT_GT(node.stats().counters.juries, 256u);
+  world.watched.clear();
+  world.run(1s);
+  EXPECT_GT(world.watched[0], 0);
+}
+
+TEST(Detection, AShortGapBehindABrokenWayIsNoFailure) {
+  LoneNode node(quiet_options());
+  World world(node, 20, "", "1s");
+  world.run(3s);
+  world.direct = [](int peer) { return peer == 0 ? std::nullopt : std::optional(0ms); };
+  world.run(1500ms);
+  std::optional<Instant> gap;  // begins with the next jury
+  world.relay = [&](int, int) {
+    if (!gap) gap = node.now();
+    return node.now() - *gap < 450ms ? std::nullopt : std::optional(0ms);
+  };
+  world.run(4s);
+  EXPECT_TRUE(gap && world.failed.empty());
+}
+
+TEST(Detection, NoJuryCondemnsAnIncarnationThatIsYoungerThanItself) {
+  LoneNode node(quiet_options());
+  World world(node, 20, "1s");
+  world.run(3s);
+  world.silent({0});
+  world.run(480ms);
+  node.receive_message(World::peer(0).alive(2, meta_of("1s")));
+  world.run(480ms);
+  EXPECT_TRUE(world.failed.empty());
+}
+
+TEST(Detection, WhoWasNeverHeardHasHalfOfItsTimeToo) {
+  LoneNode node(quiet_options());
+  World world(node, 20, "", "10s");
+  world.silent({0});
+  while (world.watched[0] == 0) world.run(1ms);
+  world.run(4900ms);
+  EXPECT_EQ(node.stats().counters.silences_failed, 0u);
+}
+
+TEST(Detection, AHostThatReturnsIsShownOurTableForTheSakeOfItsGuests) {
+  LoneNode node(quiet_options());
+  World world(node, 20, "1s");
+  world.run(3s);
+  world.silent({0});
+  world.run(2s);
+  world.silent({});
+  const VersionNumbers versions = write_versions({.abilities = ability_rumours});
+  const ByteVector meta = meta_of("1s");
+  const Peer host = World::peer(0);
+  Alive back = host.alive(2, meta);
+  back.versions = versions;
+  node.receive_message(back);
+  world.run(2ms);
+  EXPECT_EQ(node.stats().counters.streams_dialled, 1u);
 }
 
 }  // namespace

@@ -48,12 +48,16 @@ class Gateway {
   }
 
   std::set<std::string> failed;
+  std::set<std::string> told_to_p0;  // members that it has heard news of
+  bool others_answer = true;
 
  private:
   void answer(const Endpoint& to, const ByteVector& message, const std::set<std::string>& answers) {
     Scratch scratch;
     const auto type = static_cast<MessageType>(message.front());
     const Endpoint gateway = Peer{.name = "", .host = 9}.endpoint();
+    if (to == Peer{.name = "", .host = 10}.endpoint()) told_to_p0.emplace(peek_node(message));
+    if (!others_answer) return;
     if (type == MessageType::ping) {
       const auto ping = decode_ping(body_of(message), scratch);
       if (to == gateway && !answers.contains(std::string(ping->node))) return;
@@ -81,6 +85,7 @@ EngineOptions quiet() {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = Duration::zero();
   options.swim.stream_pings = false;
+  options.capacity.members_max = 2'000;
   return options;
 }
 
@@ -118,6 +123,40 @@ TEST(Fallen, OfAllLanes) {
   Gateway gateway(node, 30);
   gateway.run(1600ms, {});
   EXPECT_EQ(gateway.failed.size(), 31U);
+}
+
+TEST(Fallen, FollowersHearOfEachOfAThousand) {
+  LoneNode node(quiet());
+  Gateway gateway(node, 1'000);
+  gateway.run(10s, {"gateway", ""});
+  gateway.told_to_p0.clear();
+  gateway.run(4s, {});
+  EXPECT_EQ(gateway.failed.size(), 1'001U);
+  EXPECT_GE(gateway.told_to_p0.size(), 990U) << "SWIM has found a few before";
+}
+
+TEST(Fallen, AJuryThatWasBusyIsNotTheLast) {
+  LoneNode node(quiet());
+  Gateway gateway(node, 30);
+  while (gateway.failed.empty()) gateway.run(1ms, {});
+  gateway.others_answer = false;
+  gateway.run(600ms, {});
+  gateway.others_answer = true;
+  gateway.run(1500ms, {});
+  EXPECT_EQ(gateway.failed.size(), 31U);
+}
+
+TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
+  LanedNode node(quiet(), 2);
+  Gateway gateway(node, 1'000);
+  gateway.run(10s, {"gateway", ""});
+  for (const std::string name : {"p1", "p2", "p3", "p4"}) {
+    gateway.told_to_p0.clear();
+    const auto host = static_cast<std::uint8_t>(10 + name[1] - '0');
+    node.receive_message(0, Peer{.name = name, .host = host}.alive(2, as_bytes("new")));
+    gateway.run(5ms, {"gateway", ""});
+    EXPECT_TRUE(gateway.told_to_p0.contains(name));
+  }
 }
 
 }  // namespace

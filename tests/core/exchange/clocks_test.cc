@@ -1,0 +1,41 @@
+#include "core/exchange/clocks.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/node_talk.h"
+#include "tests/support/sync_cookie.h"
+
+namespace starling::test {
+namespace {
+
+TEST(Clocks, ComeToANodeWithoutStreamsWhenItJoins) {
+  EngineOptions options = LoneNode::options_named("new");
+  options.swim.streams = false;
+  LoneNode node(options);
+  EngineOptions old = LoneNode::options_named("seed");
+  old.advertise = usual_sender;
+  old.serf.query_clock = LamportTime{2'000};
+  LoneNode seed(old);
+
+  std::array<std::byte, 64> room;
+  Writer forged(room);
+  encode(SyncCookie{1}, RumourClocks{.queries = LamportTime{9'000}}, forged);
+  node.receive(forged.written());
+
+  node.command({.token = 1, .what = commands::Join{.at = old.advertise}});
+  for (int trip = 0; trip < 2; ++trip) {
+    for (const SentPacket& packet : node.take_packets())
+      seed.receive(packet.bytes, options.advertise);
+    for (const SentPacket& packet : seed.take_packets()) node.receive(packet.bytes, old.advertise);
+  }
+  EXPECT_GE(seed.stats().query_time, 2'000u);
+  EXPECT_EQ(node.stats().query_time, seed.stats().query_time);
+
+  Writer question(room);
+  encode(SyncCookie{1}, RumourClocks{.asks = true}, question);
+  seed.receive(question.written());
+  EXPECT_EQ(seed.take_packets().at(0).bytes.size(), question.size());
+}
+
+}  // namespace
+}  // namespace starling::test
