@@ -124,16 +124,17 @@ def moved(text, address, folder):
     return text.replace("127.0.0.1", address).replace("/etc/nginx", str(folder))
 
 
+def start_haproxy(stage, address):
+    haproxy = consumers.program("haproxy", "usr/sbin/haproxy")
+    file = stage.folder / "haproxy.cfg"
+    file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), address, stage.folder))
+    stage.spawn([haproxy.path, "-db", "-f", str(file)], "haproxy.log", env=haproxy.environment)
+
+
 @check(60)
 def haproxy_follows_the_cluster(stage):
     """By SRV records: each server has a port of its own."""
-    haproxy = consumers.program("haproxy", "usr/sbin/haproxy")
-
-    def start(_, address):
-        file = stage.folder / "haproxy.cfg"
-        file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), address, stage.folder))
-        stage.spawn([haproxy.path, "-db", "-f", str(file)], "haproxy.log", env=haproxy.environment)
-    return follow(stage, [8081, 8082, 8083], start)
+    return follow(stage, [8081, 8082, 8083], lambda _, address: start_haproxy(stage, address))
 
 
 def start_nginx(stage, nginx, configuration):

@@ -20,9 +20,9 @@ SENTENCE = "document.getElementById('say').textContent"
 CONTROLS = {"button", "textbox", "searchbox", "combobox", "link", "image"}
 
 
-def browser_for(stage):
+def browser_for(stage, prefix=()):
     program = consumers.program("chromium-headless-shell", "usr/lib/chromium/chromium-headless-shell")
-    browser = chromium.Browser(stage.folder / "browser", program.path, program.environment)
+    browser = chromium.Browser(stage.folder / "browser", program.path, program.environment, prefix)
     stage.at_end(lambda: browser.__exit__())
     return browser
 

@@ -28,10 +28,10 @@ def program():
 class Browser:
     """The process. A context manager."""
 
-    def __init__(self, folder, binary=None, env=None):
+    def __init__(self, folder, binary=None, env=None, prefix=()):
         to_us, from_browser = os.pipe()
         to_browser, from_us = os.pipe()
-        command = [binary or program(), "--headless", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+        command = [*prefix, binary or program(), "--headless", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
                    "--disable-background-networking", "--no-first-run", "--hide-scrollbars", f"--user-data-dir={folder}"]
         # It reads from descriptor 3 and writes to 4, by way of two that no other file has.
         script = 'exec "$@" 3<&%d 4>&%d' % (to_browser, from_browser)

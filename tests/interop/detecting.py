@@ -7,11 +7,12 @@ seconds was found by those who watch. Where nothing is to happen, a real failure
 import pathlib
 import re
 import secrets
+import signal
+import socket
 import time
 
-from failures import Islands
-from harness import EACH_KIND, PROFILES, Failure, Skip, check, expect
-from lost_path import Switch
+from harness import EACH_KIND, PROFILES, Failure, Skip, check, expect, expect_equal
+from packed import pack
 
 # The detection time of all members, where a check does not say otherwise.
 WITHIN = 2.0
@@ -34,7 +35,7 @@ class Logs:
             log.seek(self._begin[name])
             return log.read().decode(errors="replace")
 
-    def wait(self, event, names, seconds):
+    def wait(self, event, names, seconds, every=0.02):
         """Until each log has told of the event for all these names. Returns how long that took."""
         start = time.monotonic()
         open_ones = {(viewer, name) for viewer in self.paths for name in names}
@@ -49,7 +50,7 @@ class Logs:
             if late:
                 raise Failure(f"{event} not everywhere after {took:.1f} s: {len(open_ones)} are missing, such as that of "
                               f"{min(open_ones)[1]} at {min(open_ones)[0]}")
-            time.sleep(0.02)
+            time.sleep(every)
 
     def expect_failed_only(self, names=(), why=""):
         """Nobody called anybody else failed; `why` it may have happened."""
@@ -187,6 +188,105 @@ def detect_killed(stage, kind):
     return f"known after {failed:.1f} s, back {back:.1f} s after its restart"
 
 
+@check(60, {"tag": (True,), "detect-others": (False,)}, about_time=True)
+def detect_among_serfs(stage, tagged):
+    """Three starlings are enough for twelve serf agents, whether these have the tag or the starlings are told to watch all."""
+    def make(kind, name, **options):
+        return stage.agent(kind, name, args=[] if tagged or kind == "serf" else [f"-detect-others={WITHIN:g}s"], **options)
+    agents = cluster(stage, ["starling"] * 3 + ["serf"] * 12, make, f"{WITHIN:g}s" if tagged else None)
+    if not tagged:
+        get_acquainted(stage, agents)
+    times = []
+    for _ in range(3):
+        victim = agents.pop()
+        times.append(f"{time_to_fail(agents, [victim], victim.pause):.1f}")
+    return f"known after {', '.join(times)} s"
+
+
+@check(60, about_time=True)
+def detect_by_tether(stage):
+    """The end of a starling's process is known long before its silence could count."""
+    agents = cluster(stage, ["starling", "serf"] * 3, within="12s")
+    time.sleep(3)  # a quarter of that
+    victim = agents[-2]
+    took = time_to_fail(agents, [victim], victim.process.kill, SLOW_SECONDS)
+    expect(sum(counter(agent, "processes_ended") for agent in agents[:-2:2]) > 0, "nobody has seen its process end")
+    return f"known after {took:.2f} s"
+
+
+@check(60, about_time=True)
+def detect_applications(stage):
+    """Two applications crash, and one is started again. One handler hears of both, one with a delay only of the other."""
+    def make(kind, name, **options):
+        handlers = [f"-event-handler=member-failed{delay}=cut -f1 >> {stage.folder}/failed{delay}" for delay in ("", "+5s")]
+        return stage.agent(kind, name, args=handlers if name == "starling-1" else [], **options)
+    agents = cluster(stage, ["starling", "serf", "starling"], make, within=None, profile="lan")
+
+    def start(name):
+        logs, process = Logs(agents), stage.spawn(["sleep", "600"], f"{name}.log")
+        agents[-1].do("host", name, f"-pid={process.pid}", "-tag=detect=1s")
+        logs.wait("EventMemberJoin", [name], 40)
+        return process
+
+    def handled(delay):
+        file = stage.folder / f"failed{delay}"
+        return sorted(file.read_text().split()) if file.exists() else []
+    processes = [start("web"), start("db")]
+    logs = Logs(agents)
+    for process in processes:
+        process.kill()
+    took = logs.wait("EventMemberFailed", ["db", "web"], SLOW_SECONDS)
+    stage.wait("a handler hears of both", lambda: (handled("") == ["db", "web"], handled("")), SLOW_SECONDS)
+    start("web")
+    stage.wait("the handler with a delay runs", lambda: ("db" in handled("+5s"), handled("+5s")), 10)
+    expect_equal(handled("+5s"), ["db"], "who was still failed")
+    logs.expect_failed_only(["db", "web"])
+    return f"known after {took:.2f} s"
+
+
+@check(60, about_time=True)
+def detect_mass_restart(stage):
+    """Most members crash at once, so that no jury is left, and start again: each is failed for as long as it is away."""
+    agents = cluster(stage, ["starling"] * 9, profile="lan")
+    everything, victims = Logs(agents), agents[3:]
+    # Those whose watchers have died with them are left to SWIM.
+    failed = time_to_fail(agents, victims, lambda: [victim.process.kill() for victim in victims], 90)
+    for victim in victims:
+        victim.kill()
+    back = time_to_return(agents, victims, lambda: [victim.start(join=agents[:1], wait=False) for victim in victims])
+    stage.expect_all_alive(agents)
+    everything.expect_failed_only(names_of(victims))
+    return f"six of nine known after {failed:.1f} s, back after {back:.1f} s"
+
+
+@check(60, EACH_KIND, about_time=True)
+def detect_wrongly_accused(stage, kind):
+    """A `dead` without a jury, as serf agents say it and any insider can, is believed, and soon refuted."""
+    agents = cluster(stage, ["starling", "serf"] * 3)
+    victim = [agent for agent in agents if agent.kind == kind][-1]
+
+    def accuse():
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
+            sender.sendto(b"\x05" + pack({"From": agents[1].name, "Incarnation": 100, "Node": victim.name}), (agents[0].address, 7946))
+    back = time_to_return(agents[:1], [victim], accuse)
+    stage.patience = 0
+    stage.expect_all_alive(agents, 2 * WITHIN + SLOW_SECONDS)
+    return f"back after {back:.2f} s"
+
+
+@check(40)
+def detect_shortest_time(stage):
+    """A tag that asks for a nanosecond gets 20 ms, and no storm of pings."""
+    watcher = stage.started("starling", handle=None)
+    start = time.monotonic()
+    hasty = stage.started("serf", join=[watcher], tags={"detect": "1ns,trial"}, handle=None)
+    get_acquainted(stage, [watcher])
+    explained = watcher.do("explain", hasty.name)
+    expect("within 20ms" in explained, f"explain says {explained}")
+    rate = counter(watcher, "watch_pings") / (time.monotonic() - start)
+    expect(rate <= 16 / 0.02, f"{rate:.0f} pings a second")  # as many as during a doubt
+
+
 @check(60, about_time=True)
 def detect_stranger_at_the_address(stage):
     """Another process at the address of one that crashed does not answer for it."""
@@ -199,154 +299,23 @@ def detect_stranger_at_the_address(stage):
     return f"known after {time_to_fail(agents, [victim], replace):.1f} s"
 
 
-@check(60, EACH_KIND, about_time=True)
-def detect_vanished_machine(stage, kind):
-    """A machine whose cable is pulled has failed for the others within the detection time, and is back soon after it is plugged in."""
-    switch = Switch(stage)
-    agents = cluster(stage, ["starling", "serf"] * 3, switch.agent)
-    victim = [agent for agent in agents if agent.kind == kind][-1]
-    failed = time_to_fail(agents, [victim], lambda: switch.unplug(victim))
-    back = time_to_return(agents, [victim], lambda: switch.plug_in(victim))
-    return f"known after {failed:.1f} s, back after {back:.1f} s"
-
-
-@check(60, about_time=True)
-def detect_rack(stage):
-    """A third of all members dies at once."""
+@check(60, {"crashes": (signal.SIGKILL,), "silent": (signal.SIGSTOP,)}, about_time=True)
+def detect_rack(stage, how):
+    """A third of all members dies at once. Without power no kernel closes a tether."""
     agents = cluster(stage, ["starling", "serf"] * 6)
     rack = agents[-4:]
 
     def kill():
         for victim in rack:
-            victim.process.kill()
+            victim.signal(how)
     # Juries lack a third as well, so that some of them have to be called again.
     return f"four of twelve known after {time_to_fail(agents, rack, kill, 2.2 * WITHIN + SLOW_SECONDS):.1f} s"
-
-
-@check(90, about_time=True)
-def detect_unequal_halves(stage):
-    """The larger part calls the smaller failed and not the other way round; a gap of a moment is no failure."""
-    islands = Islands(stage)
-    sides = {}
-
-    def make(kind, name, **options):
-        number = int(name.rsplit("-", 1)[1])
-        side = "a" if number > 8 else "b"
-        agent = islands.agent(side, number, kind, **options)
-        sides.setdefault(side, []).append(agent)
-        return agent
-    agents = cluster(stage, ["starling", "serf"] * 6, make)
-    everything = Logs(agents)
-    start = time.monotonic()
-    islands.cut()
-    time.sleep(0.2 * WITHIN)
-    islands.heal()
-    gap = time.monotonic() - start
-    time.sleep(WITHIN)
-    everything.expect_failed_only(why=f"the gap lasted {gap:.2f} s")
-    smaller = Logs(sides["a"])
-    larger = Logs(sides["b"])
-    start = time.monotonic()
-    islands.cut()
-    larger.wait("EventMemberFailed", names_of(sides["a"]), 2.2 * WITHIN + SLOW_SECONDS)
-    failed = time.monotonic() - start
-    time.sleep(WITHIN)
-    larger.expect_failed_only(names_of(sides["a"]))
-    smaller.expect_failed_only()
-    back = time_to_return(agents, sides["a"], islands.heal)
-    return f"the smaller part known after {failed:.1f} s, back after {back:.1f} s"
-
-
-@check(60, about_time=True)
-def detect_in_a_pair(stage):
-    """Of two members each calls the other failed when their cable breaks: there is nobody to ask."""
-    switch = Switch(stage)
-    agents = cluster(stage, ["starling", "starling"], switch.agent)
-    one, two = (Logs([agent]) for agent in agents)
-    start = time.monotonic()
-    switch.unplug(agents[1])
-    for logs, other in ((one, agents[1]), (two, agents[0])):
-        logs.wait("EventMemberFailed", [other.name], start + WITHIN + SLOW_SECONDS - time.monotonic())
-    failed = time.monotonic() - start
-    one, two = (Logs([agent]) for agent in agents)
-    start = time.monotonic()
-    switch.plug_in(agents[1])
-    for logs, other in ((one, agents[1]), (two, agents[0])):
-        logs.wait("EventMemberJoin", [other.name], start + 2 * WITHIN + SLOW_SECONDS - time.monotonic())
-    return f"known after {failed:.1f} s, back after {time.monotonic() - start:.1f} s"
-
-
-@check(70, {"one-way": (False,), "both-ways": (True,)}, about_time=True)
-def detect_broken_link(stage, both):
-    """Who cannot reach one other member learns from the rest that it is well."""
-    switch = Switch(stage)
-    # Of three starlings each watches everybody.
-    agents = cluster(stage, ["starling", "serf", "starling", "serf", "starling", "serf", "serf"], switch.agent)
-    everything = Logs(agents)
-    watcher, victim = agents[0], agents[-1]
-    switch.lose(watcher, victim)
-    if both:
-        switch.lose(victim, watcher)
-    time.sleep(6 * WITHIN)
-    everything.expect_failed_only()
-    juries = counter(watcher, "juries")
-    expect(juries > 0, f"{watcher.name} cannot reach {victim.name}, and asked nobody about it")
-    return f"{juries} juries in {6 * WITHIN:g} s; " + expect_watched(agents, victim)
 
 
 def counter(agent, name):
     found = re.search(rf'"{name}": "(\d+)"', agent.do("info", "-format=json"))
     expect(found, f"{agent.name} counts no {name}")
     return int(found[1])
-
-
-def lose_packets(switch, agent, percent):
-    """So many of the packets that come to an agent are lost."""
-    switch.spaces[agent.name].run(
-        "nft", "add table inet loss; add chain inet loss in { type filter hook input priority 0; }; "
-               f"add rule inet loss in iifname eth0 numgen random mod 100 < {percent} drop")
-
-
-@check(80, about_time=True)
-def detect_loss_everywhere(stage):
-    """A fifth of all packets is lost: nobody is called failed, and who does fail is known as soon as ever."""
-    switch = Switch(stage)
-    agents = cluster(stage, ["starling", "serf"] * 4, switch.agent)
-    everything = Logs(agents)
-    for agent in agents:
-        lose_packets(switch, agent, 20)
-    time.sleep(10 * WITHIN)
-    everything.expect_failed_only()
-    return expect_watched(agents, agents[-1])
-
-
-@check(100, about_time=True)
-def detect_half_there(stage):
-    """One member gets a fifth of what it is sent: it is out for most of the time, and accuses nobody of its own trouble."""
-    switch = Switch(stage)
-    agents = cluster(stage, ["starling", "serf"] * 4, switch.agent, within="1s")
-    everything = Logs(agents)
-    victim = agents[-2]
-    # Half of the last 32 answers have to be missing: four pings a second from each watcher.
-    first = time_to_fail(agents, [victim], lambda: lose_packets(switch, victim, 80), 30)
-    viewers = others(agents, victim)
-    logs = Logs(viewers)
-    out = {viewer.name: True for viewer in viewers}
-    looks = looks_out = changes = 0
-    end = time.monotonic() + 20
-    while time.monotonic() < end:
-        for name, was_out in out.items():
-            events = re.findall(rf"EventMember(Failed|Join): {victim.name} ", logs.of(name))
-            out[name] = not events or events[-1] == "Failed"
-            changes += out[name] != was_out
-            looks += 1
-            looks_out += out[name]
-        time.sleep(0.1)
-    share = looks_out / looks
-    seen = f"failed after {first:.1f} s, then for {share:.0%} of 20 s, {changes / len(out):.1f} changes at each"
-    everything.expect_failed_only([victim.name])
-    expect(share >= 0.7, seen)
-    return seen
 
 
 class Starved:

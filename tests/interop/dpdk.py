@@ -10,6 +10,7 @@ import pathlib
 import secrets
 
 from basics import expect_events_once, expect_query_answered, expect_tags
+from detecting import WITHIN, get_acquainted, time_to_fail, time_to_return
 from harness import Failure, Skip, Space, answers_queries, check, detection_bound, expect, expect_equal, new_key
 
 PREFIX_BITS = 24
@@ -182,6 +183,15 @@ def af_packet_leaves(stage, leaver):
     stage.expect_status([watcher], gone.name, "left", 10)
     with stage.about_time():  # who stands still for long is rightly taken for dead
         expect(("member-failed", gone.name) not in watcher.member_events(), "the leaver was never failed")
+
+
+@check(90, about_time=True)
+def af_packet_detects(stage):
+    """A starling on a DPDK device watches as any other. bench/detection measures how short the time may be."""
+    agents = _, serf = pair(stage, AF_PACKET, "star", profile="wan", tags={"detect": f"{WITHIN:g}s"})
+    get_acquainted(stage, agents)
+    failed = time_to_fail(agents, [serf], serf.pause)
+    return f"known after {failed:.1f} s, back after {time_to_return(agents, [serf], serf.resume):.1f} s"
 
 
 @check(90)
