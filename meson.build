@@ -25,7 +25,7 @@ if get_option('fuzzers')
 endif
 
 # Simulated clusters are most of the work of the sanitized tests, so what they run is optimized there.
-simulated_options = get_option('b_sanitize') == 'none' or get_option('fuzzers') ? [] : ['optimization=1']
+simulated_options = get_option('b_sanitize') in ['none', 'thread'] or get_option('fuzzers') ? [] : ['optimization=1']
 
 # Nobody replaces the engine's functions when a program is loaded. Unless it is told so, GCC inlines none of them in a library.
 engine_arguments = ['-fno-semantic-interposition']

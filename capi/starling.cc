@@ -3,16 +3,15 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cstring>
-#include <deque>
-#include <memory>
 #include <new>
 #include <string>
 
 #include <arpa/inet.h>
 
-#include "capi/member_table.h"
+#include "capi/shared_table.h"
 #include "core/engine/engine.h"
 #include "core/serf/event_limits.h"
 #include "core/serf/tags.h"
@@ -27,7 +26,7 @@ using namespace starling;  // NOLINT: the whole file is about both
 
 namespace {
 
-constexpr std::uint64_t joining = 1, leaving = 2;
+constexpr std::uint64_t joining = 1, leaving = 2, counting = 3;
 constexpr std::size_t burst = Lane::burst_wanted;
 // Lanes have news for each other, and nobody wakes one up.
 constexpr std::uint64_t between_lanes_ns = 1'000'000;
@@ -110,6 +109,10 @@ EngineOptions engine_options(const starling_options& options) {
   // An encrypted state must be there as a whole before it is read.
   const std::size_t state = (std::size_t{options.members_max} + 256) * 1'024;
   engine.capacity.stream_frame_bytes_max = std::min(state, engine.capacity.stream_frame_bytes_max);
+  if (!engine.swim.streams) {
+    // No state comes or goes, and in huge pages untouched memory costs as much as any.
+    engine.capacity.stream_frame_bytes_max = engine.state_limits.bytes_max = 1u << 16;
+  }
   engine.capacity.stream_frames_bytes_max = 2 * engine.capacity.stream_frame_bytes_max;
   engine.capacity.hosted_max = 1;
   engine.capacity.relays_max = 128;
@@ -124,13 +127,22 @@ EngineOptions engine_options(const starling_options& options) {
 
 std::size_t footprint_of(const EngineOptions& options) {
   return round_up(Engine::footprint(options), cache_line_bytes) +
-         MemberTable::footprint(Engine::numbers_end(options));
+         SharedTable::footprint(Engine::numbers_end(options));
 }
 
 std::string problem_of(const starling_options& options) {
   if (options.key != nullptr && options.key_bytes != 16 && options.key_bytes != 24 &&
       options.key_bytes != 32) {
     return "the key must have 16, 24 or 32 bytes";
+  }
+  if (options.key == nullptr && options.key_bytes != 0)
+    return "key_bytes is set, and there is no key";
+  if ((options.flags & ~std::uint32_t{STARLING_NO_STREAMS}) != 0) {
+    return "flags has one that this library does not know";
+  }
+  const IpAddress own = ip_of(options.advertise);
+  if (std::ranges::all_of(own.bytes(), [](std::byte each) { return each == std::byte{}; })) {
+    return "advertise must be an address at which others reach this member";
   }
   if (options.detect_ms > 60'000) return "detect_ms is above a minute";
   return problem_with(engine_options(options)).value_or("");
@@ -171,14 +183,16 @@ starling_state state_after(MemberEventKind change) {
 
 struct starling_member {
   Engine engine;
-  MemberTable table;
+  SharedTable table;
   std::string detect;
   std::size_t packet_room;
   std::uint64_t start_ns;
-  bool met = false;  // others: a join has succeeded
+  bool streams;
+  bool met = false;                 // others: a join has succeeded
   std::span<const StreamOp> ops{};  // of the last turn or stream event
   std::size_t ops_taken = 0;
-  std::array<char, text_bytes> texts{};  // of the last event
+  std::array<char, text_bytes> texts{};                    // of the last event
+  std::array<starling_counter, counter_count> counters{};  // the same
 
   // A copy that ends with 0, behind `used` bytes.
   const char* keep(std::string_view text, std::size_t& used) {
@@ -209,6 +223,18 @@ struct starling_member {
       out.name = keep(user->name, used);
       out.payload = keep(as_text(user->payload), used);
       out.payload_bytes = user->payload.size();
+      return true;
+    }
+    if (const auto* stats = event.as<events::Stats>()) {
+      const auto values =
+          std::bit_cast<std::array<std::uint64_t, counter_count>>(stats->stats.counters);
+      for (std::size_t i = 0; i < counter_count; ++i) {
+        counters[i] = {counter_texts[i].name.data(), values[i]};
+      }
+      out.kind = STARLING_COUNTERS;
+      out.name = "";
+      out.payload = counters.data();
+      out.payload_bytes = sizeof counters;
       return true;
     }
     const auto* done = event.as<events::Done>();
@@ -247,7 +273,7 @@ size_t starling_footprint(const starling_options* options) {
 }
 
 int starling_create(const starling_options* options, void* memory, size_t bytes, uint64_t now_ns,
-                    starling_member** member) {
+                    starling_member** member) try {
   if (member == nullptr) return STARLING_EINVAL;
   *member = nullptr;
   const starling_options all = whole(options);
@@ -257,15 +283,17 @@ int starling_create(const starling_options* options, void* memory, size_t bytes,
   const bool aligned = reinterpret_cast<std::uintptr_t>(memory) % cache_line_bytes == 0;
   if (memory == nullptr || !aligned || bytes < footprint_of(settings)) return STARLING_ENOMEM;
   Arena arena({static_cast<std::byte*>(memory), bytes});
-  auto engine =
-      Engine::create(settings, arena.bytes(Engine::footprint(settings)), first_instant);
+  auto engine = Engine::create(settings, arena.bytes(Engine::footprint(settings)), first_instant);
   if (!engine) return STARLING_EINVAL;
-  *member = new (std::nothrow) starling_member{.engine = std::move(*engine),
-                                               .table = {arena, Engine::numbers_end(settings)},
-                                               .detect = detect_text(all),
-                                               .packet_room = settings.packet_room_bytes(),
-                                               .start_ns = now_ns};
-  return *member == nullptr ? STARLING_ENOMEM : STARLING_OK;
+  *member = new starling_member{.engine = std::move(*engine),
+                                .table = {arena, Engine::numbers_end(settings)},
+                                .detect = detect_text(all),
+                                .packet_room = settings.packet_room_bytes(),
+                                .start_ns = now_ns,
+                                .streams = settings.swim.streams};
+  return STARLING_OK;
+} catch (const std::bad_alloc&) {
+  return STARLING_ENOMEM;  // the engine's own small objects come from the heap
 }
 
 void starling_destroy(starling_member* member) {
@@ -279,7 +307,11 @@ size_t starling_packet_room(const starling_member* member) {
 int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns, const starling_rx* rx,
                   size_t rx_count, starling_tx* tx, size_t tx_count, starling_turn* turn) {
   const std::span<Lane> lanes = member->engine.lanes();
-  if (lane >= lanes.size() || tx_count == 0 || turn == nullptr) return STARLING_EINVAL;
+  if (turn == nullptr) return STARLING_EINVAL;
+  *turn = {.taken = 0, .filled = 0, .due_ns = now_ns};
+  // With fewer rooms timers would wait for ever.
+  if (lane >= lanes.size() || tx_count < Lane::blanks_min) return STARLING_EINVAL;
+  if (lane == 0 && member->ops_taken < member->ops.size()) return STARLING_EBUSY;
   std::array<RxPacket, burst> received;
   std::array<TxPacket, burst> blanks;
   const std::size_t offered = std::min(rx_count, burst), lent = std::min(tx_count, burst);
@@ -335,9 +367,9 @@ int send(starling_member* member, std::uint64_t token, const commands::Any& what
 
 int starling_join(starling_member* member, const starling_address* through) {
   if (through == nullptr || through->port == 0) return STARLING_EINVAL;
-  return send(member, joining,
-              commands::Join{
-                  .at = endpoint_of(*through), .announce = true, .ignore_old = !member->met});
+  return send(
+      member, joining,
+      commands::Join{.at = endpoint_of(*through), .announce = true, .ignore_old = !member->met});
 }
 
 int starling_leave(starling_member* member) {
@@ -376,8 +408,13 @@ int starling_send(starling_member* member, const char* name, const void* payload
                                   .payload = {static_cast<const std::byte*>(payload), bytes}});
 }
 
+int starling_ask_counters(starling_member* member) {
+  return send(member, counting, commands::Stats{});
+}
+
 int starling_on_stream(starling_member* member, uint64_t now_ns,
                        const starling_stream_event* event) {
+  if (!member->streams) return STARLING_EINVAL;
   if (event == nullptr || event->change > STARLING_STREAM_FAILED) return STARLING_EINVAL;
   const bool accepted = event->change == STARLING_STREAM_ACCEPTED;
   if (accepted && !is_accepted(StreamId{event->stream})) return STARLING_EINVAL;

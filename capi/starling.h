@@ -13,9 +13,9 @@
  *
  * Functions that can fail return a negative number; starling_error_text() has a sentence for it.
  * Nothing here blocks, and after starling_create() nothing allocates. One thread at a time uses a
- * member, but for its other lanes (see `lanes`). Options and events begin with their size: a program
- * that was compiled against an older header goes on working. Until version 1 this interface may
- * still change.
+ * member; with several lanes each is polled by a thread of its own, and streams belong to the
+ * thread of lane 0. Options and events begin with their size: a program that was compiled against
+ * an older header goes on working. Until version 1 this interface may still change.
  *
  * Licence: Apache-2.0.
  */
@@ -70,8 +70,8 @@ typedef struct {
   const uint8_t* key;         /* of the cluster: 16, 24 or 32 bytes; NULL: not encrypted */
   size_t key_bytes;
   uint32_t flags; /* STARLING_... */
-  uint32_t
-      detect_ms; /* how soon everybody is to know that this member has failed; 0: as Serf does */
+  /* How soon everybody is to know that this member has failed; 0: as Serf does. */
+  uint32_t detect_ms;
 } starling_options;
 
 /* Datagrams. `cookie` is yours. */
@@ -103,7 +103,8 @@ typedef enum {
   STARLING_USER_EVENT = 6,
   STARLING_JOINED = 7, /* starling_join() has reached somebody */
   STARLING_JOIN_FAILED = 8,
-  STARLING_LEFT = 9 /* starling_leave() is over: destroy it */
+  STARLING_LEFT = 9,     /* starling_leave() is over: destroy it */
+  STARLING_COUNTERS = 10 /* the answer to starling_ask_counters() */
 } starling_event_kind;
 
 /* What is pointed to lives until the next call of starling_next_event(). */
@@ -137,7 +138,8 @@ STARLING_API void starling_destroy(starling_member* member);
 /* What a starling_tx must have room for. */
 STARLING_API size_t starling_packet_room(const starling_member* member);
 /* One turn of a lane: takes datagrams, does what is due, fills rooms. Offer 64 of each, 8 rooms at
-   the least. What finds no room waits for the next turn. */
+   the least. What finds no room waits for the next turn. STARLING_EBUSY: nothing was done, because
+   starling_next_stream_op() has more to say. */
 STARLING_API int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns,
                                const starling_rx* rx, size_t rx_count, starling_tx* tx,
                                size_t tx_count, starling_turn* turn);
@@ -147,8 +149,10 @@ STARLING_API int starling_next_event(starling_member* member, starling_event* ev
 
 /* ---- the cluster -------------------------------------------------------------------------- */
 
-/* Through any member. STARLING_JOINED or STARLING_JOIN_FAILED says how it went. User events from
-   before the first join are not told. */
+/* What these ask for begins with the next turn of lane 0: poll without waiting for `due_ns`. */
+
+/* Through any member; without streams through any starling. STARLING_JOINED or STARLING_JOIN_FAILED
+   says how it went. User events from before the first join are not told. */
 STARLING_API int starling_join(starling_member* member, const starling_address* through);
 /* Tells the others; go on polling until STARLING_LEFT. */
 STARLING_API int starling_leave(starling_member* member);
@@ -158,8 +162,16 @@ STARLING_API int starling_set_tags(starling_member* member, const char* const* t
 STARLING_API int starling_send(starling_member* member, const char* name, const void* payload,
                                size_t bytes);
 
-/* ---- streams, unless STARLING_NO_STREAMS ------------------------------------------------------
- */
+typedef struct {
+  const char* name; /* as `starling info` shows it; lives for ever */
+  uint64_t value;
+} starling_counter;
+/* What all lanes have counted comes as STARLING_COUNTERS, whose payload is an array of
+   starling_counter. Look at "members_refused" (the table is full), "packets_unopened" (another key)
+   and "user_events_lost". */
+STARLING_API int starling_ask_counters(starling_member* member);
+
+/* ---- streams, unless STARLING_NO_STREAMS -------------------------------------------------- */
 
 /* You own the sockets. Streams that the member dials have numbers of its own, below 2^31; those
    that you accept get yours, from 2^31 on. */
@@ -224,8 +236,8 @@ typedef struct {
    starling_next_event() has told. 1: the member with this number, 0: nobody has it. */
 STARLING_API int starling_read(const starling_member* member, uint32_t number, starling_row* row);
 /* Rows that have changed since the last call with this cursor, as they are now: at most `rows_max`,
-   to be called until it gives 0. Who has not asked for long gets all rows, STARLING_NOBODY for those
-   that are free again. */
+   to be called until it gives 0. Who has not asked for long gets all rows, STARLING_NOBODY for
+   those that are free again. */
 STARLING_API size_t starling_changes(const starling_member* member, starling_cursor* cursor,
                                      starling_row* rows, size_t rows_max);
 

@@ -4,6 +4,7 @@
     two_members.py LIBSTARLING.so
 """
 import ctypes as c
+import mmap
 import sys
 
 lib = c.CDLL(sys.argv[1])
@@ -42,16 +43,16 @@ NO_STREAMS, JOIN, BURST = 1, 1, 64
 
 
 class Member:
-    def __init__(self, name, port, now):
+    def __init__(self, name, port, now, members_max=1000):
         options = Options()
         lib.starling_options_init(c.byref(options), c.c_size_t(c.sizeof(options)))
-        options.name, options.seed, options.flags = name, port, NO_STREAMS
+        options.name, options.seed, options.flags, options.members_max = name, port, NO_STREAMS, members_max
         lib.starling_address_parse(b"10.0.0.1:%d" % port, c.byref(options.advertise))
         size = lib.starling_footprint(c.byref(options))
-        self.memory = c.create_string_buffer(size + 64)  # zeroed
-        start = -(-c.addressof(self.memory) // 64) * 64
+        self.memory = mmap.mmap(-1, size)  # zeroed
+        self.start = c.c_void_p(c.addressof(c.c_char.from_buffer(self.memory)))
         self.handle = c.c_void_p()
-        error = lib.starling_create(c.byref(options), c.c_void_p(start), c.c_size_t(size), c.c_uint64(now), c.byref(self.handle))
+        error = lib.starling_create(c.byref(options), self.start, c.c_size_t(size), c.c_uint64(now), c.byref(self.handle))
         assert error == 0, lib.starling_error_text(error)
         self.rooms = [c.create_string_buffer(lib.starling_packet_room(self.handle)) for _ in range(BURST)]
         self.port, self.inbox, self.joined = port, [], set()
@@ -66,21 +67,27 @@ class Member:
         lib.starling_poll(self.handle, 0, c.c_uint64(now), rx, c.c_size_t(len(rx)), tx, c.c_size_t(BURST), c.byref(turn))
         del self.inbox[:turn.taken]
         for slot in tx[:turn.filled]:
-            members[slot.to.port].inbox.append((self.port, c.string_at(slot.room, slot.length)))
+            if slot.to.port in members:
+                members[slot.to.port].inbox.append((self.port, c.string_at(slot.room, slot.length)))
         event = Event(size=c.sizeof(Event))
         while lib.starling_next_event(self.handle, c.byref(event)) == 1:
             if event.kind == JOIN:
                 self.joined.add(event.name)
 
 
-members = {port: Member(name, port, 0) for port, name in ((1, b"one"), (2, b"two"))}
-seed = Address()
-lib.starling_address_parse(b"10.0.0.1:1", c.byref(seed))
-assert lib.starling_join(members[2].handle, c.byref(seed)) == 0
-for millisecond in range(5000):
+def main():
+    members = {port: Member(name, port, 0) for port, name in ((1, b"one"), (2, b"two"))}
+    seed = Address()
+    lib.starling_address_parse(b"10.0.0.1:1", c.byref(seed))
+    assert lib.starling_join(members[2].handle, c.byref(seed)) == 0
+    for millisecond in range(5000):
+        for member in members.values():
+            member.turn(millisecond * 1_000_000, members)
     for member in members.values():
-        member.turn(millisecond * 1_000_000, members)
-for member in members.values():
-    assert member.joined == {b"one", b"two"}, member.joined
-    lib.starling_destroy(member.handle)
-print("two members of starling", lib.starling_version().decode(), "have met")
+        assert member.joined == {b"one", b"two"}, member.joined
+        lib.starling_destroy(member.handle)
+    print("two members of starling", lib.starling_version().decode(), "have met")
+
+
+if __name__ == "__main__":
+    main()

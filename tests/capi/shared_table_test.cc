@@ -1,5 +1,5 @@
-// The table that other cores read without locks (capi/member_table.h).
-#include "capi/member_table.h"
+// The table that other cores read without locks (capi/shared_table.h).
+#include "capi/shared_table.h"
 
 #include <gtest/gtest.h>
 
@@ -18,11 +18,11 @@ starling_address address(std::uint16_t port) {
   return address;
 }
 
-class MemberTables : public testing::Test {
+class SharedTables : public testing::Test {
  protected:
   static constexpr std::uint32_t rows = 32;
-  ArenaBlock block_{MemberTable::footprint(rows) + 64};
-  MemberTable table_{block_.arena(), rows};
+  ArenaBlock block_{SharedTable::footprint(rows) + 64};
+  SharedTable table_{block_.arena(), rows};
 
   // All that changes() gives, the newest of each row.
   std::map<std::uint32_t, starling_state> read(starling_cursor& cursor) const {
@@ -35,7 +35,7 @@ class MemberTables : public testing::Test {
   }
 };
 
-TEST_F(MemberTables, TellsWhatHasChangedSince) {
+TEST_F(SharedTables, TellsWhatHasChangedSince) {
   starling_cursor cursor{};
   EXPECT_TRUE(read(cursor).empty());
   table_.set(3, STARLING_ALIVE, address(3));
@@ -46,7 +46,7 @@ TEST_F(MemberTables, TellsWhatHasChangedSince) {
   EXPECT_TRUE(read(cursor).empty());
 }
 
-TEST_F(MemberTables, WhoComesLateGetsAllRows) {
+TEST_F(SharedTables, WhoComesLateGetsAllRows) {
   for (int round = 0; round < 100; ++round) {
     for (std::uint32_t i = 0; i < rows; i += 2) table_.set(i, STARLING_ALIVE, address(1));
   }
@@ -56,8 +56,16 @@ TEST_F(MemberTables, WhoComesLateGetsAllRows) {
   EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{1, STARLING_FAILED}}));
 }
 
+// Room for a million members is no reason for a long call.
+TEST_F(SharedTables, ButLooksAtNoneThatWasNeverUsed) {
+  for (int round = 0; round < 100; ++round) table_.set(2, STARLING_ALIVE, address(2));
+  starling_cursor cursor{};
+  EXPECT_EQ(read(cursor).size(), 1u);
+  EXPECT_EQ(cursor.next, 3u);
+}
+
 // Or he would keep a member that was forgotten meanwhile.
-TEST_F(MemberTables, AndWhoHasGone) {
+TEST_F(SharedTables, AndWhoHasGone) {
   starling_cursor cursor{};
   table_.set(3, STARLING_ALIVE, address(3));
   EXPECT_EQ(read(cursor).size(), 1u);
@@ -68,7 +76,7 @@ TEST_F(MemberTables, AndWhoHasGone) {
 }
 
 // Both sides at once: a row is never half of one and half of another, and the last state arrives.
-TEST_F(MemberTables, ReadersSeeWholeRows) {
+TEST_F(SharedTables, ReadersSeeWholeRows) {
   constexpr std::uint16_t last = 20'000;
   std::thread writer([&] {
     for (std::uint16_t i = 1; i <= last; ++i) table_.set(i % 4, STARLING_ALIVE, address(i));

@@ -1,9 +1,9 @@
-// MemberTable: what the owner has been told of members, for other cores to read without locks.
+// SharedTable: what the owner has been told of members, for other cores to read without locks.
 //
 // One thread writes, the one that reads the engine's events; any number of threads read. A row is
 // read again when it changed meanwhile, so that nobody sees half of an old and half of a new one.
 // All lies in the caller's memory. Bounds: a row for each member number, and as many changes are
-// remembered; who comes later looks through all rows.
+// remembered; who comes later looks through all rows that were ever used.
 #pragma once
 
 #include <array>
@@ -18,9 +18,9 @@
 
 namespace starling {
 
-class MemberTable {
+class SharedTable {
  public:
-  MemberTable(Arena& arena, std::uint32_t numbers)
+  SharedTable(Arena& arena, std::uint32_t numbers)
       : rows_(arena.make_zeroed<Row>(numbers)),
         changed_(arena.make_zeroed<std::uint32_t>(std::bit_ceil(numbers))) {}
   static std::size_t footprint(std::uint32_t numbers) {
@@ -46,6 +46,10 @@ class MemberTable {
     }
     shared(row.version).store(version + 2, std::memory_order_release);
     shared(changed_[change % changed_.size()]).store(number, std::memory_order_release);
+    if (number >= used_end_.load(std::memory_order_relaxed)) {
+      used_end_.store(number + 1, std::memory_order_relaxed);
+    }
+    // Pairs with the acquire loads in changes().
     changes_.store(change, std::memory_order_release);
   }
 
@@ -79,7 +83,7 @@ class MemberTable {
       }
       if (cursor.all != 0) {
         // Who was forgotten meanwhile is among them: the reader may still have him.
-        if (cursor.next < rows_.size()) {
+        if (cursor.next < used_end_.load(std::memory_order_relaxed)) {
           Row& row = rows_[cursor.next];
           const bool ever = shared(row.version).load(std::memory_order_relaxed) != 0;
           read(cursor.next++, out[count]);
@@ -115,6 +119,7 @@ class MemberTable {
   std::span<Row> rows_;
   std::span<std::uint32_t> changed_;  // numbers, by change
   std::atomic<std::uint64_t> changes_{0};
+  std::atomic<std::uint32_t> used_end_{0};  // one past the highest number so far
 };
 
 }  // namespace starling

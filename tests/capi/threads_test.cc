@@ -1,0 +1,213 @@
+// A member with two lanes on two threads, an owner on a third and a reader of its table on a
+// fourth. It is made for the thread sanitizer (scripts/test threads).
+//
+// Time goes in steps. Within one the test orders nothing between the threads, so the sanitizer sees
+// what the library has left unordered even where they happen to run one after another. Datagrams
+// are carried between the steps.
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+
+#include <array>
+#include <barrier>
+#include <deque>
+#include <map>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "capi/starling.h"
+
+namespace {
+
+constexpr std::uint64_t step_ns = 10'000'000;
+constexpr int steps_a_second = 100;
+constexpr std::uint16_t hub_port = 1, members = 9;
+
+starling_address at(std::uint16_t port) {
+  starling_address address;
+  starling_address_parse("10.0.0.1:1", &address);
+  address.port = port;
+  return address;
+}
+
+struct Datagram {
+  std::uint16_t other;  // the port that it comes from, or goes to
+  std::string bytes;
+};
+struct Queues {
+  std::vector<Datagram> in, out;
+  std::vector<char> rooms;
+};
+
+struct Member {
+  Member(std::uint16_t its_port, std::uint32_t lanes) : port(its_port), queues(lanes) {
+    const std::string name = std::to_string(port);
+    const std::uint8_t key[16] = {1}, entropy[32] = {static_cast<std::uint8_t>(port)};
+    starling_options options;
+    starling_options_init(&options, sizeof options);
+    options.name = name.c_str();
+    options.advertise = at(port);
+    options.members_max = 32;
+    options.lanes = lanes;
+    options.seed = port;
+    options.entropy = entropy;
+    options.key = key;
+    options.key_bytes = sizeof key;
+    options.flags = STARLING_NO_STREAMS;
+    options.detect_ms = 1000;
+    bytes = starling_footprint(&options);
+    memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    EXPECT_EQ(starling_create(&options, memory, bytes, 0, &handle), STARLING_OK);
+  }
+  Member(const Member&) = delete;
+  ~Member() {
+    starling_destroy(handle);
+    munmap(memory, bytes);
+  }
+
+  void poll(std::uint32_t lane, std::uint64_t now) {
+    Queues& own = queues[lane];
+    std::vector<starling_rx> rx;
+    for (const Datagram& each : own.in) {
+      rx.push_back({at(each.other), each.bytes.data(), each.bytes.size(), 0});
+    }
+    std::array<starling_tx, 32> tx{};
+    const std::size_t room = starling_packet_room(handle);
+    own.rooms.resize(tx.size() * room);
+    for (std::size_t i = 0; i < tx.size(); ++i) tx[i].room = &own.rooms[i * room];
+    starling_turn turn;
+    starling_poll(handle, lane, now, rx.data(), rx.size(), tx.data(), tx.size(), &turn);
+    own.in.erase(own.in.begin(), own.in.begin() + static_cast<std::ptrdiff_t>(turn.taken));
+    for (std::size_t i = 0; i < turn.filled; ++i) {
+      own.out.push_back({tx[i].to.port, {static_cast<const char*>(tx[i].room), tx[i].length}});
+    }
+  }
+
+  const std::uint16_t port;
+  std::vector<Queues> queues;  // of each lane
+  std::size_t bytes = 0;
+  void* memory = nullptr;
+  starling_member* handle = nullptr;
+  bool dead = false;
+};
+
+class Threads : public testing::Test {
+ protected:
+  Threads() {
+    for (std::uint16_t port = 1; port <= members; ++port) {
+      all_.emplace_back(port, port == hub_port ? 2u : 1u);
+    }
+    for (const std::uint32_t lane : {0u, 1u}) {
+      in_each_step([this, lane] {
+        for (int turn = 0; turn < 2; ++turn) member(hub_port).poll(lane, now_);
+      });
+    }
+    in_each_step([this] { read_table(); });
+  }
+  ~Threads() override {
+    over_ = true;
+    gate_.arrive_and_wait();
+  }
+
+  Member& member(int port) { return all_.at(static_cast<std::size_t>(port - 1)); }
+
+  // The owner does `act` within the first step. False: not `done` after two minutes of the cluster.
+  template <class Act, class Done>
+  bool run(Act act, Done done) {
+    for (int step = 0; step < 120 * steps_a_second; ++step) {
+      gate_.arrive_and_wait();
+      if (step == 0) act();
+      for (Member& each : all_) {
+        if (each.port != hub_port && !each.dead) each.poll(0, now_);
+      }
+      starling_event event{};
+      event.size = sizeof event;
+      while (starling_next_event(member(hub_port).handle, &event) == 1) ++told_[event.kind];
+      gate_.arrive_and_wait();
+      carry();
+      now_ += step_ns;
+      if (done()) return true;
+    }
+    return false;
+  }
+
+  std::map<starling_event_kind, int> told_;  // to the owner, how often
+  std::map<int, starling_row> rows_;         // as the reader knows them, by port
+
+ private:
+  template <class Work>
+  void in_each_step(Work work) {
+    threads_.emplace_back([this, work] {
+      for (gate_.arrive_and_wait(); !over_; gate_.arrive_and_wait()) {
+        work();
+        gate_.arrive_and_wait();
+      }
+    });
+  }
+  void read_table() {
+    const starling_member* const hub = member(hub_port).handle;
+    std::array<starling_row, 3> batch;
+    while (const std::size_t count = starling_changes(hub, &cursor_, batch.data(), batch.size())) {
+      for (std::size_t i = 0; i < count; ++i) rows_[batch[i].address.port] = batch[i];
+    }
+    for (const auto& [port, known] : rows_) {
+      starling_row row;
+      starling_read(hub, known.number, &row);
+      EXPECT_EQ(row.address.port, port) << "a member keeps its number";
+    }
+  }
+  // To a lane by the sender's port, as a network card would.
+  void carry() {
+    for (Member& from : all_) {
+      for (Queues& lane : from.queues) {
+        for (Datagram& each : std::exchange(lane.out, {})) {
+          std::vector<Queues>& to = member(each.other).queues;
+          to[from.port % to.size()].in.push_back({from.port, std::move(each.bytes)});
+        }
+      }
+    }
+  }
+
+  std::deque<Member> all_;
+  std::uint64_t now_ = 0;
+  starling_cursor cursor_{};
+  bool over_ = false;
+  std::barrier<> gate_{4};
+  std::vector<std::jthread> threads_;
+};
+
+TEST_F(Threads, TwoLanesAnOwnerAndAReaderGoThroughAMembersLife) {
+  starling_member* const hub = member(hub_port).handle;
+  const auto join = [&] {
+    const starling_address first = at(hub_port), second = at(2);
+    starling_join(hub, &second);
+    for (int port = 3; port <= members; ++port) starling_join(member(port).handle, &first);
+  };
+  ASSERT_TRUE(run(join, [&] { return rows_.size() == members && told_[STARLING_JOINED] == 1; }));
+
+  const auto talk = [&] {
+    const char* const tags[] = {"role", "web"};
+    for (int port = 1; port <= members; ++port) {
+      starling_set_tags(member(port).handle, tags, 1);
+      starling_send(member(port).handle, "deploy", &port, sizeof port);
+    }
+    starling_ask_counters(hub);
+  };
+  ASSERT_TRUE(run(talk, [&] {
+    return told_[STARLING_MEMBER_UPDATE] >= members && told_[STARLING_USER_EVENT] == members &&
+           told_[STARLING_COUNTERS] == 1;
+  }));
+
+  const auto go = [&] {
+    member(2).dead = member(3).dead = true;
+    starling_leave(member(4).handle);
+  };
+  ASSERT_TRUE(run(go, [&] {
+    return rows_[2].state == STARLING_FAILED && rows_[3].state == STARLING_FAILED &&
+           rows_[4].state == STARLING_GONE;
+  }));
+  EXPECT_TRUE(run([&] { starling_leave(hub); }, [&] { return told_[STARLING_LEFT] == 1; }));
+}
+
+}  // namespace
