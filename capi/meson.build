@@ -13,4 +13,5 @@ foreach header : run_command('public_headers.py', check: true).stdout().strip().
   install_headers('..' / header, subdir: 'starling' / fs.parent(header))
 endforeach
 import('pkgconfig').generate(libstarling, name: 'starling', subdirs: ['.', 'starling'],
+  libraries_private: ['-lstdc++', '-lm'],
   description: 'Cluster membership and failure detection, built into your program')

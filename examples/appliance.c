@@ -1,11 +1,12 @@
 /* A load balancer's list of back ends, kept by gossip: one file, UDP sockets and poll(2).
  *
  *   cc appliance.c $(pkg-config --cflags --libs starling) -o appliance
- *   ./appliance NAME ADDRESS:PORT [MEMBER_TO_JOIN:PORT]
+ *   ./appliance NAME ADDRESS:PORT [STARLING_TO_JOIN:PORT]
  *
  * Every member with a tag "backend", as in `starling agent -tag backend=8080`, is one. The list is
  * printed whenever it changes; a real appliance would program its tables instead. SIGINT: it leaves.
  */
+#define _DEFAULT_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
@@ -51,7 +52,7 @@ static struct sockaddr_in6 to_socket(const starling_address *address) {
 static struct {
   int alive;
   char name[64], port[8], ip[INET6_ADDRSTRLEN];
-} back_ends[4 * MEMBERS];
+} back_ends[MEMBERS]; /* starling_numbers_end(), with one lane */
 
 static void print_back_ends(void) {
   const char *between = " ";
@@ -67,7 +68,7 @@ static void print_back_ends(void) {
 
 static void apply(const starling_event *event) {
   if (event->kind == STARLING_JOIN_FAILED) fail("join", event->name);
-  if (event->kind > STARLING_MEMBER_REAP || event->number >= 4 * MEMBERS) return;
+  if (event->kind > STARLING_MEMBER_REAP) return;
   char port[sizeof back_ends->port];
   const int there = event->kind == STARLING_MEMBER_JOIN || event->kind == STARLING_MEMBER_UPDATE;
   const int serves = there && starling_tag(event, "backend", port, sizeof port) > 0;
@@ -91,13 +92,15 @@ int main(int count, char **words) {
   starling_address peer;
   if (count < 3 || starling_address_parse(words[2], &options.advertise) != STARLING_OK ||
       (count > 3 && starling_address_parse(words[3], &peer) != STARLING_OK)) {
-    fail("usage", "appliance NAME ADDRESS:PORT [MEMBER_TO_JOIN:PORT]");
+    fail("usage", "appliance NAME ADDRESS:PORT [STARLING_TO_JOIN:PORT]");
   }
   options.name = words[1];
   options.members_max = MEMBERS;
   options.flags = STARLING_NO_STREAMS;
   options.detect_ms = 1000;
   if (getrandom(&options.seed, sizeof options.seed, 0) < 0) fail("getrandom", strerror(errno));
+  char problem[200];
+  if (starling_problem(&options, problem, sizeof problem) > 0) fail("options", problem);
 
   const int udp = socket(AF_INET6, SOCK_DGRAM | SOCK_NONBLOCK, 0);
   const struct sockaddr_in6 here = to_socket(&options.advertise);
@@ -123,6 +126,7 @@ int main(int count, char **words) {
     const uint64_t now = now_ns();
     const int wait = turn.due_ns <= now ? 0 : (int)((turn.due_ns - now) / 1000000u % 1000u) + 1;
     poll(&(struct pollfd){.fd = udp, .events = POLLIN}, 1, wait);
+    if (stopped && !leaving) leaving = starling_leave(self) == STARLING_OK;
     size_t received = 0;
     for (; received < BURST; ++received) {
       struct sockaddr_in6 from;
@@ -146,7 +150,6 @@ int main(int count, char **words) {
       if (event.kind == STARLING_LEFT) left = 1;
       apply(&event);
     }
-    if (stopped && !leaving) leaving = starling_leave(self) == STARLING_OK;
   }
   starling_destroy(self);
   munmap(memory, bytes);

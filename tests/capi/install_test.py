@@ -5,6 +5,8 @@
 """
 import os
 import pathlib
+import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -34,7 +36,7 @@ with tempfile.TemporaryDirectory() as folder:
     found = next(pathlib.Path(folder).rglob("starling.pc"))
     environment = os.environ | {"PKG_CONFIG_PATH": str(found.parent), "PKG_CONFIG_SYSROOT_DIR": folder}
     flags = run("pkg-config", "--cflags", "--libs", "starling", env=environment).split()
-    run("cc", "-Wall", "-Wextra", "-Werror", appliance, *flags, "-o", f"{folder}/appliance")
+    run("cc", "-std=c11", "-Wpedantic", "-Wall", "-Wextra", "-Werror", appliance, *flags, "-o", f"{folder}/appliance")
     library = found.parents[1]
     usage = subprocess.run([f"{folder}/appliance"], env=os.environ | {"LD_LIBRARY_PATH": str(library)}, capture_output=True, text=True, check=False)
     if "usage: appliance NAME" not in usage.stderr:
@@ -46,4 +48,23 @@ with tempfile.TemporaryDirectory() as folder:
         str(library / "libstarling.a"), *[each for each in private if each != "-lstarling"], "-o", f"{folder}/program")
     if int(run(f"{folder}/program")) <= 0:
         sys.exit("the engine needs no memory")
-print("both programs were built with what is installed")
+    run("cc", appliance, *[each for each in flags if each != "-lstarling"], str(library / "libstarling.a"),
+        *[each for each in private if each != "-lstarling"], "-o", f"{folder}/static")
+
+    shown = set(re.findall(r" [^A] (\w+)", run("nm", "-D", "--defined-only", library / "libstarling.so")))
+    declared = set(re.findall(r"^STARLING_API .*?(\w+)\(", next(pathlib.Path(folder).rglob("starling.h")).read_text(), re.M))
+    if shown != declared:
+        sys.exit(f"the header and the library differ in {shown ^ declared}")
+    needed = run("nm", "-D", "--undefined-only", library / "libstarling.so")
+    if own := re.findall(r"\S*(?:pthread_create|start_thread|clock|gettimeofday|socket|getrandom)\S*", needed):
+        sys.exit(f"the library calls {own}")
+
+    # Without the files of these pkg-config does not even tell our flags.
+    control = (pathlib.Path(__file__).resolve().parents[2] / "debian/control").read_text()
+    depends = re.search(r"Package: libstarling-dev.*?Description", control, re.S)[0]
+    for name in run("pkg-config", "--print-requires-private", "starling", env=environment).split():
+        if shutil.which("dpkg") and name != "zlib":  # the packages have ISA-L in its place
+            package = run("dpkg", "-S", f"*/{name}.pc").split(":")[0]
+            if package not in depends:
+                sys.exit(f"libstarling-dev does not depend on {package}")
+print("the programs were built with what is installed")
