@@ -26,6 +26,7 @@
 #include <optional>
 #include <vector>
 
+#include "examples/back_ends.h"
 #include "examples/ring_lan.h"
 #include "io/address.h"
 #include "io/clock.h"
@@ -43,67 +44,6 @@ struct Settings {
   Endpoint own;      // the member's
   Endpoint service;  // the virtual address
   Endpoint seed;     // a member
-};
-
-// Spreads 64 bits evenly (the last steps of splitmix64).
-constexpr std::uint64_t mixed(std::uint64_t bits) {
-  bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
-  bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
-  return bits ^ bits >> 31;
-}
-std::uint64_t hash_of(const Endpoint& endpoint) {
-  std::uint64_t bits = endpoint.port;
-  const Bytes address = endpoint.address.bytes().first<4>();
-  io::put_bytes(std::as_writable_bytes(std::span(&bits, 1)), 4, address);
-  return mixed(bits);
-}
-
-struct BackEnd {
-  Endpoint at;                        // port 0: it is none
-  std::optional<io::MacAddress> mac;  // none: not found yet
-};
-
-// The back ends by member number, and which of them each flow goes to.
-//
-// Flows fall into classes, and for each class every back end has a bid that depends on nothing but
-// the two: the highest wins (rendezvous hashing). So who comes or goes moves only the flows that it
-// gets or had, and several balancers in front of the same back ends agree.
-class BackEnds {
- public:
-  explicit BackEnds(std::uint32_t numbers_end) : rows_(numbers_end) {}
-
-  // nullptr: there is none.
-  const BackEnd* of(const Endpoint& client) const {
-    return winners_[hash_of(client) % winners_.size()];
-  }
-  // Where a member serves from now on; refresh() before the next of().
-  void put(std::uint32_t number, const Endpoint& at) {
-    if (rows_[number].at != at) rows_[number] = {.at = at, .mac = {}};
-  }
-  // Deals out the flows anew. False: some MACs are missing, which `mac_of` looks for.
-  template <class MacOf>
-  bool refresh(MacOf&& mac_of) {
-    bool complete = true;
-    winners_ = {};
-    std::array<std::uint64_t, classes> highest{};
-    for (BackEnd& row : rows_) {
-      if (row.at.port == 0) continue;
-      if (const auto mac = mac_of(row.at)) row.mac = mac;  // else the one that it had
-      complete &= row.mac.has_value();
-      for (std::size_t i = 0; row.mac && i < classes; ++i) {
-        const std::uint64_t bid = mixed(hash_of(row.at) + i);
-        if (bid <= highest[i]) continue;
-        highest[i] = bid;
-        winners_[i] = &row;
-      }
-    }
-    return complete;
-  }
-
- private:
-  static constexpr std::size_t classes = 4096;
-  std::vector<BackEnd> rows_;
-  std::array<const BackEnd*, classes> winners_{};
 };
 
 // Where a member serves by its tags; nowhere once it is leaving.
@@ -153,9 +93,8 @@ class Balancer {
   }
 
   // The loop's body. False: nothing had come.
-  bool turn() {
+  bool turn(Instant now) {
     const std::uint64_t began = rte_rdtsc();
-    const Instant now = io::MonotonicClock::now();
     const bool came = receive(now);
     if (now >= join_at_ && mac_of(now, settings_.seed)) {
       join_at_ = never;
@@ -169,7 +108,7 @@ class Balancer {
     }
     if (now >= refresh_at_) {
       const auto find = [&](const Endpoint& to) { return mac_of(now, to); };
-      refresh_at_ = back_ends_.refresh(find) ? never : now + between_looks;
+      refresh_at_ = back_ends_.find_macs(find) ? never : now + between_looks;
     }
     std::array<std::byte, io::discovery_bytes_max> request;
     while (const std::size_t bytes = neighbours_->take_request(request)) {
@@ -185,11 +124,12 @@ class Balancer {
     std::printf(
         "{\"forwarded\": %.0f, \"dropped\": %.0f, \"poll_share\": %.4f, \"ns_each\": %.1f}\n",
         packets, static_cast<double>(dropped_), poll / cycles,
-        (cycles - poll) * 1e9 / static_cast<double>(rte_get_tsc_hz()) / packets);
+        (cycles - poll) * 1e9 / static_cast<double>(rte_get_tsc_hz()) / std::max(packets, 1.0));
   }
 
  private:
   static constexpr std::uint64_t join_token = 1, leave_token = 2;
+  static constexpr std::size_t events_max = 8;  // in a turn: each may change the table
   static constexpr Duration between_looks = std::chrono::milliseconds(10);
 
   bool receive(Instant now) {
@@ -262,8 +202,8 @@ class Balancer {
       rte_pktmbuf_free(io::mbuf_of(packet.cookie));
     }
     received_.erase(received_.begin(), received_.begin() + turn.taken);
-    while (turn.news && engine_.events().drain(64, [&](const Event& event) { hear(now, event); })) {
-    }
+    const auto on_event = [&](const Event& event) { hear(now, event); };
+    if (engine_.events().drain(events_max, on_event) == events_max) poll_at_ = now;
   }
   void hear(Instant now, const Event& event) {
     if (const auto* const member = event.as<events::Member>()) {
@@ -330,7 +270,8 @@ class Balancer {
 
 EngineOptions member(const Endpoint& own) {
   EngineOptions options;
-  options.name = "balancer";
+  options.name = "balancer-" + io::to_text(own);  // there may be several
+  options.seed = hash_of(own);
   options.advertise = own;
   options.meta = tags_of({{"detect", "1s"}});
   options.swim.streams = false;  // there is no TCP here
@@ -365,31 +306,32 @@ int run(int argc, char** argv) {
   const auto settings = alone ? std::optional(on_rings) : settings_from(words);
   if (taken < 0 || !settings || (!alone && rte_eth_dev_count_avail() == 0)) {
     std::fprintf(stderr, "dpdk_balancer [EAL ARGUMENT...] -- OWN VIRTUAL:PORT SEED\n");
-    return 77;
+    return taken < 0 || settings ? 77 : 2;  // no DPDK or no device here; a mistake
   }
   std::signal(SIGTERM, [](int) { stopped = 1; });
   std::signal(SIGINT, [](int) { stopped = 1; });
   rte_mempool* const pool =
       rte_pktmbuf_pool_create("packets", 8191, 256, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
   CHECK(pool != nullptr);
+  const Instant start = io::MonotonicClock::now();
   std::optional<RingLan> lan;
   if (alone) {
     const std::chrono::duration<double> lasts(std::atof(words[0]));
     lan.emplace(pool, settings->service, settings->seed,
-                std::chrono::duration_cast<Duration>(lasts), io::MonotonicClock::now());
+                std::chrono::duration_cast<Duration>(lasts), start);
   }
   const int device = lan ? lan->make_device() : 0;
   const EngineOptions options = member(settings->own);
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
   CHECK(device >= 0 && memory.has_value());
-  auto engine = Engine::create(options, memory->bytes(), io::MonotonicClock::now());
+  auto engine = Engine::create(options, memory->bytes(), start);
   CHECK(engine.has_value());
   Balancer balancer(static_cast<std::uint16_t>(device), pool, *settings, std::move(*engine));
   for (unsigned idle = 0; !balancer.left();) {
-    const Instant now = io::MonotonicClock::now();
+    const Instant real = io::MonotonicClock::now(), now = lan ? lan->time_at(real) : real;
     if (lan) lan->turn(now, balancer.mac());
     if (stopped || (lan && lan->over(now))) balancer.leave();
-    idle = balancer.turn() ? 0 : idle + 1;
+    idle = balancer.turn(now) ? 0 : idle + 1;
     if (idle > 1000 && !lan) rte_delay_us_sleep(50);  // a core of its own would go on turning
   }
   balancer.print();

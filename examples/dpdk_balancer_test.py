@@ -148,8 +148,9 @@ class Traffic:
                 request = f"{flow} {len(self.sent)}".encode()
                 self.sent[request] = time.monotonic()
                 client.send(request)
-            while (left := following - time.monotonic()) > 0:
-                for key, _ in self.selector.select(left):
+            # All that has come is read, however late this program is: silence is judged.
+            while ready := self.selector.select(following - time.monotonic()):
+                for key, _ in ready:
                     key.data(key.fileobj)
         return until()
 
@@ -196,14 +197,21 @@ def without(traffic, name, act):
     last = lambda: max(traffic.came[name].values(), default=start)
     expect(traffic.run(DETECT_SECONDS + SLOW_SECONDS + 1, lambda: time.monotonic() > max(last(), start + 0.2) + 1),
            f"{name} still gets requests")
+    traffic.run(0.2)  # so that every flow is seen afterwards
     traffic.expect_none_lost()
     after = traffic.homes(since=last())
     for flow, homes in before.items():
         expect(len(homes) == 1, f"flow {flow} went to {homes} while nothing happened")
-        expect(after[flow] == homes or homes == {name}, f"flow {flow} went from {homes} to {after[flow]} when {name} failed")
+        expect(after.get(flow) == homes or homes == {name}, f"flow {flow} went from {homes} to {after.get(flow)} when {name} failed")
     took = last() - start
     traffic.begin()
     return took
+
+
+def expect_no_crash(balancer):
+    """A busy machine is no excuse for one, so there is no further try."""
+    if balancer.poll() not in (None, 0, 77):
+        sys.exit(f"the balancer ended with {balancer.returncode}")
 
 
 def attempt():
@@ -219,6 +227,7 @@ def attempt():
             undo, BALANCER, "--no-huge", "--no-shconf", "--no-pci", "--no-telemetry", "-m", "64", f"--lcores=0@({cores})",
             "--vdev=net_af_packet0,iface=eth0,blocksz=4096,framesz=2048,framecnt=2048", "--",
             f"{NET}.1", "{}:{}".format(*SERVICE), f"{NET}.11", stdout=subprocess.PIPE)
+        undo.callback(expect_no_crash, balancer)
         traffic = Traffic(undo, lan)
         formed = traffic.run(30, lambda: all(traffic.came.values()) or balancer.poll() is not None)
         if balancer.poll() == 77:
@@ -230,7 +239,6 @@ def attempt():
         stopped = without(traffic, "back-2", lambda: agents["back-2"].send_signal(signal.SIGSTOP))
         balancer.terminate()
         said = json.loads(balancer.communicate(timeout=30)[0].splitlines()[-1])
-        expect(balancer.returncode == 0, f"the balancer ended with {balancer.returncode}")
         print(f"killed: the last request after {killed:.3f} s; stopped: after {stopped:.3f} s; {said}")
 
 

@@ -10,6 +10,7 @@
 #include <rte_ring.h>
 #include <sys/random.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstdlib>
@@ -63,6 +64,13 @@ class RingLan {
     return rte_eth_from_rings("lan", &to_device_, 1, &from_device_, 1, SOCKET_ID_ANY);
   }
 
+  // The time of everybody on this network. It stands still while a busy machine stops the program.
+  Instant time_at(Instant real) {
+    now_ += std::min<Duration>(real - real_, std::chrono::milliseconds(2));
+    real_ = real;
+    return now_;
+  }
+
   // Takes what the balancer has sent, and sends the next burst.
   void turn(Instant now, const io::MacAddress& balancer) {
     std::array<rte_mbuf*, 4 * burst> mbufs;
@@ -100,9 +108,8 @@ class RingLan {
         static_cast<unsigned long long>(arrived_), static_cast<double>(arrived_) / seconds,
         static_cast<unsigned long long>(lost), static_cast<unsigned long long>(damaged_),
         static_cast<unsigned long long>(moved_), switched);
-    // The detection time, and what a busy machine adds.
     return seen_ == 7 && lost == 0 && damaged_ == 0 && moved_ == 0 && killed_ != Instant{} &&
-           switched > 0 && switched < 2.0;
+           switched > 0 && switched <= 1.0;  // the detection time
   }
 
  private:
@@ -210,6 +217,7 @@ class RingLan {
   const Endpoint service_, members_;
   const Duration lasts_;
   const Instant start_;
+  Instant now_ = start_, real_ = start_;
   const io::MacAddress mac_{{std::byte{2}, {}, {}, {}, {}, std::byte{2}}};
   rte_ring* to_device_ = nullptr;
   rte_ring* from_device_ = nullptr;

@@ -1,0 +1,95 @@
+// BackEnds: those of dpdk_balancer.cc by member number, and which of them each flow goes to.
+//
+// Flows fall into classes, and for each class every back end has a bid that depends on nothing but
+// the two: the highest wins (rendezvous hashing). So who comes or goes moves only the flows that it
+// gets or had, and several balancers in front of the same back ends agree. Packets wait while the
+// table changes, so only the bids that can matter are made: about one for each class.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "io/dpdk/discovery.h"
+
+namespace starling::example {
+
+// Spreads 64 bits evenly (the last steps of splitmix64).
+constexpr std::uint64_t mixed(std::uint64_t bits) {
+  bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
+  bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
+  return bits ^ bits >> 31;
+}
+inline std::uint64_t hash_of(const Endpoint& endpoint) {
+  std::uint64_t bits = endpoint.port;
+  const Bytes address = endpoint.address.bytes().first<4>();
+  io::put_bytes(std::as_writable_bytes(std::span(&bits, 1)), 4, address);
+  return mixed(bits);
+}
+
+struct BackEnd {
+  Endpoint at;                        // port 0: it is none
+  std::optional<io::MacAddress> mac;  // none: not found yet
+};
+
+class BackEnds {
+ public:
+  explicit BackEnds(std::uint32_t numbers_end) : rows_(numbers_end) {
+    bidders_.reserve(numbers_end);
+  }
+
+  // nullptr: there is none.
+  const BackEnd* of(const Endpoint& client) const { return winners_[hash_of(client) % classes]; }
+
+  // Where a member serves from now on. It gets flows once find_macs() has found it.
+  void put(std::uint32_t number, const Endpoint& at) {
+    BackEnd& row = rows_[number];
+    if (row.at == at) return;
+    row = {.at = at, .mac = {}};
+    if (std::erase(bidders_, &row) == 0) return;
+    for (std::size_t i = 0; i < classes; ++i) {
+      if (winners_[i] != &row) continue;
+      winners_[i] = nullptr;
+      highest_[i] = 0;
+      for (const BackEnd* const other : bidders_) bid(*other, hash_of(other->at), i);
+    }
+  }
+
+  // Asks `mac_of` for all, and lets a few new ones bid. False: some are left for another time.
+  template <class MacOf>
+  bool find_macs(MacOf&& mac_of) {
+    bool complete = true;
+    std::size_t added = 0;
+    for (BackEnd& row : rows_) {
+      if (row.at.port == 0) continue;
+      const bool fresh = !row.mac;
+      if (const auto mac = mac_of(row.at)) row.mac = mac;  // else the one that it had
+      complete &= row.mac.has_value();
+      if (!fresh || !row.mac) continue;
+      bidders_.push_back(&row);
+      const std::uint64_t hash = hash_of(row.at);
+      for (std::size_t i = 0; i < classes; ++i) bid(row, hash, i);
+      if (++added == added_max) return false;
+    }
+    return complete;
+  }
+
+ private:
+  static constexpr std::size_t classes = 4096;
+  static constexpr std::size_t added_max = 8;  // some microseconds each
+
+  void bid(const BackEnd& row, std::uint64_t hash, std::size_t of_class) {
+    const std::uint64_t amount = mixed(hash + of_class);
+    if (amount <= highest_[of_class]) return;
+    highest_[of_class] = amount;
+    winners_[of_class] = &row;
+  }
+
+  std::vector<BackEnd> rows_;
+  std::vector<const BackEnd*> bidders_;  // the rows with a MAC
+  std::array<const BackEnd*, classes> winners_{};
+  std::array<std::uint64_t, classes> highest_{};
+};
+
+}  // namespace starling::example
