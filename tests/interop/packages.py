@@ -106,7 +106,7 @@ def ours(root):
 
 @check(240)
 def packages(stage):
-    """Installing starts nothing; with a key the unit starts, reloads, is watched, leaves; a purge leaves only the state."""
+    """Installing starts nothing; with a key the unit starts, reloads, is watched, upgraded, leaves; a purge leaves only the state."""
     needs(os.geteuid() == 0, "only root can run a container")
     for program in ("dpkg-buildpackage", "dh", "lintian", "mmdebstrap", "systemd-nspawn", "systemd-analyze"):
         needs(shutil.which(program), f"{program} is not installed")
@@ -165,6 +165,16 @@ def packages(stage):
     stage.wait("an agent that hangs is started anew", lambda: (machine.show("MainPID") not in (pid, "0"), machine.show("MainPID")), 20)
     stage.wait("it is ready again", lambda: (machine.show("ActiveState") == "active", machine.show("ActiveState")), 10)
 
+    # It is the first of the README's three: its retry_join names only itself.
+    def is_with_the_others():
+        return (seen := machine.run("starling members -status=alive").stdout).count("alive") == 3, seen
+    stage.wait("it has found the others again", is_with_the_others, 20)
+    pid = machine.show("MainPID")
+    machine.do("touch /run/starling/kept; dpkg -i /packages/starling_*.deb", 90)
+    expect(machine.show("MainPID") not in (pid, "0"), f"after an upgrade no new agent runs: it is {machine.show('ActiveState')}")
+    stage.wait("it is with the others after an upgrade", is_with_the_others, 20)
+    machine.do("test -e /run/starling/kept")  # pid files of devices, and what handlers write for balancers
+
     machine.do("systemctl stop starling")
     expect_equal(machine.show("Result"), "success", "how it ended")
     expect("Gracefully shutting down agent" in machine.do("journalctl -u starling -n 20"), "it did not leave")
@@ -175,8 +185,10 @@ def packages(stage):
                mv /run-root.conf /run/systemd/system/starling.service.d/; systemctl daemon-reload; systemctl start starling
                starling event -coalesce=false who""")
     stage.wait("a handler runs as root", lambda: (machine.run("cat /etc/starling/who").stdout == "0\n", "no"), 10)
-    machine.do("systemctl stop starling; rm /etc/starling/who")
 
-    machine.do("rm /etc/starling/local.json /etc/starling/test.json; apt-get purge -y -q starling", 60)
+    pid = machine.show("MainPID")
+    machine.do("apt-get remove -y -q starling", 60)
+    expect(machine.run(f"kill -0 {pid}").returncode != 0, "the agent runs on when its package is removed")
+    machine.do("rm /etc/starling/who /etc/starling/local.json /etc/starling/test.json; apt-get purge -y -q starling", 60)
     expect_equal(ours(root) - before, {"/var/lib/starling"}, "what a purge leaves")
     return f"packets go by {carrier[1]} there"
