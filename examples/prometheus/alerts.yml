@@ -57,7 +57,7 @@ groups:
       - alert: StarlingMembersFlap
         expr: >
           increase(starling_member_flaps_total[1h])
-          > clamp_min(0.01 * sum by (instance) (starling_members{status="alive"}), 2)
+          > on (instance) clamp_min(0.01 * sum by (instance) (starling_members{status="alive"}), 2)
         annotations:
           summary: "{{ $value | humanize }} members failed and came back within the last hour, as {{ $labels.instance }} sees it"
           action: Machines that are too busy, or a network that loses packets. starling explain NAME shows the history of one of them.

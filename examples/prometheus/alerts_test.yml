@@ -6,16 +6,16 @@ tests:
   - interval: 1m
     name: quiet clusters
     input_series:
-      - {series: 'starling_members{instance="a", status="alive"}', values: "1000x60"}
-      - {series: 'starling_members{instance="b", status="alive"}', values: "1000 1005x59"}
-      - {series: 'starling_members{instance="a", status="failed"}', values: "3+1x60"}
-      - {series: 'starling_members_max{instance="a"}', values: "16384x60"}
-      - {series: 'starling_queue_oldest_seconds{instance="a", queue="event"}', values: "0.2x60"}
-      - {series: 'starling_health_score{instance="a"}', values: "0 1 0 1 0 1 0x54"}
-      - {series: 'starling_refutations_total{instance="a"}', values: "0 0 1 1 1x56"}
-      - {series: 'starling_packets_unopened_total{instance="a"}', values: "7x60"}
-      - {series: 'starling_member_flaps_total{instance="a"}', values: "0 1 2 3x57"}
-      - {series: 'starling_members_refused_total{instance="a"}', values: "0x60"}
+      - {series: 'starling_members{job="starling", instance="a", status="alive"}', values: "1000x60"}
+      - {series: 'starling_members{job="starling", instance="b", status="alive"}', values: "1000 1005x59"}
+      - {series: 'starling_members{job="starling", instance="a", status="failed"}', values: "3+1x60"}
+      - {series: 'starling_members_max{job="starling", instance="a"}', values: "16384x60"}
+      - {series: 'starling_queue_oldest_seconds{job="starling", instance="a", queue="event"}', values: "0.2x60"}
+      - {series: 'starling_health_score{job="starling", instance="a"}', values: "0 1 0 1 0 1 0x54"}
+      - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0 0 1 1 1x56"}
+      - {series: 'starling_packets_unopened_total{job="starling", instance="a"}', values: "7x60"}
+      - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0 1 2 3x57"}
+      - {series: 'starling_members_refused_total{job="starling", instance="a"}', values: "0x60"}
     alert_rule_test:
       - {eval_time: 50m, alertname: StarlingNewsIsOld, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingViewsDiffer, exp_alerts: []}
@@ -29,16 +29,16 @@ tests:
   - interval: 1m
     name: clusters in trouble
     input_series:
-      - {series: 'starling_members{instance="a", status="alive"}', values: "1000x10 700x50"}
-      - {series: 'starling_members{instance="b", status="alive"}', values: "1000x60"}
-      - {series: 'starling_members{instance="a", status="failed"}', values: "0x10 300x50"}
-      - {series: 'starling_members_max{instance="a"}', values: "1024x60"}
-      - {series: 'starling_queue_oldest_seconds{instance="a", queue="event"}', values: "0x10 9x50"}
-      - {series: 'starling_queue_oldest_seconds{instance="a", queue="intent"}', values: "0x60"}
-      - {series: 'starling_health_score{instance="a"}', values: "0x10 3x50"}
-      - {series: 'starling_refutations_total{instance="a"}', values: "0+1x60"}
-      - {series: 'starling_packets_unopened_total{instance="a"}', values: "0+5x60"}
-      - {series: 'starling_member_flaps_total{instance="a"}', values: "0+2x60"}
+      - {series: 'starling_members{job="starling", instance="a", status="alive"}', values: "1000x10 700x50"}
+      - {series: 'starling_members{job="starling", instance="b", status="alive"}', values: "1000x60"}
+      - {series: 'starling_members{job="starling", instance="a", status="failed"}', values: "0x10 300x50"}
+      - {series: 'starling_members_max{job="starling", instance="a"}', values: "1024x60"}
+      - {series: 'starling_queue_oldest_seconds{job="starling", instance="a", queue="event"}', values: "0x10 9x50"}
+      - {series: 'starling_queue_oldest_seconds{job="starling", instance="a", queue="intent"}', values: "0x60"}
+      - {series: 'starling_health_score{job="starling", instance="a"}', values: "0x10 3x50"}
+      - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0+1x60"}
+      - {series: 'starling_packets_unopened_total{job="starling", instance="a"}', values: "0+5x60"}
+      - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0+2x60"}
     alert_rule_test:
       - eval_time: 20m
         alertname: StarlingNewsIsOld
@@ -63,21 +63,21 @@ tests:
       - eval_time: 20m
         alertname: StarlingNodeIsUnwell
         exp_alerts:
-          - exp_labels: {instance: a}
+          - exp_labels: {job: starling, instance: a}
             exp_annotations:
               summary: a does not get its probes answered in time
               action: Its machine is short of processor time or loses packets. Others are right to suspect it.
       - eval_time: 20m
         alertname: StarlingNodeIsAccused
         exp_alerts:
-          - exp_labels: {instance: a}
+          - exp_labels: {job: starling, instance: a}
             exp_annotations:
               summary: a was accused 10 times within ten minutes
               action: It answers too slowly, or packets to it get lost. starling explain NAME says who accuses it.
       - eval_time: 20m
         alertname: StarlingKeysDiffer
         exp_alerts:
-          - exp_labels: {instance: a}
+          - exp_labels: {job: starling, instance: a}
             exp_annotations:
               summary: a gets packets that none of its keys opens
               action: A member has another key, or a stranger writes to the port. The log names the addresses; compare starling keys -list.

@@ -155,7 +155,7 @@ def prometheus_watches_a_cluster(stage):
 
     agents, doors = [], []
     for _ in range(3):
-        agent, door = with_door(stage)
+        agent, door = with_door(stage, {"propagation_interval": "1s"})
         agent.start(join=agents[:1])
         agents.append(agent)
         doors.append(door)
@@ -176,6 +176,10 @@ def prometheus_watches_a_cluster(stage):
     example = (EXAMPLES / "prometheus.yml").read_text()
     config = example.replace('"127.0.0.1:7380"', ", ".join(f'"{door.address}"' for door in doors)).replace("15s", "1s")
     expect(config != example, "the example has the usual address")
+    # The quick start's job for all machines; the agents stand in for their node exporters.
+    job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/quick-monitoring.md").read_text(), re.DOTALL)[1]
+    config += job.replace("127.0.0.1:7380", doors[0].address).replace("9100", "7380")
+    config += "    metric_relabel_configs: [{action: drop}]\n"
     (folder / "prometheus.yml").write_text(config)
     tool("check", "config", str(folder / "prometheus.yml"))
     listen = f"{stage.addresses.take()}:9090"
@@ -189,7 +193,7 @@ def prometheus_watches_a_cluster(stage):
             return json.loads(done.stdout)["data"]["result"]
         except (ValueError, KeyError):
             return []
-    stage.wait("Prometheus has read all three", lambda: (len(seen := query("up == 1")) == 3, seen), 40)
+    stage.wait("Prometheus has read all three, and has found them as members too", lambda: (len(seen := query("up == 1")) == 6, seen), 40)
     dashboard = json.loads((EXAMPLES / "dashboard.json").read_text())
     expect(re.fullmatch(r"\d+", str(dashboard["schemaVersion"])), "the dashboard has a version")
     missing = dict.fromkeys(queries_of(dashboard))
@@ -201,6 +205,6 @@ def prometheus_watches_a_cluster(stage):
         return not missing, list(missing)
     stage.wait("each panel has data", all_have_data, 30)
     agents[2].kill()
-    stage.wait("Prometheus sees the agent gone", lambda: (len(seen := query("up == 0")) == 1, seen), 15)
+    stage.wait("Prometheus sees the agent gone", lambda: (len(seen := query("up == 0")) == 2, seen), 15)
     stage.wait("and the others call it failed",
                lambda: (len(seen := query('starling_members{status="failed"} == 1')) >= 2, seen), 40)
