@@ -2,6 +2,7 @@
 
 Pictures are kept with the logs (scripts/interop --keep-logs FOLDER --only page).
 """
+import json
 import os
 import threading
 
@@ -114,6 +115,43 @@ def page_of_a_million(stage):
     return f"painted after {painted:.2f} s, {frame:.1f} ms a frame"
 
 
+@check(90)
+def page_stays_true_while_a_cluster_grows(stage):
+    """Opened on the first agent, and left open: zones come, one of them fails and comes back."""
+    one = stage.agent("starling", "one", profile="local", handle="")
+    one.command.append(f"-http-addr={one.address}:7380")
+    one.start()
+    address = f"http://{one.address}:7380/"
+    page = browser_for(stage).page()
+    page.open(address)
+    says(stage, page, "one is alone.", 20)
+    expect(page.wait("axes.length"), "distances are never looked at")
+    pid_file = stage.folder / "pid"
+
+    def start_west():
+        process = stage.spawn(["sleep", "300"], "west.log")
+        pid_file.write_text(str(process.pid))
+        return process
+    west = start_west()
+    for zone, more in (("east", {}), ("west", {"pid_file": str(pid_file)})):
+        file = stage.folder / f"{zone}.json"
+        file.write_text(json.dumps([{"name": f"{zone}-{number}", "tags": {"zone": zone}} | more for number in range(15)]))
+        stage.started("starling", zone, join=[one], args=[f"-host-members={file}"], handle="")
+    says(stage, page, "All 33 members are alive.", 30)
+    expect(page.wait("ready && groups.includes('west')"), "zones that came later are no groups")
+    expect(page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5), "everybody lies in one direction")
+    expect(page.wait("past.length"), "the page knows no past")
+    west.kill()
+    says(stage, page, "Nobody answers in west.", 20)
+    page.run("failures = []; speak()")  # as for who opens it only now
+    expect_equal(page.run(SENTENCE), "Nobody answers in west.", "what a latecomer reads")
+    page.run("failures = [[now(), 15]]")
+    pictures(stage, page, "outage")
+    start_west()
+    says(stage, page, "All 33 members are alive.", 30)
+    expect_clean(page, address)
+
+
 @check(30)
 def page_asks_for_the_token(stage):
     """Where reading wants a token, the page asks for it, and goes on asking while it is wrong."""
@@ -136,5 +174,9 @@ def page_says_that_the_agent_is_silent(stage):
     page = browser_for(stage).page()
     page.open(f"http://{one.address}:7380/")
     says(stage, page, "one is alone.", 10)
+    hide = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))"
+    page.run(hide % "true")
     one.kill()
+    expect(page.wait("document.title.startsWith('?')"), "a tab in the background looks as if all were well")
+    page.run(hide % "false")
     says(stage, page, "No word from this agent.", 30)
