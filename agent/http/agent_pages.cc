@@ -143,7 +143,8 @@ void AgentPages::suspicions(const HttpRequest&, const HttpDone& done) const {
 
 void AgentPages::coordinates(const HttpRequest& request, const HttpDone& done) const {
   const MembersMirror& members = parts_.backend.members();
-  const std::uint64_t sample = request.number("sample", 0, coordinates_max);
+  const std::uint64_t sample =
+      std::min<std::uint64_t>(coordinates_max, request.number("sample", 0, UINT64_MAX));
   std::vector<std::string> names{parts_.config.node_name};
   // Each the first living member behind a row that is drawn; some are drawn twice.
   constexpr std::size_t rows_looked_at_max = 64;

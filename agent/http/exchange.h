@@ -44,8 +44,8 @@ class HttpBody {
   // millisecond, since everybody else waits.
   virtual Then read(std::string& out) = 0;
   // Once, before the first read(). `wake` may be called at any time, also when the body is gone.
-  // A client that has gone is only noticed when something is sent to it: who waits for long sends
-  // a little now and then.
+  // A client that has gone without hanging up is only noticed when something is sent to it: who
+  // waits for long sends a little now and then.
   virtual void on_wake(std::function<void()> /*wake*/) {}
 };
 

@@ -29,6 +29,10 @@ std::string_view text_or_empty(const char* text) {
   return text == nullptr ? std::string_view() : std::string_view(text);
 }
 
+int socket_of(MHD_Connection* connection) {
+  return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
 }  // namespace
 
 class HttpServer::Inside {
@@ -109,6 +113,7 @@ class HttpServer::Inside {
   static void suspend(Exchange& exchange);
   void resume(Exchange& exchange);
   void resume_soon(Exchange& exchange);
+  void end_with_client(Exchange& exchange);
   void welcome(RpcDoor::Guest guest);
   void run_soon();
   void run();
@@ -221,23 +226,21 @@ auto HttpServer::Inside::timed(Work&& work) {
 }
 
 HttpServer::Inside::Connection* HttpServer::Inside::connection_of(MHD_Connection* connection) {
-  const MHD_ConnectionInfo* const info =
-      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-  const auto at = connections_.find(info == nullptr ? -1 : info->connect_fd);
+  const auto at = connections_.find(socket_of(connection));
   return at == connections_.end() ? nullptr : &at->second;
 }
 
 void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection, void**,
                                        MHD_ConnectionNotificationCode what) {
   Inside& self = *static_cast<Inside*>(inside);
-  const MHD_ConnectionInfo* const info =
-      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+  const int socket = socket_of(connection);
   if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-    self.connections_.erase(info->connect_fd);
+    self.loop_.forget(socket);
+    self.connections_.erase(socket);
     self.porter_.set_full(false);
     return;
   }
-  self.connections_[info->connect_fd].waits_since = EventLoop::now();
+  self.connections_[socket].waits_since = EventLoop::now();
   if (self.check_timer_ == 0) {
     self.check_timer_ = self.loop_.after(check_interval, [&self] { self.check(); });
   }
@@ -331,7 +334,7 @@ void HttpServer::Inside::dispatch(Exchange& exchange) {
 }
 
 void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
-  const auto handle = [this, &route](Exchange& one) {
+  const auto handle = [&route](Exchange& one) {
     route.handler(one.request, [weak = one.weak_from_this()](HttpAnswer answer) {
       if (const auto there = weak.lock()) there->server.take(*there, std::move(answer));
     });
@@ -398,6 +401,7 @@ ssize_t HttpServer::Inside::on_room(void* of, std::uint64_t, char* room, std::si
   Exchange& exchange = *static_cast<Exchange*>(of);
   if (exchange.server.closing_) return MHD_CONTENT_READER_END_WITH_ERROR;
   if (exchange.taken == exchange.piece.size()) {
+    exchange.server.loop_.forget(socket_of(exchange.connection));  // of end_with_client()
     exchange.piece.clear();
     exchange.taken = 0;
     if (!exchange.rest) return MHD_CONTENT_READER_END_OF_STREAM;
@@ -409,7 +413,11 @@ ssize_t HttpServer::Inside::on_room(void* of, std::uint64_t, char* room, std::si
     if (exchange.piece.empty()) {
       if (!exchange.rest) return MHD_CONTENT_READER_END_OF_STREAM;
       suspend(exchange);
-      if (then == HttpBody::Then::more || exchange.woken) exchange.server.resume_soon(exchange);
+      if (then == HttpBody::Then::more || exchange.woken) {
+        exchange.server.resume_soon(exchange);
+      } else {
+        exchange.server.end_with_client(exchange);
+      }
       return 0;
     }
   }
@@ -450,6 +458,19 @@ void HttpServer::Inside::resume_soon(Exchange& exchange) {
   if (!exchange.suspended || std::exchange(exchange.queued, true)) return;
   queue_.push_back(exchange.weak_from_this());
   run_soon();
+}
+
+// For a body that waits. The library does not look at a suspended connection, so a client that has
+// hung up would keep its place until something is sent to it.
+void HttpServer::Inside::end_with_client(Exchange& exchange) {
+  const int socket = socket_of(exchange.connection);
+  loop_.watch(socket, POLLRDHUP, [this, socket, weak = exchange.weak_from_this()](short) {
+    loop_.forget(socket);
+    const auto there = weak.lock();
+    if (!there) return;
+    there->rest.reset();
+    resume_soon(*there);
+  });
 }
 
 void HttpServer::Inside::shut_down() {

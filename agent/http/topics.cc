@@ -1,7 +1,9 @@
 #include "agent/http/topics.h"
 
+#include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -50,7 +52,9 @@ class CountsTopic : public StreamTopic {
   ListenerSeat seat_;
 };
 
-// Changes of members, and with &list=true everybody first.
+// Changes of members, and with &list=true everybody first. The change by which a member ceases to
+// match is told as well, or who follows the living would never hear of a failure. So it remembers
+// who matches: a bit for each row.
 class MembersTopic : public StreamTopic {
  public:
   MembersTopic(WantedMembers wanted, bool list, MembersMirror& members, StreamOutput& out)
@@ -61,9 +65,10 @@ class MembersTopic : public StreamTopic {
         seat_(members.changes().add([this](const auto& change) { tell(change); })) {}
 
   bool begin_more() override {
-    if (!listing_) return false;
     std::size_t bytes = 0;
     const bool more = wanted_.visit_portion([&](const MemberView& member) {
+      remember(members_.row_of(member.name).value(), true);
+      if (!listing_) return true;
       line_.clear();
       append_json(line_, member);
       out_.send("member", line_);
@@ -71,8 +76,7 @@ class MembersTopic : public StreamTopic {
       return bytes < listed_bytes_max;
     });
     if (more) return true;
-    listing_ = false;
-    out_.send("listed", "{}");
+    if (listing_) out_.send("listed", "{}");
     return false;
   }
 
@@ -88,14 +92,22 @@ class MembersTopic : public StreamTopic {
                             .status = event.status,
                             .versions = event.versions,
                             .tags = tags};
-    if (!wants(member)) return;
+    const bool matches = wants(member);
+    const bool matched = change.row < matching_.size() && matching_[change.row];
+    remember(change.row, matches && event.change != MemberEventKind::reap);
+    if (!matches && !matched) return;
     // Without a change Serf's handlers are told nothing; the status may be new all the same.
     std::string_view what = event.change ? to_text(*event.change) : "member-status";
     what.remove_prefix(std::string_view("member-").size());
     line_ = fmt::format("{{\"change\": \"{}\", \"member\": ", what);
     append_json(line_, member);
-    line_ += '}';
+    line_ += matches ? "}" : ", \"matches\": false}";
     out_.send("change", line_);
+  }
+
+  void remember(std::uint32_t row, bool matches) {
+    if (row >= matching_.size()) matching_.resize(std::size_t{row} + 1);
+    matching_[row] = matches;
   }
 
   // An expression may take milliseconds for each member, and many members may change at a time.
@@ -111,7 +123,8 @@ class MembersTopic : public StreamTopic {
   WantedMembers wanted_;
   const Instant opened_ = EventLoop::now();
   Duration judged_{};
-  bool listing_;
+  const bool listing_;
+  std::vector<bool> matching_;
   MembersMirror& members_;
   StreamOutput& out_;
   std::string line_;

@@ -95,7 +95,9 @@ void Metrics::count(std::string_view name, Sum by) {
   const std::string full = std::string(prefix) + std::string(name);
   Interval& now = current();
   if (Aggregate* at = place(now.counters, full)) at->add(by, clock_());
-  if (totals_) {
+  // Totals are for ever, and open to everybody. Names that members make up would fill them.
+  const bool made_up = name.starts_with("serf.events.") || name.starts_with("serf.queries.");
+  if (totals_ && !made_up) {
     if (Aggregate* at = place(totals_->counters, full)) at->add(by, {});
   }
   emit(full, by.sum, "c");

@@ -72,7 +72,8 @@ NODE_PARTS = {
 }
 SOURCE_LINES_MAX = 500
 # Longer sources and tests, and why they are not divided.
-LONG = {"agent/config/options.h": "a table with a row for each option"}
+LONG = {"agent/config/options.h": "a table with a row for each option",
+        "agent/http/server.cc": "one class that the library calls back, and nothing else is to know the library"}
 
 
 def code_only(text):

@@ -101,5 +101,18 @@ TEST(SerfMetricsPage, HasTheNamesOfTheStatsdExporter) {
   EXPECT_TRUE(has_line(page, "serf_agent_serf_queue_Event_count 2"));
 }
 
+TEST(SerfMetricsPage, NamesOfEventsAreNotToldAndTakeNoRoom) {
+  Metrics metrics;
+  metrics.keep_totals();
+  for (std::size_t i = 0; i < Metrics::names_max; ++i) {
+    metrics.count("serf.events.secret" + std::to_string(i));
+    metrics.count("serf.queries.secret" + std::to_string(i));
+  }
+  metrics.count("serf.member.failed");
+  const std::string page = serf_metrics_page(metrics);
+  EXPECT_TRUE(has_line(page, "serf_agent_serf_member_failed 1"));
+  EXPECT_EQ(page.find("secret"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace starling::agent

@@ -65,6 +65,11 @@ class Endless : public HttpBody {
   bool& gone_;
 };
 
+class Mute : public HttpBody {
+ public:
+  Then read(std::string&) override { return Then::wait; }
+};
+
 struct HttpServerFixture {
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
@@ -100,6 +105,9 @@ struct HttpServerFixture {
     });
     add("GET", "/endless", [this](const HttpRequest&, const HttpDone& done) {
       done({.rest = std::make_unique<Endless>(endless_gone)});
+    });
+    add("GET", "/mute", [](const HttpRequest&, const HttpDone& done) {
+      done({.body = "hello", .rest = std::make_unique<Mute>()});
     });
     add("GET", "/busy", [this](const HttpRequest&, const HttpDone& done) {
       done({.rest = std::make_unique<Busy>(reads)});
@@ -339,6 +347,19 @@ TEST(HttpServer, SaysWhyItCannotListen) {
       HttpServer::listen("/run/x", loop, f.log, f.routes, HttpAccess({}), HttpServer::Options{})
           .error(),
       "http_addr wants host:port");
+}
+
+TEST(HttpServer, WhoHangsUpOnAQuietStreamGivesItsPlaceBack) {
+  HttpServerFixture f;
+  io::File socket = web_dial(f.place);
+  web_send(socket, "GET /mute HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  web_read(socket, "hello");
+  const auto clients = [&] { return f.on_loop([&] { return f.server->clients(); }); };
+  EXPECT_EQ(clients(), 1U);
+  socket.close();
+  const Instant until = EventLoop::now() + 20s;
+  while (clients() > 0 && EventLoop::now() < until) std::this_thread::sleep_for(5ms);
+  EXPECT_EQ(clients(), 0U);
 }
 
 }  // namespace

@@ -96,5 +96,21 @@ TEST(Topics, StatsComeAtOnceAndEachSecond) {
   EXPECT_TRUE(more(stream).starts_with("event: stats\n"));
 }
 
+TEST(Topics, WhoFollowsTheLivingHearsOfAFailure) {
+  for (const std::string list : {"true", "false"}) {
+    PagesFixture f;
+    f.backend.mirror.apply(joined("early"));
+    ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=members&status=alive&list=" + list);
+    f.backend.mirror.apply(joined("late"));
+    EXPECT_EQ(more(stream).find("matches"), std::string::npos);
+    for (const char* const name : {"early", "late"}) {
+      f.backend.mirror.apply(member_event(name, MemberStatus::failed, MemberEventKind::failed));
+      EXPECT_TRUE(more(stream).ends_with(", \"matches\": false}\n\n")) << name << ' ' << list;
+      f.backend.mirror.apply(reaped(name));
+      EXPECT_EQ(more(stream), "");
+    }
+  }
+}
+
 }  // namespace
 }  // namespace starling::agent
