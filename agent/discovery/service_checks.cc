@@ -86,7 +86,16 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
           std::unique_ptr<Checked>(new Checked{.check = check,
                                                .probe = {worker_loop_, check, environment},
                                                .state = CheckedState(told.up)});
-      ask(name);
+      checked_[name]->probe.ask([this, service = name,
+                                 up = told.up](const CheckProbe::Answer& first) {
+        // A check that is wrong from the start never changes anything, so nothing else tells of it.
+        if (!up && !first.well) {
+          loop_.post([&log = log_, service, text = first.text] {
+            log.told("service-check").warn("agent: Service {} is not up yet: {}", service, text);
+          });
+        }
+        on_answer(service, first);
+      });
     }
   });
 }

@@ -102,7 +102,6 @@ def follow(stage, ports, start_balancer):
     stage.wait("who is draining gets none", lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1", "web-3"}, seen), 10)
     agents["web-2"].do("tags", "-set", f"svc.web={ports[1]}")
     stage.wait("it is back", lambda: ((seen := load.since(time.monotonic() - 1)) == set(servers), seen), 10)
-    failed = load.failures[before:]
 
     agents["web-3"].process.kill()
     while beside.members().get("web-3", {}).get("status") != "failed":
@@ -115,8 +114,8 @@ def follow(stage, ports, start_balancer):
     with stage.about_time():
         expect(late <= LAST_REQUEST_SECONDS, f"the killed server got a request {late:.1f} s after it was called failed")
     expect_equal(load.since(known + LAST_REQUEST_SECONDS), {"web-1", "web-2"}, "who answers then")
-    expect_equal(failed, [], "requests that failed while a server was drained")
-    return f"last request {late:+.2f} s after the agent knew, {len(load.answers)} answered, {len(load.failures)} not"
+    expect_equal(load.failures[before:], [], "requests that failed once the balancer was up")
+    return f"last request {late:+.2f} s after the agent knew, {len(load.answers)} answered"
 
 
 def moved(text, address, folder):
@@ -135,6 +134,23 @@ def start_haproxy(stage, address):
 def haproxy_follows_the_cluster(stage):
     """By SRV records: each server has a port of its own."""
     return follow(stage, [8081, 8082, 8083], lambda _, address: start_haproxy(stage, address))
+
+
+@check(60)
+def quick_load_balancer(stage):
+    """The settings as their page has them: a server with a check, an agent for DNS, and HAProxy."""
+    haproxy = consumers.program("haproxy", "usr/sbin/haproxy")
+    front, back = stage.addresses.take(), stage.addresses.take()
+    page = (ROOT / "docs/quick-load-balancer.md").read_text().replace("10.0.0.1", front)
+    server, beside = re.findall(r"```json\n(.*?)```", page, re.DOTALL)
+    WebServer(stage, "web", back, 8080)
+    for address, text in ((front, beside), (back, server)):
+        stage.started("starling", address=address, config=json.loads(moved(text, address, stage.folder)), handle="")
+    file = stage.folder / "haproxy.cfg"
+    file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), front, stage.folder))
+    stage.spawn([haproxy.path, "-db", "-f", str(file)], "haproxy.log", env=haproxy.environment)
+    load = Load(stage, front, 8000, clients=1)
+    stage.wait("the server gets requests", lambda: (load.since(0) == {"web"}, load.failures[-1:]), 30)
 
 
 def start_nginx(stage, nginx, configuration):
@@ -165,7 +181,7 @@ def a_broken_template_leaves_nginx_as_it_was(stage):
     nginx = consumers.program("nginx", "usr/sbin/nginx")
     one = stage.started("starling", "web-1", args=["-service=web:8081"], handle="")
     two = stage.started("starling", "web-2", join=[one], args=["-service=web:8082"], handle="")
-    stage.expect_all_alive([one, two])
+    stage.expect_all_alive([one, two, stage.started("starling", "without-port", join=[one], tags={"role": "web"}, handle="")])
     servers = [WebServer(stage, agent.name, agent.address, port) for agent, port in ((one, 8081), (two, 8082))]
     folder = stage.folder / "nginx"
     (folder / "conf.d").mkdir(parents=True)
@@ -234,6 +250,7 @@ def services_by_dig(stage):
     expect("malformed" not in ask("starling", "SOA") + ask("web.service.starling", "ANY"), "dig cannot read an answer")
 
     expect_equal(short("db.service.starling"), [], "who has not passed its check")
+    one.expect_logged("Service db is not up yet: exit status 1")
     (pathlib.Path(stage.folder) / "db-is-well").write_text("")
     stage.wait("the check counts", lambda: ((seen := short("db.service.starling")) == [one.address], seen), 15)
     return json.dumps(sorted(places))
