@@ -122,7 +122,11 @@ bool ProcessWatch::find_next(const std::string& member, Watched& watched) {
   const std::optional<PidFile> file = read(watched.path);
   if (!file || *file == watched.ended) return false;
   auto process = open_process(file->pid);
-  if (!process) return false;
+  if (!process) {
+    // Left over from a crash. Whoever gets this number later is somebody else.
+    if (process.error() == ESRCH) watched.ended = *file;
+    return false;
+  }
   watched.named = *file;
   attach(member, watched, std::move(*process));
   return true;

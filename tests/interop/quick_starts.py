@@ -62,6 +62,11 @@ def quick_data_centre(stage):
     expect_equal(sorted(member["name"] for member in json.loads(page.stdout)["members"]), ["one", "three", "two"], "members by HTTP")
     servers[2].kill()
     stage.expect_status(servers[:2], "three", "failed", 3)
+    # The name leads to the first one alone. After a stop it goes back to the others by itself.
+    servers[0].signal(2)
+    servers[0].expect_exit(0, 20)
+    servers[0].start()
+    servers[0].expect_logged("Re-joined to previously known node", 20)
 
 
 @check(60)
@@ -88,6 +93,27 @@ def quick_edge(stage):
     watcher.kill()  # without it nobody knows whether the gate is there
     watcher.wait()
     stage.expect_status([gateway, hub], "gate-1", "failed", 15)
+
+
+@check(30)
+def an_old_pid_file_names_no_stranger(stage):
+    """A crash has left it, and later another process gets the number: in a namespace, where one can say which is next."""
+    needs(stage.run(["unshare", "--pid", "--fork", "sh", "-c", "echo 9 >/proc/sys/kernel/ns_last_pid"]).returncode == 0,
+          "numbers of processes cannot be chosen here")
+    folder = stage.folder
+    (folder / "old.pid").write_text("5000")
+    (folder / "first.pid").write_text("1")
+    (folder / "devices.json").write_text(json.dumps([{"name": name, "pid_file": f"{folder}/{name}.pid"} for name in ("old", "first", "recent")]))
+    gateway = stage.agent("starling", args=[f"-host-members={folder}/devices.json"], handle="")
+    gateway.command[:0] = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", f'''"$@" &
+        until [ -e {folder}/go ]; do sleep 0.1; done
+        echo 4999 >/proc/sys/kernel/ns_last_pid; sleep 300 & echo $! >{folder}/recent.pid; wait''', "sh"]
+    gateway.start()
+    stage.expect_status([gateway], "first", "alive", 10)
+    (folder / "go").touch()
+    stage.expect_status([gateway], "recent", "alive", 10)
+    expect_equal((folder / "recent.pid").read_text(), "5000\n", "the stranger's number")
+    expect("old" not in gateway.members(), "a stranger keeps a member alive")
 
 
 class Provider:
@@ -144,6 +170,12 @@ def quick_autoscaling(stage):
     provider.expect_backend(file, ["web-1", "web-3"], 5)
     gone = time.monotonic() - begun
     provider.expect_backend(file, ["web-1", "web-3", "web-4"], 20)
+
+    # Every member can write to the map. What is no number runs nothing, and stops nobody.
+    for value in (f"names[$(touch {stage.folder}/ran)0]", "", "1-1"):
+        keeper.do("kv", "set", "web/instances", value)
+        done = stage.run([EXAMPLES / "autoscaling/keep-instances", "web", "echo", "echo"], 30, env=keeper.environment)
+        expect_equal((done.returncode, done.stdout, (stage.folder / "ran").exists()), (1, "", False), f"what {value!r} does")
 
     keeper.do("kv", "set", "web/instances", "1")
     keeper.do("event", "instances")
