@@ -6,6 +6,7 @@
 
 #include "tests/agent/config/few_descriptors.h"
 #include "tests/agent/http/web_client.h"
+#include "tests/support/sanitized.h"
 
 namespace starling::agent {
 namespace {
@@ -32,6 +33,7 @@ class PorterTest : public ::testing::Test {
 };
 
 TEST_F(PorterTest, RestsWithoutDescriptorsAndLetsInWhoStillWaits) {
+  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe to look at a type";
   log.open_gate();
   io::File client;
   {

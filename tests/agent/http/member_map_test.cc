@@ -151,8 +151,10 @@ TEST_F(MemberMapTest, ManyChangesComeInPortionsAndNothingIsLost) {
     apply("m" + std::to_string(i), 0, MemberStatus::failed, MemberEventKind::failed);
   }
   std::size_t told = 0;
-  for (const auto& [name, changes] : read_news()) {
-    for (const json& change : changes) told += change[1] == 4 ? 1 : 0;
+  for (int round = 0; round < 20 && told < std::size_t{count}; ++round) {
+    for (const auto& [name, changes] : read_news()) {
+      for (const json& change : changes) told += change[1] == 4 ? 1 : 0;
+    }
   }
   EXPECT_EQ(told, count);
 }

@@ -8,6 +8,7 @@
 #include "tests/agent/http/read_body.h"
 #include "tests/agent/member_event.h"
 #include "tests/agent/small_backend.h"
+#include "tests/support/sanitized.h"
 
 namespace starling::agent {
 namespace {
@@ -117,7 +118,8 @@ Duration processor_time() {
 
 TEST(MemberPages, AMillionMembersComeInShortTurns) {
   MemberPagesFixture f;
-  f.join(0, 1'000'000);
+  constexpr int members = test::sanitized ? 30'000 : 1'000'000;  // which would take minutes there
+  f.join(0, members);
   for (const char* const url :
        {"/v1/members?name=nobody", "/v1/members?format=ndjson", "/v1/summary?by=role"}) {
     ReadAnswer answer;
@@ -140,8 +142,8 @@ TEST(MemberPages, AMillionMembersComeInShortTurns) {
     std::ranges::sort(turns);
     // New memory may take long in any of them; nearly all must be short.
     const Duration nearly_all = turns[turns.size() * 99 / 100];
-    EXPECT_LT(nearly_all, std::chrono::milliseconds(2)) << url;
-    EXPECT_GT(turns.size(), 900U) << url;
+    EXPECT_LT(nearly_all, std::chrono::milliseconds(test::sanitized ? 100 : 2)) << url;
+    EXPECT_GT(turns.size(), std::size_t{members} / 1100) << url;
     RecordProperty(path, std::to_string(nearly_all.count()));
   }
 }

@@ -5,6 +5,7 @@
 
 #include "tests/agent/config/few_descriptors.h"
 #include "tests/agent/http/web_client.h"
+#include "tests/support/sanitized.h"
 
 namespace starling::agent {
 namespace {
@@ -277,6 +278,7 @@ TEST(HttpServer, HasPlacesForSoManyAndNoMore) {
 
 // A stream that stays open must not keep others out once there are descriptors again.
 TEST(HttpServer, HearsOthersAfterItHadNoDescriptors) {
+  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe to look at a type";
   HttpServerFixture f;
   const io::File staying = web_dial(f.place);
   web_send(staying, "GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n");
