@@ -1,7 +1,12 @@
 #include <filesystem>
 
+#include "agent/base/text_file.h"
 #include "agent/cli/command.h"
+#include "agent/config/door.h"
 #include "agent/config/file.h"
+#include "agent/config/node_addresses.h"
+#include "agent/dns/addresses.h"
+#include "agent/engine_settings.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -10,12 +15,49 @@ Help config_help() {
   FormatFlag format;
   FlagSet flags;
   format.define(flags);
-  return help_text("config check [options] path ...",
-                   "  Reads configuration files, and folders of them, as an agent would: in their\n"
-                   "  order, later ones over earlier ones. Says what is wrong and in which line.\n"
-                   "  The exit status is 0 when an agent could start with them; a folder\n"
-                   "  without any is an error.\n",
-                   flags);
+  return help_text(
+      "config check [options] path ...",
+      "  Reads configuration files, and folders of them, as an agent would: in their\n"
+      "  order, later ones over earlier ones. Says what is wrong and in which line.\n"
+      "  The files that they name are read too, such as the keyring; no name is looked\n"
+      "  up and no port opened. The exit status is 0 when nothing is wrong; a folder\n"
+      "  without any file is an error.\n",
+      flags);
+}
+
+// What an agent finds only when it starts, as far as that can be seen beside one that runs.
+std::vector<std::string> faults_at_start(const Config& config) {
+  std::vector<std::string> faults;
+  const auto sound = [&](const std::string& key, const auto& result) {
+    if (!result) faults.push_back((key.empty() ? "" : key + ": ") + result.error());
+    return result.has_value();
+  };
+  const auto address = [&](const std::string& key, const auto& parts) {
+    if (sound(key, parts)) sound(key, parse_port(parts->port));
+  };
+  const auto file = [&](const std::string& key, const std::string& path) {
+    if (!path.empty()) sound(key, read_text_file(path));
+  };
+  address("bind", split_with_default(config.bind, gossip_port));
+  if (!config.advertise.empty()) {
+    address("advertise", split_with_default(config.advertise, gossip_port));
+  }
+  if (unix_path_of(config.rpc_addr).empty()) address("rpc_addr", split_host_port(config.rpc_addr));
+  if (!config.dns_addr.empty()) address("dns_addr", split_host_port(config.dns_addr));
+  if (!config.http_addr.empty()) {
+    address("http_addr", split_host_port(config.http_addr));
+    file("http_auth_file", config.http_auth_file);
+    file("http_tls_cert", config.http_tls_cert);
+    file("http_tls_key", config.http_tls_key);
+    if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
+      faults.push_back("http_tls_cert and http_tls_key belong together");
+    }
+  }
+  if (const auto files = read_named_files(config); sound("", files)) {
+    const Endpoint somewhere{IpAddress::v4(127, 0, 0, 1), gossip_port};
+    sound("", engine_options({.config = config, .files = *files, .advertise = somewhere}));
+  }
+  return faults;
 }
 
 int run_config(std::span<const std::string> arguments, Console& console) {
@@ -47,6 +89,7 @@ int run_config(std::span<const std::string> arguments, Console& console) {
     const auto loaded = load_config_files(paths);
     if (loaded) {
       warnings = loaded->warnings;
+      faults = faults_at_start(loaded->config);
     } else {
       faults.push_back(loaded.error());
     }

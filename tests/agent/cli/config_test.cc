@@ -54,5 +54,31 @@ TEST(ConfigCommand, WantsCheckAndAPath) {
   }
 }
 
+TEST(ConfigCommand, WhatNoAgentStartsWith) {
+  const test::TemporaryFolder folder;
+  const std::string keyring = folder.write("keyring", R"(["KEY"])");
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {R"("bind": "10.0.0.1:99999")", "bind: "},
+      {R"("advertise": "10.0.0.1:99999")", "advertise: "},
+      {R"("rpc_addr": "7373")", "rpc_addr: "},
+      {R"("dns_addr": "8600")", "dns_addr: "},
+      {R"("http_addr": "7380")", "http_addr: "},
+      {R"("http_addr": ":7380", "http_auth_file": "/no/such")", "http_auth_file: "},
+      {R"("http_addr": ":7380", "http_tls_key": ")" + keyring + '"', "belong together"},
+      {R"("keyring_file": ")" + keyring + '"', "illegal base64"},
+      {R"("encrypt_key": "YWJj")", "key size"},
+      {R"("protocol": 9)", "too high"},
+      {R"("tags_file": "x", "tags": {"a": "b"})", "not allowed"}};
+  const auto checked = [&](const std::string& keys) {
+    return run_command(config_command(), {"check", folder.write("a.json", "{" + keys + "}")});
+  };
+  for (const auto& [keys, fault] : cases) {
+    const Outcome outcome = checked(keys);
+    EXPECT_EQ(outcome.status, 1) << keys;
+    EXPECT_TRUE(outcome.out.contains(fault)) << outcome.out;
+  }
+  EXPECT_EQ(checked(R"("rpc_addr": "/run/x", "bind": "[::]", "host_members": "a:3")").status, 0);
+}
+
 }  // namespace
 }  // namespace starling::agent::cli
