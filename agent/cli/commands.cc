@@ -61,7 +61,9 @@ std::vector<Command> all_commands() {
 
 int run(std::span<const std::string> arguments, Console& console) {
   const std::vector<Command> commands = all_commands();
-  const auto end = std::ranges::find(arguments, "--");
+  // As in Serf -h and -v count wherever they stand; but for kv they may be a value.
+  const bool has_values = !arguments.empty() && arguments.front() == "kv";
+  const auto end = has_values ? arguments.begin() : std::ranges::find(arguments, "--");
   const bool help = std::any_of(arguments.begin(), end, is_help);
   if (std::any_of(arguments.begin(), end, [](std::string_view argument) {
         return argument == "-v" || argument == "--version";

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
@@ -115,7 +116,13 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   if (operation == operations.end()) {
     return refuse("It must be one of get, set, delete, list, sum and watch.", kv_help(), console);
   }
-  const std::size_t given = words->size() - 1;
+  // Flags may also stand before the key and at the end. A value is a value, however it begins.
+  const auto rest = parse_flags(flags, std::span(*words).subspan(1), kv_help(), console);
+  if (!rest) return rest.error();
+  const std::size_t taken = std::min(rest->size(), operation->most);
+  const auto more = parse_flags(flags, std::span(*rest).subspan(taken), kv_help(), console);
+  if (!more) return more.error();
+  const std::size_t given = taken + more->size();
   if (given < operation->least || given > operation->most) {
     return refuse(fmt::format("Too {} arguments for {}.", given < operation->least ? "few" : "many",
                               operation->name),
@@ -123,8 +130,8 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   }
   if (const auto problem = options.format.problem()) return console.fail(*problem);
   const KvRequest request{.operation = words->front(),
-                          .key = given > 0 ? words->at(1) : "",
-                          .value = given > 1 ? words->at(2) : ""};
+                          .key = given > 0 ? rest->at(0) : "",
+                          .value = given > 1 ? rest->at(1) : ""};
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (request.operation == "watch") {

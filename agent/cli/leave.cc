@@ -14,6 +14,12 @@ int run_leave(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, leave_help(), console);
   if (!positional) return positional.error();
+  // Serf passes over the name, and stops an agent that was not meant.
+  if (!positional->empty()) {
+    return console.fail(
+        "leave takes no name: it stops the agent at -rpc-addr. For other members there are "
+        "force-leave and unhost.");
+  }
   if (const auto problem = options.format.problem()) return console.fail(*problem);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;

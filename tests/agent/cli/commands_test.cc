@@ -64,5 +64,25 @@ TEST(Commands, SortedAndWithHelp) {
   }
 }
 
+TEST(Commands, AValueOfTheMapMayLookLikeAFlag) {
+  for (const char* const value : {"-v", "-h", "-1"}) {
+    const Ran ran = run_with({"kv", "set", "options", value, "-rpc-addr=127.0.0.1:1"});
+    EXPECT_TRUE(ran.out.contains("dial tcp 127.0.0.1:1:")) << ran.out;
+  }
+  EXPECT_EQ(run_with({"kv", "set", "-h"}).status, 0);
+}
+
+TEST(Commands, FlagsOfKvAreNotTakenForKeys) {
+  const Ran ran = run_with({"kv", "-rpc-addr=127.0.0.1:1", "list", "-format=json"});
+  EXPECT_TRUE(ran.out.starts_with("{")) << ran.out;
+  EXPECT_TRUE(run_with({"kv", "set", "-rpc-addr=127.0.0.1:1", "a"}).out.starts_with("Too few"));
+}
+
+TEST(Commands, LeaveWithANameStopsNobody) {
+  const Ran ran = run_with({"leave", "-rpc-addr=127.0.0.1:1", "web-1"});
+  EXPECT_EQ(ran.status, 1);
+  EXPECT_TRUE(ran.out.starts_with("leave takes no name")) << ran.out;
+}
+
 }  // namespace
 }  // namespace starling::agent::cli
