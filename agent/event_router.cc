@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "agent/events/trace_log.h"
+#include "wire/tags.h"
 
 namespace starling::agent {
 namespace {
@@ -37,6 +38,17 @@ std::string event_text(const HandlerEvent& event) {
 bool gets_orphans() {
   int subreaper = 0;
   return getpid() == 1 || (prctl(PR_GET_CHILD_SUBREAPER, &subreaper) == 0 && subreaper != 0);
+}
+
+// The value of a tag `detect` that was meant to say something, and does not; else empty.
+std::string unreadable_detect_time(Bytes meta) {
+  std::string value;
+  for_each_tag(meta, [&](const Tag& tag) {
+    if (tag.key == detect_tag && tag.value != "off" && !detect_time_from(tag.value)) {
+      value = tag.value;
+    }
+  });
+  return value;
 }
 
 }  // namespace
@@ -147,6 +159,13 @@ void EventRouter::take(Instant, const events::Member& event) {
   if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
   if (was_failed && event.change == MemberEventKind::reap) parts_.on_lost(event.endpoint);
   if (!event.change) return;
+  if (event.change == MemberEventKind::join || event.change == MemberEventKind::update) {
+    if (const std::string value = unreadable_detect_time(event.meta); !value.empty()) {
+      parts_.log.refused("detect-tag")
+          .warn("agent: the tag detect={} of {} has no effect: it is no time, as 500ms or 1s,trial",
+                value, event.name);
+    }
+  }
   switch (*event.change) {
     case MemberEventKind::join:
       parts_.metrics.count("serf.member.join");

@@ -81,6 +81,12 @@ void correct(Config& config, std::vector<std::string>& warnings) {
   if (config.rejoin_after_leave && config.snapshot_path.empty()) {
     warnings.push_back("Warning: 'RejoinAfterLeave' enabled without snapshot file");
   }
+  if (!config.journal.empty() && config.sequencer.empty()) {
+    warnings.push_back("Warning: -journal has no effect without -sequencer");
+  }
+  if (config.sequencer.contains('*')) {
+    warnings.push_back("Warning: * is no wildcard in -sequencer: say how topics begin, or all");
+  }
 }
 
 // The domain must leave room for what stands before it.
@@ -97,14 +103,15 @@ std::optional<std::string> dns_problem(Config& config) {
 }
 
 // Members take others' times for the nearest that is possible; one's own is a mistake to be told.
-std::optional<std::string> detect_problem(std::string_view flag, std::string_view text) {
+std::optional<std::string> detect_problem(std::string_view flag, std::string& text) {
+  if (text == "off") text.clear();  // an empty text would not override an earlier file
   if (text.empty()) return std::nullopt;
-  const std::string_view time = text.substr(0, text.find(','));
+  const std::string time = text.substr(0, text.find(','));
   const auto within = parse_duration(time);
   const bool possible = within && *within >= DetectTime::least && *within <= DetectTime::most;
   if (possible && detect_time_from(text)) return std::nullopt;
-  return fmt::format("{} must be a time from 20ms to 1m, as 500ms, 1s or 1s,trial; not {}", flag,
-                     text);
+  return fmt::format("{} must be off or a time from 20ms to 1m, as 500ms, 1s or 1s,trial; not {}",
+                     flag, text);
 }
 
 }  // namespace
@@ -123,6 +130,9 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto problem = detect_problem("-detect-others", config.detect_others)) return problem;
   if (!config.sequencer.empty() && config.journal.empty()) {
     return "A sequencer needs a journal: a folder, or etcd:http://HOST:PORT";
+  }
+  if (config.journal.contains("://") && !config.journal.starts_with("etcd:http")) {
+    return "-journal must be a folder, or etcd:http://HOST:PORT; not " + config.journal;
   }
   std::vector<std::string> keys = config.order_public_keys;
   if (!config.sequencer_key.empty()) keys.push_back(config.sequencer_key);
@@ -187,7 +197,8 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   AgentFlags target;
   FlagSet flags;
   define_agent_flags(flags, target);
-  if (const auto positional = flags.parse(arguments); !positional) {
+  const auto positional = flags.parse(arguments);
+  if (!positional) {
     const FlagError& error = positional.error();
     return std::unexpected(
         ConfigError{.kind = error.help_wanted ? Kind::help : Kind::flags, .text = error.text});
@@ -199,7 +210,14 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   for (const std::string& fault : target.faults) {
     if (!fault.empty()) return wrong("Error: " + fault);
   }
-  return load(target.files, &target.config, purpose);
+  auto loaded = load(target.files, &target.config, purpose);
+  // Serf starts all the same, and says nothing. The words are not shown: one may be a key.
+  if (loaded && !positional->empty()) {
+    loaded->warnings.push_back(
+        fmt::format("Warning: argument {} is no flag: it is ignored, and so is all behind it",
+                    arguments.size() - positional->size() + 1));
+  }
+  return loaded;
 }
 
 std::expected<LoadedConfig, std::string> load_config_files(const std::vector<ConfigPath>& paths) {

@@ -398,3 +398,14 @@ def detect_tag_set_later(stage, kind):
     patient.pause()
     took = time_to_fail(others(agents, patient), [victim], victim.pause)
     return f"known after {took:.1f} s; {patient.name}, which has no such tag, was silent as long"
+
+
+@check(30)
+def a_detection_time_without_a_unit_is_warned_of(stage):
+    """A tag takes any text, but whoever has set this one believes that the member is watched."""
+    agent = stage.started("starling", "a", args=["-tag=detect=1s"])
+    agent.do("host", "lamp", "-tag=detect=fast")
+    agent.do("tags", "-set=detect=500")
+    agent.expect_logged("the tag detect=fast of lamp has no effect")
+    agent.expect_logged("the tag detect=500 of a has no effect")
+    expect("detect=1s" not in agent.log(), "a warning of a sound time")

@@ -206,8 +206,9 @@ TEST(Config, HowSoonFailuresAreToBeKnown) {
   for (const char* const wrong :
        {"soon", "1", "10ms", "61s", "1s,later", "1s,trial,trial", "-1s"}) {
     for (const std::string flag : {"-detect", "-detect-others"}) {
-      EXPECT_EQ(refusal_of({flag, wrong}),
-                flag + " must be a time from 20ms to 1m, as 500ms, 1s or 1s,trial; not " + wrong);
+      EXPECT_EQ(
+          refusal_of({flag, wrong}),
+          flag + " must be off or a time from 20ms to 1m, as 500ms, 1s or 1s,trial; not " + wrong);
     }
   }
 }
@@ -218,6 +219,33 @@ TEST(Config, ASnapshotMakesRejoinMeaningful) {
   EXPECT_EQ(loaded->config.snapshot_path, "file");
   EXPECT_TRUE(loaded->config.rejoin_after_leave);
   EXPECT_TRUE(loaded->warnings.empty());
+}
+
+TEST(Config, ALaterFileSwitchesDetectionOff) {
+  const test::TemporaryFolder folder;
+  folder.write("agent.json", R"({"detect": "1s", "detect_others": "1s"})");
+  folder.write("local.json", R"({"detect": "off", "detect_others": "off"})");
+  const auto loaded = load({"-config-dir", folder.path("")});
+  ASSERT_TRUE(loaded);
+  EXPECT_EQ(own_tags(loaded->config), Tags{});
+  EXPECT_EQ(loaded->config.detect_others, "");
+}
+
+TEST(Config, WarnsOfWhatHasNoEffect) {
+  const auto warning_of = [](std::vector<std::string> arguments) {
+    const auto loaded = load(std::move(arguments));
+    return loaded && loaded->warnings.size() == 1 ? loaded->warnings.front() : "";
+  };
+  EXPECT_TRUE(warning_of({"-replay", "true", "-label", "x"}).contains("argument 2 is no flag"));
+  EXPECT_TRUE(warning_of({"-journal", "x"}).contains("without -sequencer"));
+  EXPECT_TRUE(warning_of({"-journal", "x", "-sequencer", "web/*"}).contains("no wildcard"));
+}
+
+TEST(Config, AServerIsNotTakenForTheFolderOfAJournal) {
+  for (const std::string place : {"http://a:2379", "etcd://a:2379"}) {
+    EXPECT_TRUE(refusal_of({"-sequencer", "all", "-journal", place}).ends_with("; not " + place));
+  }
+  EXPECT_EQ(refusal_of({"-sequencer", "all", "-journal", "etcd:https://a:2379"}), "");
 }
 
 }  // namespace
