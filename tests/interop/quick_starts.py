@@ -74,17 +74,21 @@ def quick_edge(stage):
     """Devices behind a gateway are members while they answer, for a hub that runs serf as well."""
     hub = stage.started("serf", "hub")
     devices = stage.folder / "devices.json"
-    devices.write_text((EXAMPLES / "edge/devices.json").read_text().replace("/run/starling", str(stage.folder)))
+    devices.write_text((EXAMPLES / "edge/devices.json").read_text().replace("/run", str(stage.folder / "run")))
+    pid_files = {device["name"]: device["pid_file"] for device in json.loads(devices.read_text())}
+    runtime = stage.folder / "run/starling"  # the unit's: it is removed when the agent stops
+    runtime.mkdir(parents=True)
     config = settings("examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices})
     del config["profile"]  # the harness gives one
     gateway = stage.started("starling", "gateway", config=config, profile="wan")
     names = ["crane-1", "gate-1"]
     for name in names:  # a device answers while its file is there
         (stage.folder / name).touch()
-        watcher = stage.spawn([EXAMPLES / "edge/presence", stage.folder / f"{name}.pid", "test", "-e", stage.folder / name], f"{name}.log",
+        watcher = stage.spawn([EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.folder / name], f"{name}.log",
                               env=os.environ | {"PAUSE": "0.2"})
         stage.at_end((stage.folder / name).unlink)
     stage.expect_all_alive([hub, gateway], names=["hub", "gateway", *names])
+    expect_equal(list(runtime.iterdir()), [], "what a restart of the agent would lose")
     (stage.folder / "crane-1").rename(stage.folder / "away")
     stage.expect_status([gateway, hub], "crane-1", "failed", 10)
     expect_equal(gateway.members()["gate-1"]["status"], "alive", "the other device")
