@@ -1,7 +1,7 @@
 // The agent: everything put together, from configuration to exit status.
 //
 // protocol/serf section 16. One object for the life of the process. Its thread is the control
-// thread: it runs the loop and owns everything but the lane, which a thread of EngineHost drives.
+// thread: it runs the loop and owns everything but the lanes, which threads of EngineHost drive.
 #pragma once
 
 #include <expected>

@@ -284,6 +284,7 @@ Stats Service::stats_from(const starling::Stats& engine) const {
   own["intent_queue_age_ms"] = text(engine.intent_age_ms);
   own["event_queue_age_ms"] = text(engine.event_age_ms);
   own["query_queue_age_ms"] = text(engine.query_age_ms);
+  own["broadcasts_dropped"] = text(engine.broadcasts_dropped);
   own["streams"] = text(engine.streams);
   own["keys"] = text(keys_.keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);

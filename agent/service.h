@@ -1,9 +1,9 @@
 // What the agent does for its clients, whatever they speak: the Backend behind every door.
 //
 // Turns requests into commands for the engine and what it answers into Serf's words. Keeps the
-// agent's own tags and
-// what the cluster asks of every member: queries, votes and keys. Owned by the agent, control
-// thread only.
+// agent's own tags and what the cluster asks of every member: queries, votes and keys.
+//
+// Owned by the agent, control thread only.
 #pragma once
 
 #include <expected>

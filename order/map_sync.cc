@@ -131,8 +131,7 @@ Instant MapSync::next_turn() const {
   return next;
 }
 
-// ---- news
-// ----------------------------------------------------------------------------------------
+// ---- news ---------------------------------------------------------------------------------------
 
 // Each member that learns of something tells so many: nineteen times in twenty all learn of it
 // then, however many they are.
@@ -179,8 +178,7 @@ void MapSync::tell(Instant now) {
   }
 }
 
-// ---- questions
-// -----------------------------------------------------------------------------------
+// ---- questions ----------------------------------------------------------------------------------
 
 void MapSync::ask(Instant now) {
   const Duration pause = pause_after_question();

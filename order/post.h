@@ -25,7 +25,7 @@ class Post {
   virtual ~Post() = default;
   // Each takes at most note_bytes_max, and may lose it.
   virtual void send(std::string_view member, Bytes note) = 0;
-  virtual void send_to_anybody(Bytes note) = 0;  // a random member of our kind
+  virtual void send_to_anybody(Bytes note) = 0;  // a random starling
   virtual void answer(const Asker& asker, Bytes note) = 0;
 };
 

@@ -41,7 +41,6 @@ class Trace {
   void learn(const EngineOptions& options) {
     if (sink_) summary_ = std::make_unique<Summary>(options);
   }
-  bool printing() const { return static_cast<bool>(sink_); }
 
  private:
   void mix(Bytes bytes);

@@ -1,6 +1,6 @@
 // Backend: what an agent does for its clients, whatever they speak.
 //
-// Every door stands above it: the RPC asks it now, and knows nothing of the engine. The agent's is
+// Every door stands above it: RPC and HTTP ask it, and know nothing of the engine. The agent's is
 // Service. Doors hear of events elsewhere: see EventRouter::listen. Control thread only.
 //
 // Whoever passes a `done` is answered exactly once, at once or later; an empty error is success.

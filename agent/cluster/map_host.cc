@@ -87,8 +87,7 @@ void MapHost::wait() {
   turn_timer_ = parts_.loop.at(next, [this] { turn(); });
 }
 
-// ---- clients
-// -------------------------------------------------------------------------------------
+// ---- clients ------------------------------------------------------------------------------------
 
 std::expected<KvAnswer, std::string> MapHost::answer(const KvRequest& request) {
   const std::string& what = request.operation;
@@ -137,8 +136,7 @@ void MapHost::add_numbers(Tags& numbers) const {
   numbers["kv_notes_out"] = std::to_string(counters.notes_out);
 }
 
-// ---- the file
-// ------------------------------------------------------------------------------------
+// ---- the file -----------------------------------------------------------------------------------
 
 void MapHost::use_old_file() {
   old_file_->merge_into(map_, map_time().clock, [this](const order::MapEntry& entry) {

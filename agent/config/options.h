@@ -221,7 +221,7 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"http_addr",
      &Config::http_addr,
      {"http-addr", "127.0.0.1:7380",
-      "Where to listen for HTTP: health, metrics, members, changes.\n"
+      "Where to listen for HTTP: a web page, health, metrics, members.\n"
       "Default: nowhere."}},
     {"http_auth_file",
      &Config::http_auth_file,
@@ -443,7 +443,8 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Run a shell command on events; may be repeated. Filters\n"
       "is a comma list of member-join, member-leave,\n"
       "member-failed, member-update, member-reap, user,\n"
-      "user:NAME and *. With member-failed+30s it runs 30 s\n"
+      "user:NAME, query, query:NAME, ordered:TOPIC, early:TOPIC\n"
+      "and *. With member-failed+30s it runs 30 s\n"
       "later, for those who are still failed; so do the others\n"
       "that begin with member-."},
      {.takes_effect = TakesEffect::at_reload}},

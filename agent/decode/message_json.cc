@@ -216,7 +216,7 @@ DescribedMessage unsupported() {
   return failed({"message", "type", WireFault::unsupported, 0});
 }
 
-// ---- messages of this kind: comparisons of tables -----------------------------------------------
+// ---- what only starlings say: comparisons of tables ---------------------------------------------
 
 // Sums and roots are keyed and mean nothing to a reader but to be equal or not.
 std::string root_text(std::uint64_t root) {

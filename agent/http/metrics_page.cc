@@ -116,6 +116,9 @@ void append_state(std::string& page, const starling::Stats& stats, const MemberC
       .with("intent", seconds(stats.intent_age_ms))
       .with("event", seconds(stats.event_age_ms))
       .with("query", seconds(stats.query_age_ms));
+  one(page, "starling_broadcasts_dropped_total", "counter",
+      "news not gossiped because its queue was full or it was too long",
+      static_cast<double>(stats.broadcasts_dropped));
   family(page, "starling_lamport_time", "clock", "gauge",
          "Serf's clocks; a jump is somebody's fault")
       .with("member", stats.member_time)

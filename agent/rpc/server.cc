@@ -5,8 +5,6 @@
 
 #include <sys/socket.h>
 
-#include "io/errno_text.h"
-
 namespace starling::agent {
 namespace {
 
@@ -14,19 +12,19 @@ constexpr std::size_t read_bytes = 64 * 1024;
 // A long list comes in pieces of RpcSession::listing_bytes_max: about a mebibyte at a time, so that
 // one client's list does not keep the loop from everybody else.
 constexpr std::size_t sends_per_turn = 16;
-// Of a listener that has no descriptor left for a client: it would wake the loop again at once.
-constexpr Duration rest_interval = std::chrono::milliseconds(200);
 
 }  // namespace
 
 RpcServer::RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options, RpcDoor door)
     : loop_(loop),
       backend_(backend),
-      door_(std::move(door)),
+      bound_(door.bound()),
       options_(options),
       guesses_(options.handshake_timeout > Duration::zero() ? options.handshake_timeout / 2
                                                             : TokenGuesses::longest_wait) {
-  loop_.watch(door_.descriptor(), POLLIN, [this](short) { accept_all(); });
+  porter_.emplace(loop, backend.log(), std::move(door),
+                  Porter::Names{.server = "agent.ipc", .kind = "rpc-accept-failed"},
+                  [this](RpcDoor::Guest guest) { welcome(std::move(guest)); });
 }
 
 RpcServer::~RpcServer() {
@@ -43,41 +41,33 @@ std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const s
   return std::unique_ptr<RpcServer>(new RpcServer(loop, backend, options, std::move(*door)));
 }
 
-void RpcServer::accept_all() {
-  for (std::size_t count = 0; count < options_.clients_max; ++count) {
-    auto guest = door_.let_in();
-    if (!guest) {
-      const int error = guest.error();
-      if (error != EAGAIN && error != EINTR && error != ECONNABORTED) rest(error);
-      return;
-    }
-    const std::string& name = guest->name;
-    if (clients_.size() >= options_.clients_max) {
-      backend_.log()
-          .refused("rpc-too-many-clients")
-          .warn("agent.ipc: too many clients, refusing {}", name);
-      continue;
-    }
-    backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);
-    backend_.count("agent.ipc.accept");
-    const int descriptor = guest->socket.descriptor();
-    const auto on_output = [this, descriptor] {
-      const auto at = clients_.find(descriptor);
-      if (at != clients_.end()) update_interest(at->second);
-    };
-    auto session = std::make_shared<RpcSession>(backend_, options_.access, name, on_output,
-                                                pace_of(descriptor, guest->from));
-    loop_.watch(descriptor, POLLIN,
-                [this, descriptor](short events) { on_ready(descriptor, events); });
-    const Instant now = EventLoop::now();
-    clients_.emplace(descriptor, Client{.socket = std::move(guest->socket),
-                                        .session = std::move(session),
-                                        .accepted = now,
-                                        .taken = now,
-                                        .half_since = std::nullopt,
-                                        .token_timer = std::nullopt});
-    if (!check_timer_) check_timer_ = loop_.after(check_interval, [this] { check_clients(); });
+void RpcServer::welcome(RpcDoor::Guest guest) {
+  const std::string& name = guest.name;
+  if (clients_.size() >= options_.clients_max) {
+    backend_.log()
+        .refused("rpc-too-many-clients")
+        .warn("agent.ipc: too many clients, refusing {}", name);
+    return;
   }
+  backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);
+  backend_.count("agent.ipc.accept");
+  const int descriptor = guest.socket.descriptor();
+  const auto on_output = [this, descriptor] {
+    const auto at = clients_.find(descriptor);
+    if (at != clients_.end()) update_interest(at->second);
+  };
+  auto session = std::make_shared<RpcSession>(backend_, options_.access, name, on_output,
+                                              pace_of(descriptor, guest.from));
+  loop_.watch(descriptor, POLLIN,
+              [this, descriptor](short events) { on_ready(descriptor, events); });
+  const Instant now = EventLoop::now();
+  clients_.emplace(descriptor, Client{.socket = std::move(guest.socket),
+                                      .session = std::move(session),
+                                      .accepted = now,
+                                      .taken = now,
+                                      .half_since = std::nullopt,
+                                      .token_timer = std::nullopt});
+  if (!check_timer_) check_timer_ = loop_.after(check_interval, [this] { check_clients(); });
 }
 
 TokenPace RpcServer::pace_of(int descriptor, const IpAddress& from) {
@@ -92,17 +82,6 @@ TokenPace RpcServer::pace_of(int descriptor, const IpAddress& from) {
         });
   };
   return {.hold = hold, .right = [this, from] { guesses_.right(from); }};
-}
-
-void RpcServer::rest(int error) {
-  backend_.log()
-      .refused("rpc-accept-failed")
-      .err("agent.ipc: Failed to accept client: {}", io::errno_text(error));
-  loop_.change(door_.descriptor(), 0);
-  rest_timer_ = loop_.after(rest_interval, [this] {
-    rest_timer_.reset();
-    loop_.change(door_.descriptor(), POLLIN);
-  });
 }
 
 void RpcServer::note_progress(Client& client, Instant now) {
@@ -213,12 +192,8 @@ void RpcServer::drop(int descriptor) {
 
 void RpcServer::shut_down() {
   if (check_timer_) loop_.cancel(*check_timer_);
-  if (rest_timer_) loop_.cancel(*rest_timer_);
   check_timer_.reset();
-  rest_timer_.reset();
-  if (!door_.is_open()) return;
-  loop_.forget(door_.descriptor());
-  door_.close();
+  porter_.reset();
   while (!clients_.empty()) {
     const auto first = clients_.begin();
     first->second.session->end_requests();

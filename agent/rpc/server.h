@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/config/door.h"
+#include "agent/config/porter.h"
 #include "agent/loop/event_loop.h"
 #include "agent/rpc/session.h"
 #include "agent/rpc/token_guesses.h"
@@ -48,7 +48,7 @@ class RpcServer {
   RpcServer& operator=(const RpcServer&) = delete;
 
   // Where it listens, by TCP; the port is known even when 0 was asked for.
-  const Endpoint& bound() const { return door_.bound(); }
+  const Endpoint& bound() const { return bound_; }
   std::size_t clients() const { return clients_.size(); }
 
   // To every client's streams, see RpcStreams::publish.
@@ -70,7 +70,7 @@ class RpcServer {
     std::optional<EventLoop::TimerId> token_timer;  // a token waits to be compared
   };
   RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options, RpcDoor door);
-  void accept_all();
+  void welcome(RpcDoor::Guest guest);
   TokenPace pace_of(int descriptor, const IpAddress& from);
   void on_ready(int descriptor, short events);
   bool read_from(Client& client);  // false: the client is gone
@@ -81,17 +81,16 @@ class RpcServer {
   // Cuts off who is out of time; runs every check_interval while there are clients.
   void check_clients();
   std::string_view out_of_time(const Client& client, Instant now) const;
-  void rest(int error);  // stops accepting for a moment
   void drop(int descriptor);
 
   EventLoop& loop_;
   Backend& backend_;
-  RpcDoor door_;
+  const Endpoint bound_;
   std::map<int, Client> clients_;
   const RpcOptions options_;
   TokenGuesses guesses_;
   std::optional<EventLoop::TimerId> check_timer_;
-  std::optional<EventLoop::TimerId> rest_timer_;
+  std::optional<Porter> porter_;  // until shut_down()
 };
 
 }  // namespace starling::agent

@@ -50,7 +50,6 @@ class Slab {
 
   // Whole blocks in use, headers and rounding included.
   std::size_t used_bytes() const { return used_bytes_; }
-  std::size_t capacity_bytes() const { return memory_.size(); }
   // What one string of this length takes.
   static std::size_t block_bytes(std::size_t string_bytes);
 

@@ -10,7 +10,7 @@
 // one burst may be more than the share for a moment: a cluster that starts behind one address is no
 // flood.
 //
-// Decisions only; stream_turn carries them out. All of them look at every session once.
+// Decisions only; streams.cc carries them out. All of them look at every session once.
 #pragma once
 
 #include "core/node/node.h"

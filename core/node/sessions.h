@@ -1,7 +1,7 @@
 // The streams of a shard: a fixed pool of sessions, each with the memory to read one message.
 //
 // protocol/memberlist section 5. A session is one connection with one request and at most one
-// answer. What a session does is in stream_turn; here is only what it remembers. A session is large
+// answer. What a session does is in streams.cc; here is only what it remembers. A session is large
 // and most are never needed at a time, so each is made when it is first wanted, in room that was
 // taken at the start; its buffers lie in untouched pages until a peer sends that much.
 #pragma once

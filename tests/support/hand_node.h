@@ -36,7 +36,6 @@ class HandNode {
 
   // What was drained so far.
   const std::vector<KeptEvent>& events() const { return events_; }
-  void forget_events() { events_.clear(); }
   template <class Kind>
   std::size_t count() const {
     return static_cast<std::size_t>(

@@ -1,6 +1,7 @@
 #include "agent/dns/resolver.h"
 
 #include <atomic>
+#include <memory>
 #include <thread>
 
 #include <gtest/gtest.h>
@@ -105,14 +106,27 @@ TEST(Resolver, WithoutAThreadEachTargetGetsAnError) {
 
 TEST(Resolver, MayGoWithWorkLeft) {
   EventLoop loop;
-  bool called = false;
+  int answers = 0;
+  std::atomic<int> begun = 0;
+  std::atomic<bool> gone = false;
+  auto life = std::make_shared<int>();  // ends with the resolver's thread
+  const std::weak_ptr<int> thread = life;
   {
-    Resolver resolver(loop);
-    for (int i = 0; i < 100; ++i) {
-      resolver.resolve("127.0.0.1", 1, [&](const Resolver::Answer&) { called = true; });
+    Resolver resolver(loop, 1, [&, kept = std::move(life)](const std::string&, std::uint16_t) {
+      ++begun;
+      while (!gone) std::this_thread::sleep_for(1ms);
+      return Resolver::Answer(std::unexpected("too late"));
+    });
+    for (int i = 0; i < 3; ++i) {
+      resolver.resolve("slow", 1, [&](const Resolver::Answer&) { ++answers; });
     }
+    while (begun == 0) std::this_thread::sleep_for(1ms);
   }
-  SUCCEED() << called;
+  gone = true;
+  while (!thread.expired()) std::this_thread::sleep_for(1ms);
+  loop.turn(0s);
+  EXPECT_EQ(begun, 1);
+  EXPECT_EQ(answers, 0);
 }
 
 }  // namespace

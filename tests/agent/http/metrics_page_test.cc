@@ -47,6 +47,7 @@ TEST(MetricsPage, TellsTheStateOfMembersAndQueues) {
   stats.members_alive = 9;
   stats.members_leaving = 2;
   stats.event_age_ms = 1500;
+  stats.broadcasts_dropped = 3;
   MemberChanges changes;
   changes.count(MemberEventKind::failed);
   const std::string page = metrics_page(stats, changes, {.version = "1\"\\", .members_max = 64});
@@ -55,6 +56,7 @@ TEST(MetricsPage, TellsTheStateOfMembersAndQueues) {
   EXPECT_TRUE(has_line(page, "starling_queue_oldest_seconds{queue=\"event\"} 1.5"));
   EXPECT_TRUE(has_line(page, "starling_member_changes_total{change=\"failed\"} 1"));
   EXPECT_TRUE(has_line(page, "starling_members_max 64"));
+  EXPECT_TRUE(has_line(page, "starling_broadcasts_dropped_total 3"));
   EXPECT_NE(page.find("version=\"1\\\"\\\\\""), std::string::npos);
 }
 

@@ -247,8 +247,11 @@ TEST(Detection, WhoIsAbandonedMeanwhileIsNotRefutedFor) {
   world.run(100ms);
   node.receive_message(dead("me", 2, "p0"));
   world.run(20ms);
+  const auto refuted_with = world.own_alive;
   node.command({.token = 9, .what = commands::Abandon{.name = "me"}});
+  node.receive_message(dead("me", refuted_with, "p0"));
   world.run(1s);
+  EXPECT_EQ(world.own_alive, refuted_with);
 }
 
 // Two members at one address: one wants to be missed soon, the other says nothing.

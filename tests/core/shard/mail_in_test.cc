@@ -97,7 +97,7 @@ TEST_P(Lanes, AskMembersOfAllLanesForIndirectProbesAndFailTheSilent) {
         if (message.front() == static_cast<std::byte>(MessageType::indirect_ping)) {
           const auto ping = decode_indirect_ping(body_of(message), scratch);
           EXPECT_EQ(ping->node, "peer7");
-          if (Juries::is_answer(ping->sequence)) continue;  // see jury_turn_test.cc
+          if (Juries::is_answer(ping->sequence)) continue;  // see jury_test.cc
           EXPECT_TRUE(ping->nack);
           relays.insert(packet.to);
           node_.receive_message(0, Nack{.sequence = ping->sequence});
