@@ -306,12 +306,23 @@ size_t starling_packet_room(const starling_member* member) {
 
 int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns, const starling_rx* rx,
                   size_t rx_count, starling_tx* tx, size_t tx_count, starling_turn* turn) {
+  return starling_poll_within(member, lane, now_ns, rx, rx_count, tx, tx_count, nullptr, turn);
+}
+
+int starling_poll_within(starling_member* member, uint32_t lane, uint64_t now_ns,
+                         const starling_rx* rx, size_t rx_count, starling_tx* tx, size_t tx_count,
+                         const starling_budget* budget, starling_turn* turn) {
   const std::span<Lane> lanes = member->engine.lanes();
   if (turn == nullptr) return STARLING_EINVAL;
   *turn = {.taken = 0, .filled = 0, .due_ns = now_ns};
   // With fewer rooms timers would wait for ever.
   if (lane >= lanes.size() || tx_count < Lane::blanks_min) return STARLING_EINVAL;
   if (lane == 0 && member->ops_taken < member->ops.size()) return STARLING_EBUSY;
+  Budget time;
+  if (budget != nullptr) {
+    if (budget->size < sizeof *budget) return STARLING_EINVAL;
+    time = {.clock = budget->clock, .context = budget->context, .until = budget->until};
+  }
   std::array<RxPacket, burst> received;
   std::array<TxPacket, burst> blanks;
   const std::size_t offered = std::min(rx_count, burst), lent = std::min(tx_count, burst);
@@ -326,7 +337,7 @@ int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns, const
   }
   const PollResult result =
       lanes[lane].poll(instant_of(now_ns, member->start_ns), std::span(received).first(offered),
-                       std::span(blanks).first(lent));
+                       std::span(blanks).first(lent), time);
   for (std::size_t i = 0; i < result.filled; ++i) {
     tx[i].to = address_of(blanks[i].to);
     tx[i].length = blanks[i].bytes;

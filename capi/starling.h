@@ -143,6 +143,19 @@ STARLING_API size_t starling_packet_room(const starling_member* member);
 STARLING_API int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns,
                                const starling_rx* rx, size_t rx_count, starling_tx* tx,
                                size_t tx_count, starling_turn* turn);
+/* The same within a time, by a clock of yours in any unit: cycles, say. It is read after each step
+   (a datagram, a timer, something that you asked for). From `until` on no further step begins, but
+   for the first of each kind, so that nothing starves. What is left is due at once. */
+typedef struct {
+  size_t size; /* of this struct: you set it */
+  uint64_t (*clock)(void* context);
+  void* context;
+  uint64_t until;
+} starling_budget;
+STARLING_API int starling_poll_within(starling_member* member, uint32_t lane, uint64_t now_ns,
+                                      const starling_rx* rx, size_t rx_count, starling_tx* tx,
+                                      size_t tx_count, const starling_budget* budget,
+                                      starling_turn* turn);
 /* 1: there was one, 0: there is none now. Events of members are never lost; others may be when
    nobody reads. */
 STARLING_API int starling_next_event(starling_member* member, starling_event* event);

@@ -129,7 +129,8 @@ class Balancer {
 
  private:
   static constexpr std::uint64_t join_token = 1, leave_token = 2;
-  static constexpr std::size_t events_max = 8;  // in a turn: each may change the table
+  static constexpr std::size_t events_max = 8;      // in a turn: each may change the table
+  static constexpr std::uint64_t poll_us_max = 20;  // 300 of the smallest frames at 10 Gbit/s
   static constexpr Duration between_looks = std::chrono::milliseconds(10);
 
   bool receive(Instant now) {
@@ -194,7 +195,9 @@ class Balancer {
     const std::size_t blanks = blanks_.size();
     blanks_.resize(Lane::blanks_wanted);
     blanks_.resize(blanks + io::lend_mbufs(pool_, std::span(blanks_).subspan(blanks)));
-    const PollResult turn = engine_.lane().poll(now, received_, blanks_);
+    const Budget budget{.clock = [](void*) -> std::uint64_t { return rte_rdtsc(); },
+                        .until = rte_rdtsc() + rte_get_tsc_hz() * poll_us_max / 1'000'000};
+    const PollResult turn = engine_.lane().poll(now, received_, blanks_, budget);
     poll_at_ = turn.next_due;
     for (const TxPacket& packet : std::span(blanks_).first(turn.filled)) send(now, packet);
     blanks_.erase(blanks_.begin(), blanks_.begin() + turn.filled);

@@ -4,8 +4,9 @@
 
 namespace starling {
 
-PollResult Lane::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx) {
-  return shard_->poll(now, rx, tx);
+PollResult Lane::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
+                      const Budget& budget) {
+  return shard_->poll(now, rx, tx, budget);
 }
 
 bool Lane::on_stream(Instant now, const StreamEvent& event) {

@@ -10,6 +10,7 @@
 #include <memory>
 #include <span>
 
+#include "core/api/budget.h"
 #include "core/api/packets.h"
 #include "core/api/streams.h"
 #include "core/base/time.h"
@@ -31,11 +32,12 @@ class Lane {
   explicit Lane(Shard& shard) : shard_(&shard) {}
 
   // Commands are drained here, due timers fire here, datagrams are answered here: a portion of each
-  // in a turn, and next_due says `now` while there is more, also when tx is full. Instants never go
-  // backwards. Hand over whatever waits: an empty rx says that nothing does. After a pause (a turn
-  // that comes much later than next_due) no timer fires, so nobody is declared dead, before such a
-  // turn, or a second of turns that all bring datagrams.
-  PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx);
+  // in a turn, and next_due says `now` while there is more, also when tx is full or the budget
+  // spent. Instants never go backwards. Hand over whatever waits: an empty rx says that nothing
+  // does. After a pause (a turn that comes much later than next_due) no timer fires, so nobody is
+  // declared dead, before such a turn, or a second of turns that all bring datagrams.
+  PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
+                  const Budget& budget = {});
 
   // One stream event; any number of them may come before a poll(). False: what earlier ones led to
   // fills its room, and nothing was done. Take the operations and hand over the event again. It

@@ -229,7 +229,7 @@ struct CommandOwner {
 
 }  // namespace
 
-bool apply_mails(Node& node, Instant now) {
+bool apply_mails(Node& node, Instant now, const Budget& budget) {
   if (node.alone()) return false;
   for (int helping = 0; helping < helpings_per_turn; ++helping) {
     // Records may send packets; what finds no room for them waits in its ring.
@@ -238,6 +238,7 @@ bool apply_mails(Node& node, Instant now) {
       std::visit(MailIn{node, now, from}, mail);
     });
     if (!more) return false;
+    if (budget.spent()) break;
   }
   return true;
 }

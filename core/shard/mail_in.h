@@ -1,12 +1,13 @@
 // What the other lanes of this node have to say, and which lane a command is for.
 #pragma once
 
+#include "core/api/budget.h"
 #include "core/node/node.h"
 
 namespace starling {
 
 // Takes mail while the outbox can hold answers. True when there may be more.
-bool apply_mails(Node& node, Instant now);
+bool apply_mails(Node& node, Instant now, const Budget& budget = {});
 
 // Whether the front lane may take a command now: its answer can be kept, whichever lane gives it,
 // and the other lanes have room for what it makes them do.

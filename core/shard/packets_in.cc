@@ -315,12 +315,14 @@ void apply_parcels(Node& node, Instant now, const Endpoint& from, std::span<Parc
   for (const Parcel& parcel : parcels) apply_message(node, now, parcel, from);
 }
 
-std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> packets) {
+std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> packets,
+                          const Budget& budget) {
   std::size_t taken = 0;
   for (const RxPacket& packet : packets) {
     if (node.out.packets_left() < node.out.packets_reserved() + replies_usual) break;
     if (++taken < packets.size()) fetch_datagram(packets[taken].bytes);
     apply_packet(node, now, packet);
+    if (budget.spent()) break;
   }
   return taken;
 }

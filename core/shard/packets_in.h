@@ -4,6 +4,7 @@
 // protocol/memberlist section 4.7.
 #pragma once
 
+#include "core/api/budget.h"
 #include "core/node/mail.h"
 #include "core/node/node.h"
 
@@ -16,7 +17,8 @@ void apply_message(Node& node, Instant now, const Parcel& parcel, const Endpoint
 // them change places.
 void apply_parcels(Node& node, Instant now, const Endpoint& from, std::span<Parcel> parcels);
 
-// Takes packets from the front while the outbox can hold answers; how many.
-std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> packets);
+// Takes packets from the front while the outbox can hold answers and there is time; how many.
+std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> packets,
+                          const Budget& budget);
 
 }  // namespace starling

@@ -100,7 +100,8 @@ void Shard::start(Instant now) {
   node_.publish();
 }
 
-PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx) {
+PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
+                       const Budget& budget) {
   note_turn(node_, now);
   node_.hearing.begin(now);
   // Asked before mail is taken, so that all they had for this lane is among it.
@@ -112,15 +113,15 @@ PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPa
   node_.report.flush(now, node_.members, node_.serf, [&](Slot slot) { release_row(node_, slot); });
   set_queue_times(node_, now);
 
-  const Commands commands = take_commands(now);
+  const Commands commands = take_commands(now, budget);
   node_.pace.full_turns = rx.size() >= burst_usual ? node_.pace.full_turns + 1 : 0;
-  const bool more_mail = apply_mails(node_, now);
-  const std::size_t taken = apply_packets(node_, now, rx);
+  const bool more_mail = apply_mails(node_, now, budget);
+  const std::size_t taken = apply_packets(node_, now, rx, budget);
   const bool all_read = rx.empty() && !more_mail;
   if (all_read && others_heard) node_.hearing.caught_up();
   node_.out.begin_timers();
   const bool timers_wait = node_.hearing.waits(now);
-  const bool all_fired = timers_wait ? all_read : fire_timers(now);
+  const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
   rumours_turn(node_, now);
   urgent_turn(node_, now);
   tell_lone_followers(node_, now);
@@ -140,8 +141,7 @@ PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPa
   result.filled = static_cast<std::uint32_t>(node_.out.filled());
   result.mailed = node_.mail.take_written();
   result.news = node_.report.take_sent() || commands.taken > 0;
-  const bool more =
-      more_mail || !all_fired || taken < rx.size() || commands.taken == commands_per_turn;
+  const bool more = more_mail || !all_fired || taken < rx.size() || commands.more;
   result.next_due = more ? now : timers_wait ? now + between_looks : node_.wheel.next_due();
   // Nobody wakes the lane when the owner has drained its events.
   if (commands.waiting || node_.report.waits()) {
@@ -153,16 +153,16 @@ PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPa
 }
 
 // One by one: the answer to each may be what makes the next wait.
-Shard::Commands Shard::take_commands(Instant now) {
+Shard::Commands Shard::take_commands(Instant now, const Budget& budget) {
   Commands commands;
   const auto take = [&](Bytes record) { route_command(node_, now, record); };
-  while (commands.taken < commands_per_turn) {
+  while (!commands.more) {
     if (!takes_commands(node_)) {
       commands.waiting = !commands_.empty();
       break;
     }
     if (commands_.drain(1, take) == 0) break;
-    ++commands.taken;
+    commands.more = ++commands.taken == commands_per_turn || budget.spent();
   }
   return commands;
 }
@@ -193,9 +193,10 @@ void Shard::arm_gossip(Instant now) {
   node_.wheel.arm(tick, gossip_tick_ + ((now - gossip_tick_) / interval + 1) * interval);
 }
 
-bool Shard::fire_timers(Instant now) {
+bool Shard::fire_timers(Instant now, const Budget& budget) {
   std::uint32_t left = timers_per_turn;
-  return node_.wheel.advance(now, [&](TimerId id) { return fire(now, id) && --left > 0; });
+  return node_.wheel.advance(
+      now, [&](TimerId id) { return fire(now, id) && --left > 0 && !budget.spent(); });
 }
 
 bool Shard::fire(Instant now, TimerId id) {

@@ -7,6 +7,7 @@
 // Composition only; the work is in the files beside.
 #pragma once
 
+#include "core/api/budget.h"
 #include "core/node/node.h"
 
 namespace starling {
@@ -17,7 +18,8 @@ class Shard {
         RingReader commands, LanePlace place = {});
   static std::size_t footprint(const EngineOptions& options);
 
-  PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx);
+  PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
+                  const Budget& budget = {});
   bool on_stream(Instant now, const StreamEvent& event);
   // See Lane::wants_streams.
   bool wants_streams() const { return node_.alone() || node_.mail.roomy(); }
@@ -31,11 +33,12 @@ class Shard {
   void start(Instant now);
   struct Commands {
     std::size_t taken = 0;
+    bool more = false;     // may be there: the turn has taken its portion
     bool waiting = false;  // some must wait until the owner or another lane has caught up
   };
-  Commands take_commands(Instant now);
+  Commands take_commands(Instant now, const Budget& budget);
   // Fires what is due, a portion of it in one turn; false when there is more.
-  bool fire_timers(Instant now);
+  bool fire_timers(Instant now, const Budget& budget);
   // False: not enough blanks; the timer is armed again for the next turn.
   bool fire(Instant now, TimerId id);
   void fire_fixed(Instant now, FixedTimer id);

@@ -106,8 +106,8 @@ class Cluster : public testing::Test {
     starling_turn turn{};
     do {
       const AllocationCounter allocations;
-      ASSERT_EQ(starling_poll(program.member, 0, now_, rx.data() + taken, rx.size() - taken,
-                              program.tx.data(), program.tx.size(), &turn),
+      ASSERT_EQ(starling_poll_within(program.member, 0, now_, rx.data() + taken, rx.size() - taken,
+                                     program.tx.data(), program.tx.size(), budget_, &turn),
                 STARLING_OK);
       ASSERT_EQ(allocations.count(), 0u);
       taken += turn.taken;
@@ -197,6 +197,7 @@ class Cluster : public testing::Test {
     std::uint16_t from;
     std::string bytes;
   };
+  const starling_budget* budget_ = nullptr;  // of every turn
   std::uint64_t now_ = 5 * millisecond;
   std::map<std::uint16_t, Program> programs_;
   std::map<std::uint16_t, std::deque<Datagram>> wire_;

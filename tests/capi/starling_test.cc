@@ -139,6 +139,51 @@ TEST_F(Cluster, NoTurnTakesOrFillsMoreThanItWasHanded) {
   }
 }
 
+// A clock by which every step takes one unit.
+starling_budget budget_of_steps(std::uint64_t& steps, std::uint64_t until) {
+  const auto clock = [](void* count) { return ++*static_cast<std::uint64_t*>(count); };
+  return {.size = sizeof(starling_budget), .clock = clock, .context = &steps, .until = until};
+}
+
+TEST_F(Cluster, ATurnEndsWhenItsTimeIsUp) {
+  Program& a = start("a", 1);
+  join(start("b", 2), 1);
+  run(1);
+  const std::string ping = wire_[1].at(0).bytes;
+  const std::vector<starling_rx> rx(40, {at(2), ping.data(), ping.size(), 0});
+  starling_turn turn;
+  const auto steps_of_turn = [&](std::size_t datagrams, std::uint64_t until) {
+    std::uint64_t steps = 0;
+    const starling_budget budget = budget_of_steps(steps, until);
+    starling_poll_within(a.member, 0, now_, rx.data(), datagrams, a.tx.data(), 64, &budget, &turn);
+    EXPECT_EQ(turn.due_ns, now_) << "the rest is due at once";
+    return steps;
+  };
+  steps_of_turn(rx.size(), 5);
+  EXPECT_EQ(turn.taken, 5u);
+  for (int i = 0; i < 20; ++i) starling_ask_counters(a.member);
+  EXPECT_EQ(steps_of_turn(0, 7), 7u);
+  now_ += 100'000 * millisecond;  // all timers are due
+  EXPECT_EQ(steps_of_turn(0, 0), 2u) << "a command and a timer";
+  EXPECT_EQ(steps_of_turn(rx.size(), 0), 3u) << "and a datagram";
+}
+
+TEST_F(Cluster, WithoutAnyTimeNothingStarves) {
+  std::uint64_t steps = 0;
+  const starling_budget none = budget_of_steps(steps, 0);
+  budget_ = &none;
+  start("a", 1);
+  Program& b = start("b", 2);
+  Program& c = start("c", 3);
+  join(b, 1);
+  join(c, 1);
+  run(4000);
+  EXPECT_EQ(names(b, STARLING_MEMBER_JOIN), everybody);
+  c.reached = false;
+  run(1100);
+  EXPECT_EQ(names(b, STARLING_MEMBER_FAILED), std::set<std::string>{"c"});
+}
+
 TEST_F(Cluster, TheFewestRoomsAreEnoughForEverything) {
   Program& a = start("a", 1);
   Program& b = start("b", 2);
