@@ -156,7 +156,8 @@ inline constexpr auto all_options = std::to_array<Option>({
       "How soon everybody is to know that this member has failed:\n"
       "20ms to 1m, as the tag 'detect'. Who is silent for less\n"
       "than half of that is not called failed. With ',trial'\n"
-      "behind it failures are only counted and logged."},
+      "behind it failures are only counted and logged.\n"
+      "'off' takes back what a file has said."},
      {.takes_effect = TakesEffect::at_reload}},
     {"detect_others",
      &Config::detect_others,

@@ -101,11 +101,12 @@ void apply_dead_quietly(Node& node, Instant now, const Dead& dead) {
 }
 
 std::uint32_t addresses_given_up(const Node& node, Instant now) {
+  // Who is cut off gives up somebody now and then. Once that has ended, those left are the cluster.
+  if (now - node.quiet_deaths.newest > 2 * node.options.swim.gossip_to_the_dead_time) return 0;
   const auto counts = [&](const QuietDeaths::Death& death) {
     return node.members.occupied(death.slot) &&
            node.members.state(death.slot) == MemberState::dead &&
-           node.members.state_changed(death.slot) == death.since &&
-           now - death.since <= node.options.swim.gossip_to_the_dead_time;
+           node.members.state_changed(death.slot) == death.since;
   };
   return static_cast<std::uint32_t>(std::ranges::count_if(node.quiet_deaths.last, counts));
 }

@@ -171,7 +171,7 @@ TEST(Tethers, AProcessThatEndsHasFailedSomeMillisecondsLater) {
   cluster.refusing.clear();
   cluster.come({.name = "a", .host = 2}, 2);
   cluster.run(3s);
-  EXPECT_EQ(cluster.held.size(), 2u);
+  EXPECT_EQ(cluster.held.size(), 3u) << "two tethers, and a push/pull for the sake of its guests";
 }
 
 TEST(Tethers, WhoAnswersPingsIsNotGoneAndIsLeftAloneForTenMinutes) {
