@@ -4,7 +4,8 @@
     scripts/checks/headers.py --cache FOLDER [--root ROOT] [--jobs N] [--skip PREFIX]... [--all]
 
 A header passes if a file holding only its #include compiles with the project's warnings as errors. One that its own .cc or
-_test.cc includes before anything else is proved by the build, and is compiled here only with --all. What passed is
+_test.cc includes before anything else is proved by a build of each source alone (scripts/build), and
+is compiled here only with --all. What passed is
 remembered in the cache by the content of the header and of every project header it includes, so that a repeated run costs
 nothing. Headers of the DPDK port are left out where DPDK is not installed.
 """

@@ -101,10 +101,8 @@ void LoneNode::stream_event(const StreamEvent& event) {
 
 void LoneNode::poll(std::span<const RxPacket> rx) {
   std::vector<TxPacket> tx(blanks);
-  for (std::size_t i = 0; i < tx.size(); ++i) {
-    tx[i].room = MutableBytes(rooms_).subspan(i * options_.packet_room_bytes(),
-                                              options_.packet_room_bytes());
-  }
+  const std::size_t room = options_.packet_room_bytes();
+  for (std::size_t i = 0; i < blanks; ++i) tx[i].room = {rooms_.data() + i * room, room};
   const PollResult result = engine_->lane().poll(now_, rx, tx);
   collect(result, tx);
 }
