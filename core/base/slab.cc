@@ -84,6 +84,11 @@ SlabRef Slab::take_block(std::size_t size_class) {
     const auto header = static_cast<Header>(size_class << class_shift);
     std::memcpy(memory_.data() + carved_bytes_, &header, sizeof header);
     carved_bytes_ += fresh_bytes;
+    // What is carved next has never been in a cache.
+    for (const std::size_t lines : {4, 5}) {
+      const std::size_t ahead = carved_bytes_ + lines * cache_line_bytes;
+      if (ahead < memory_.size()) prefetch_to_write(&memory_[ahead]);
+    }
     return ref;
   }
   // A block that is too large beats a refusal.

@@ -67,6 +67,7 @@ Slot enlist(Node& node, NameHash hash, std::string_view name, Slot row) {
   node.members.listed(row) = true;
   node.members.state(row) = MemberState::dead;
   node.members.incarnation(row) = Incarnation{0};
+  node.broadcasts.prefetch(subject_of(row));
   node.peers.insert(node.rng, row);
   return row;
 }
@@ -109,21 +110,20 @@ void carry_out(Node& node, Instant now, Slot slot, NameHash hash, const Alive& a
   const RowDigest digest(node, slot, hash);
   const MemberState before = node.members.state(slot);
   const bool meta_changed = !equal_short(node.members.meta(slot), alive.meta);
+  const bool unheard_of = node.members.incarnation(slot) == Incarnation{0};
+  // The row may have been forgotten and taken anew since it failed; Serf remembers.
+  const bool returns = before == MemberState::dead &&
+                       (!unheard_of || node.serf.status(slot) == MemberStatus::failed);
   std::array<std::byte, 4096> room;
   const Bytes passed_on = origin.quiet ? Bytes{} : to_pass_on(alive, versions, at, origin, room);
   if (!origin.quiet) {
     // What ends a suspicion, or takes back a death, is urgent. So is a claim to a name that others
     // may have: it goes out in full.
-    const bool unheard_of = node.members.incarnation(slot) == Incarnation{0};
     const bool changed = before == MemberState::alive && meta_changed;
     const bool by_id = changed || (unheard_of && origin.bootstrap == nullptr);
     node.broadcasts.enqueue(subject_of(slot), passed_on, origin.ticket);
     if (by_id) let_go_by_id(node, subject_of(slot));
-    // The row may have been forgotten and taken anew since it failed; Serf remembers.
-    if (before == MemberState::dead &&
-        (!unheard_of || node.serf.status(slot) == MemberStatus::failed)) {
-      make_urgent(node, now, subject_of(slot));
-    }
+    if (returns) make_urgent(node, now, subject_of(slot));
   }
 
   if (before != MemberState::alive || node.members.versions(slot) != versions) {
@@ -147,7 +147,7 @@ void carry_out(Node& node, Instant now, Slot slot, NameHash hash, const Alive& a
                       node.counters);
   }
   ++node.counters.alives_applied;
-  if (before == MemberState::dead) watch_again(node, now, slot);
+  if (returns) watch_again(node, now, slot);
   switch (change_after_alive(before, meta_changed)) {
     case StatusChange::join:
       return serf_joined(node, now, slot);
@@ -285,7 +285,7 @@ void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin&
   }
   if (facts.is_self) node.hosted.settle(*self, *slot);
   // Asked first: the timer of a member that nobody suspects lies in memory never touched.
-  if (node.suspicions.running(*slot)) {
+  if (facts.exists && node.suspicions.running(*slot)) {
     node.suspicions.forget(*slot);
     node.wheel.cancel(node.suspicion_timer(*slot));
   }

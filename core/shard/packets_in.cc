@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "core/exchange/event_ids.h"
 #include "core/exchange/sync.h"
@@ -171,9 +172,9 @@ bool is(Bytes message, MessageType type) {
 }
 
 // Several messages of one datagram with the names they are about, without the alives that say
-// nothing new; how many.
+// nothing new; how many. `news_likely`: their places in the table are fetched meanwhile.
 std::size_t keep_news(const Node& node, std::span<const Bytes> messages,
-                      std::span<Parcel, messages_ahead> parcels) {
+                      std::span<Parcel, messages_ahead> parcels, bool news_likely) {
   // The sender matters where there is a list of those that may send.
   const bool asks = node.view->known && node.admission.empty();
   const KnownAlives* const known = asks ? &*node.view->known : nullptr;
@@ -182,6 +183,7 @@ std::size_t keep_news(const Node& node, std::span<const Bytes> messages,
     parcels[i] = {name.empty() ? NameHash{} : hash_name(name), messages[i]};
     if (known == nullptr || name.empty() || !is(messages[i], MessageType::alive)) continue;
     known->prefetch(parcels[i].subject);
+    if (news_likely) node.members.prefetch(parcels[i].subject);
     parcels[i].sum = known->sum_of(messages[i]);
   }
   if (known == nullptr) return messages.size();
@@ -276,7 +278,7 @@ void fetch_datagram(Bytes datagram) {
   }
 }
 
-void apply_packet(Node& node, Instant now, const RxPacket& packet) {
+void apply_packet(Node& node, Instant now, const RxPacket& packet, bool news_likely) {
   ++node.counters.packets_in;
   node.counters.bytes_in += packet.bytes.size();
   node.peeler.reset();
@@ -301,7 +303,8 @@ void apply_packet(Node& node, Instant now, const RxPacket& packet) {
   while (!parts.empty()) {
     const std::size_t count = std::min(parts.size(), messages_ahead);
     std::array<Parcel, messages_ahead> parcels;
-    hand_on(node, now, std::span(parcels).first(keep_news(node, parts.first(count), parcels)),
+    hand_on(node, now,
+            std::span(parcels).first(keep_news(node, parts.first(count), parcels, news_likely)),
             packet.from);
     parts = parts.subspan(count);
   }
@@ -318,10 +321,13 @@ void apply_parcels(Node& node, Instant now, const Endpoint& from, std::span<Parc
 std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> packets,
                           const Budget& budget) {
   std::size_t taken = 0;
+  std::uint64_t applied = node.counters.alives_applied;
   for (const RxPacket& packet : packets) {
     if (node.out.packets_left() < node.out.packets_reserved() + replies_usual) break;
     if (++taken < packets.size()) fetch_datagram(packets[taken].bytes);
-    apply_packet(node, now, packet);
+    // News comes in waves.
+    const std::uint64_t before = std::exchange(applied, node.counters.alives_applied);
+    apply_packet(node, now, packet, node.alone() && applied > before);
     if (budget.spent()) break;
   }
   return taken;

@@ -10,6 +10,8 @@ namespace {
 // How many updates a new one may push out when the slab has no block for it. More would empty the
 // queue for a message whose size nothing that waits can make room for.
 constexpr std::uint32_t slab_drops_max = 16;
+// Those that were never used are in no cache.
+constexpr std::uint32_t updates_ahead = 8;
 
 std::size_t words_per_tier(std::uint32_t message_bytes_max) {
   return message_bytes_max / 64 + 1;
@@ -81,6 +83,8 @@ std::size_t Dissemination::footprint(const DisseminationLimits& limits) {
     free_ = update_at(update).next;
   } else {
     update = ++used_;
+    if (used_ + updates_ahead < updates_.size())
+      prefetch_to_write(&updates_[used_ + updates_ahead]);
   }
   update_at(update) = {.id = id_next_++,
                        .next = nil,

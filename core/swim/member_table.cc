@@ -7,6 +7,7 @@ namespace starling {
 namespace {
 // Eight times as many as lie in a bucket of a table of a million.
 constexpr std::size_t bucket_rows_looked = 2'048;
+constexpr std::size_t rows_ahead = 16;
 
 constexpr std::size_t name_slab(std::size_t slab_bytes) {
   return slab_bytes / 5 * 2;
@@ -65,6 +66,14 @@ Slot MemberTable::insert(NameHash hash, std::string_view name) {
   if (to_number(slot) >= slots_end_) slots_end_ = to_number(slot) + 1;
 
   const std::size_t row = index_of(slot);
+  // Rows are taken in order, but in more columns than the processor follows by itself.
+  if (const std::size_t ahead = row + rows_ahead; ahead < capacity()) {
+    prefetch_to_write(&endpoint_[ahead]);
+    if (row % 8 == 0) {
+      const auto fetch = [&](auto... columns) { (prefetch_to_write(&columns[ahead]), ...); };
+      fetch(state_, incarnation_, listed_, versions_, name_, meta_);
+    }
+  }
   state_[row] = MemberState::dead;
   incarnation_[row] = Incarnation{0};
   state_changed_.clear(row);
