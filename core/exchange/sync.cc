@@ -41,6 +41,8 @@ void full_exchange(Node& node, Instant now, Instant asked, const Endpoint& peer)
 void end_join(Node& node, Instant now, CommandResult result) {
   const auto join = std::exchange(node.sync->joins, std::nullopt);
   if (!join) return;
+  // Once more: the first question may have been lost.
+  if (result == CommandResult::ok) ask_for_clocks(node, node.sync->exchange.peer());
   if (result == CommandResult::ok && join->announce) announce_joins(node, now);
   node.report.done(now, join->token, result);
 }

@@ -90,7 +90,12 @@ void apply_suspect(Node& node, Instant now, const Suspect& suspect) {
     case Verdict::refute:
       // Others hold it for dead and have said so; it answers when somebody reaches it.
       if (node.comeback.waits && to_number(node.hosted.of(*slot)->id) == 0) return;
-      return refute(node, now, *node.hosted.of(*slot), suspect.incarnation);
+      refute(node, now, *node.hosted.of(*slot), suspect.incarnation);
+      // So a watcher says that it still holds us for dead, see rounds/watch.cc.
+      if (suspect.incarnation > known.incarnation && detect_time(node, *slot)) {
+        make_urgent(node, now, refutation_subject(node, *node.hosted.of(*slot)));
+      }
+      return;
     case Verdict::accept:
       if (keeps_up(node, now) && news_drain(node)) return start(node, now, *slot, suspect);
       ++node.counters.suspicions_ignored;

@@ -25,6 +25,11 @@ void make_urgent(Node& node, Instant now, Subject subject) {
 }
 
 void watch_again(Node& node, Instant now, Slot slot) {
+  // Somebody lives there after all: who has not fallen yet is spared.
+  for (FallenPlace& place : node.fallen.places) {
+    if (place.phase == FallenPlace::Phase::gone && place.at == node.members.endpoint(slot))
+      place = {};
+  }
   Watched* const row = node.watched.find(slot);
   if (row == nullptr) return;
   row->sent = row->acks_while_dead = 0;

@@ -129,7 +129,7 @@ void fallen_due(Node& node, Instant now) {
         place.witness = slot;
         place.patience = patience;
       }
-      if (place.phase != Phase::gone || now - place.since < patience) continue;
+      if (place.phase != Phase::gone || patience > place.patience) continue;
       ++deaths;
       declare_fallen(node, now, slot);
       break;
@@ -148,6 +148,7 @@ void place_judged(Node& node, Instant now, Slot witness, Finding finding) {
     // Jurors may have been busy: the next ones get more time.
     const bool again = lives && finding == Finding::unclear && ++place.unclear < place_juries_max;
     if (again) place.step *= 2;
+    place.patience = now - place.since;  // so long a silence is proved, however late the search is
     place.phase = finding == Finding::gone ? Phase::gone
                   : lives && !again        ? Phase::none
                                            : Phase::sought;

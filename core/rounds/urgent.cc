@@ -98,7 +98,9 @@ void tell_lone_followers(Node& node, Instant now) {
   if (fresh == 0 || node.overrun() || node.urgency.count > 0) return;
   if (node.options.swim.gossip_bytes_per_second_max == 0) return;
   for (auto left = std::min(packets_max, 1 + fresh / statements_a_packet); left > 0; --left) {
-    if (!may_send_more(node, now)) return;
+    if (!may_send_more(node, now) || node.out.packets_left() <= gossip_packets_max(node)) return;
+    // Each packet counts for all that it holds: the gateways must get their copies first.
+    gossip_round(node, now);
     const mails::Urgent mail{.lone = true, .body = gossip_body(node, false)};
     if (mail.body.empty()) return;
     if (!node.alone()) post_all(node, mail);

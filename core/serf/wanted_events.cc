@@ -62,7 +62,10 @@ std::size_t WantedEvents::take_due(Instant now, Instant again, Teller& teller,
   std::size_t count = 0;
   for (std::uint32_t at = 0; at < size_ && count < ids.size();) {
     Entry& entry = entries_[at];
-    if (entry.due > now || (count > 0 && entry.teller != teller)) {
+    // One whole id would make a question for short ones twice as long as what told them.
+    const bool alike =
+        count == 0 || (entry.teller == teller && is_short(ids_[at]) == is_short(ids[0]));
+    if (entry.due > now || !alike) {
       ++at;
       continue;
     }

@@ -63,6 +63,11 @@ void apply_alive_message(Node& node, Instant now, const Parcel& parcel, const En
                            .subject = parcel.subject};
   if (origin.canonical) return apply_alive(node, now, usual, origin);
   apply_decoded(node, now, from, decode_alive(body, node.decode_scratch), [&](const Alive& alive) {
+    // It may have named two members: the first chose the lane, and the last counts.
+    if (!node.owns(hash_name(alive.node))) {
+      ++node.counters.messages_dropped;
+      return;
+    }
     apply_alive(node, now, alive, {.sender = &from, .message = parcel.message, .sum = parcel.sum});
   });
 }

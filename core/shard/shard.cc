@@ -42,6 +42,7 @@ namespace {
 constexpr std::size_t commands_per_turn = 64;
 // Timers fired in one turn; some microseconds each, a suspicion that ends most of all.
 constexpr std::uint32_t timers_per_turn = 64;
+constexpr Duration timers_yield_for = std::chrono::milliseconds(1);
 
 // How soon to look again whether the owner has made room, or the other lanes have heard all.
 constexpr Duration between_looks = std::chrono::milliseconds(10);
@@ -120,7 +121,10 @@ PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPa
   const bool all_read = rx.empty() && !more_mail;
   if (all_read && others_heard) node_.hearing.caught_up();
   node_.out.begin_timers();
-  const bool timers_wait = node_.hearing.waits(now);
+  // The answer that a timer would miss may be among what the budget has left for the next turn.
+  const bool cut_short = budget.clock != nullptr && (taken < rx.size() || more_mail) &&
+                         node_.wheel.next_due() > now - timers_yield_for;
+  const bool timers_wait = node_.hearing.waits(now) || cut_short;
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
   rumours_turn(node_, now);
   urgent_turn(node_, now);

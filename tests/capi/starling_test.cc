@@ -168,6 +168,25 @@ TEST_F(Cluster, ATurnEndsWhenItsTimeIsUp) {
   EXPECT_EQ(steps_of_turn(rx.size(), 0), 3u) << "and a datagram";
 }
 
+TEST_F(Cluster, TimersWaitAMomentForWhatTheBudgetHasLeftUnread) {
+  Program& a = start("a", 1);
+  join(start("b", 2), 1);
+  run(3000);
+  starling_turn turn;
+  starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 64, &turn);
+  const std::vector<starling_rx> rx(2, {at(2), "?", 1, 0});
+  // As long as a probe takes to come round, so that timers are due.
+  for (const std::uint64_t end = now_ + 1000 * millisecond; turn.due_ns < end;) {
+    now_ = turn.due_ns;
+    std::uint64_t steps = 0;
+    const starling_budget none = budget_of_steps(steps, 0);
+    starling_poll_within(a.member, 0, now_, rx.data(), 2, a.tx.data(), 64, &none, &turn);
+    EXPECT_EQ(steps, 1u) << "a datagram, and no timer";
+    starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 64, &turn);
+    turn.due_ns = std::max(turn.due_ns, now_ + 1000);
+  }
+}
+
 TEST_F(Cluster, WithoutAnyTimeNothingStarves) {
   std::uint64_t steps = 0;
   const starling_budget none = budget_of_steps(steps, 0);

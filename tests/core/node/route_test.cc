@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/arena_block.h"
+#include "tests/support/laned_node.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
 #include "wire/serf_messages.h"
@@ -92,6 +93,19 @@ TEST_F(Routing, EventsGoToTheFrontAndTheRestStays) {
   for (const char* garbage : {"", "03", "0481", "08", "0800ff", "02", "c1", "0881"}) {
     EXPECT_EQ(route_of(node_, from_hex(garbage)).owner, node_.id) << garbage;
   }
+}
+
+TEST(TwoNames, InOneAliveMessageMakeNoRowInTheWrongLane) {
+  LanedNode node(LoneNode::options_named("me"), 4);
+  for (char first = 'a'; first < 'q'; ++first) {
+    std::array<std::byte, 256> room;
+    Writer out(room);
+    encode(Peer{.name = std::string_view(&first, 1)}.alive(1), out);
+    std::string message(as_text(out.written()));
+    message.replace(message.find("Port"), 7, "Node\xa2yy");
+    node.receive(0, as_bytes(message));
+  }
+  EXPECT_EQ(node.stats().nodes, 2u);
 }
 
 }  // namespace

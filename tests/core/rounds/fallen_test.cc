@@ -48,7 +48,7 @@ class Gateway {
   }
 
   std::set<std::string> failed;
-  std::set<std::string> told_to_p0;  // members that it has heard news of
+  std::set<std::string> told_to_p0, told_to_gateway;  // members that each has heard news of
   bool others_answer = true;
 
  private:
@@ -57,6 +57,7 @@ class Gateway {
     const auto type = static_cast<MessageType>(message.front());
     const Endpoint gateway = Peer{.name = "", .host = 9}.endpoint();
     if (to == Peer{.name = "", .host = 10}.endpoint()) told_to_p0.emplace(peek_node(message));
+    if (to == gateway) told_to_gateway.emplace(peek_node(message));
     if (!others_answer) return;
     if (type == MessageType::ping) {
       const auto ping = decode_ping(body_of(message), scratch);
@@ -157,6 +158,29 @@ TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
     gateway.run(5ms, {"gateway", ""});
     EXPECT_TRUE(gateway.told_to_p0.contains(name));
   }
+}
+
+TEST(Fallen, NobodyMoreOnceTheHostIsBack) {
+  LoneNode node(quiet());
+  Gateway gateway(node, 1'000);
+  while (gateway.failed.size() < 100) gateway.run(1ms, {});
+  node.receive_message(Peer{.name = "gateway", .host = 9}.alive(2));
+  gateway.run(1s, {"gateway", ""});
+  EXPECT_LT(gateway.failed.size(), 500U);
+}
+
+TEST(Urgent, WhatLoneFollowersAreToldReachesGatewaysAsWell) {
+  LoneNode node(quiet());
+  Gateway gateway(node, 1'000);
+  gateway.run(10s, {"gateway", ""});
+  gateway.told_to_gateway.clear();
+  for (std::uint8_t i = 0; i < 20; ++i) {
+    const std::string name = "p" + std::to_string(i);
+    node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(2));
+  }
+  gateway.run(1s, {"gateway", ""});
+  for (int i = 0; i < 20; ++i)
+    EXPECT_TRUE(gateway.told_to_gateway.contains("p" + std::to_string(i))) << i;
 }
 
 }  // namespace
