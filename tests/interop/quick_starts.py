@@ -184,6 +184,16 @@ def quick_autoscaling(stage):
     keeper.do("kv", "set", "web/instances", "1")
     keeper.do("event", "instances")
     provider.expect_backend(file, ["web-1"], 20)
+
+    # Members choose their names. None passes for an address, an option, a command or another member.
+    for name in ('db-1 " alive', "--all", "$(id)", "plain"):
+        keeper.do("host", "-tag", "role=odd", "--", name)
+    keeper.do("kv", "set", "odd/instances", "0")
+    stage.wait("all four are members", lambda: ((seen := keeper.do("members")).count("role=odd") == 4, seen), 10)
+    stage.run([EXAMPLES / "autoscaling/write-backend", "odd", "80", stage.folder / "odd.cfg"], 30, env=keeper.environment)
+    expect_equal(text_of(stage.folder / "odd.cfg"), f"backend odd\n  server {keeper.address} {keeper.address}:80 check\n", "the file")
+    done = stage.run([EXAMPLES / "autoscaling/keep-instances", "odd", "echo", "echo"], 30, env=keeper.environment)
+    expect_equal(done.stdout, "plain\n", "who is stopped")
     return f"a killed instance was out of the balancer's file after {gone:.1f} s"
 
 
