@@ -415,7 +415,7 @@ ssize_t HttpServer::Inside::on_room(void* of, std::uint64_t, char* room, std::si
       suspend(exchange);
       if (then == HttpBody::Then::more || exchange.woken) {
         exchange.server.resume_soon(exchange);
-      } else {
+      } else if (exchange.request.method == "GET") {  // answers to a query end by themselves
         exchange.server.end_with_client(exchange);
       }
       return 0;

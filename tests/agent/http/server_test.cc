@@ -3,6 +3,8 @@
 #include <future>
 #include <thread>
 
+#include <sys/socket.h>
+
 #include "tests/agent/config/few_descriptors.h"
 #include "tests/agent/http/web_client.h"
 #include "tests/support/sanitized.h"
@@ -103,6 +105,9 @@ struct HttpServerFixture {
       done({.body = "0,",
             .rest = std::make_unique<Counting>(
                 loop, static_cast<int>(request.number("to", 9, 100'000)))});
+    });
+    add("POST", "/ask", [this](const HttpRequest&, const HttpDone& done) {
+      done({.body = "0,", .rest = std::make_unique<Counting>(loop, 99)});
     });
     add("GET", "/endless", [this](const HttpRequest&, const HttpDone& done) {
       done({.rest = std::make_unique<Endless>(endless_gone)});
@@ -349,6 +354,16 @@ TEST(HttpServer, SaysWhyItCannotListen) {
       HttpServer::listen("/run/x", loop, f.log, f.routes, HttpAccess({}), HttpServer::Options{})
           .error(),
       "http_addr wants host:port");
+}
+
+TEST(HttpServer, WhoHasPostedAndSaysNoMoreGetsTheWholeAnswer) {
+  HttpServerFixture f;
+  const io::File socket = web_dial(f.place);
+  web_send(socket,
+           "POST /ask HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+           "Content-Length: 2\r\n\r\n{}");
+  ::shutdown(socket.descriptor(), SHUT_WR);
+  EXPECT_TRUE(web_read(socket, "99,").contains("99,"));
 }
 
 TEST(HttpServer, WhoHangsUpOnAQuietStreamGivesItsPlaceBack) {
