@@ -107,8 +107,7 @@ Instant Host::next_due() const {
 
 bool Host::lane_ready(std::size_t lane, Instant now) const {
   const Seat& seat = seats_[lane];
-  return seat.dirty || (!stalled() && !seat.inbox.empty()) || seat.due <= now ||
-         process_->engine().lanes()[lane].has_mail();
+  return seat.dirty || (!stalled() && !seat.inbox.empty()) || seat.due <= now;
 }
 
 std::uint32_t Host::poll(Instant now, Random& random, Network& network, std::uint32_t polls_max) {
@@ -166,6 +165,9 @@ void Host::poll_lane(std::size_t number, Instant now, Random& random, Network& n
     seat.inbox.pop_front();
   }
   seat.due = turn.next_due;
+  // As real lanes are woken: by who has written to them, or they do not lie down.
+  seat.dirty |= lane.has_mail();
+  for (std::size_t i = 0; i < seats_.size(); ++i) seats_[i].dirty |= (turn.mailed >> i & 1) != 0;
   unread_ = stalled() ? 0 : seat.inbox.size();
   if (owner_slow_) return;
   engine.events().drain(events_drained_max,

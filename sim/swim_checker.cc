@@ -188,7 +188,7 @@ void SwimChecker::on_gone(Instant now, NodeId observer, NodeId subject,
     if (event.from == name_of(observer) && !declared_.contains(death)) {
       const bool ran_out = known.timed_out && known.timed_out_at == now;
       // An earlier process of it may have said so while nobody listened.
-      if (!ran_out && !unheard_.contains(std::get<0>(death))) {
+      if (!ran_out && !held_dead_.contains(death) && !unheard_.contains(std::get<0>(death))) {
         fault(Rule::dead_without_suspicion, now, observer, subject, "no suspicion ran out here");
       }
       declared_.insert(death);

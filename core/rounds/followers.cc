@@ -15,6 +15,7 @@ namespace {
 
 constexpr Duration look_interval = std::chrono::seconds(1);
 constexpr std::uint32_t rows_a_second = 16'384;
+constexpr std::uint32_t rows_of_a_small_table = 96;
 // Who has failed is told of it for so long.
 constexpr Duration told_for = std::chrono::minutes(10);
 
@@ -28,9 +29,18 @@ Distance behind(NameHash us, NameHash who) {
 }
 
 // Calls visit(Slot, Distance) for the rows behind us, bucket by bucket, and before each bucket
-// go_on(Distance) with the least distance in it, until that is false.
+// go_on(Distance) with the least distance in it, until that is false. Of a small table all
+// rows, in any order: nearly all of its buckets are empty.
 template <class GoOn, class Visit>
 void walk(const Node& node, NameHash us, GoOn&& go_on, Visit&& visit) {
+  const std::uint32_t rows = to_number(node.members.slots_end());
+  if (rows <= std::min(rows_of_a_small_table, node.watched.capacity())) {
+    for (std::uint32_t row = 0; row < rows; ++row) {
+      if (node.members.occupied(Slot{row}))
+        visit(Slot{row}, behind(us, node.members.hash(Slot{row})));
+    }
+    return;
+  }
   const std::uint32_t own = to_number(bucket_of(us));
   // Our own bucket comes first, with what is behind us in it, and last, with the rest.
   for (std::uint32_t step = 0; step <= bucket_count; ++step) {
