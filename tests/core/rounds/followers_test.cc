@@ -73,7 +73,7 @@ std::map<std::string, std::set<std::string>> watchers(std::size_t members, std::
 }
 
 TEST(Followers, EachMemberHasThreeWatchers) {
-  for (const auto& [members, starlings] : {std::pair(12, 12), {60, 9}, {40, 4}}) {
+  for (const auto& [members, starlings] : {std::pair(12, 12), {60, 9}, {40, 4}, {130, 7}}) {
     const auto found =
         watchers<LoneNode>(static_cast<std::size_t>(members), static_cast<std::size_t>(starlings));
     EXPECT_EQ(found.size(), static_cast<std::size_t>(members));
