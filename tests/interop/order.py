@@ -415,6 +415,7 @@ def late_members_and_order(stage):
         for payload in payloads[age]:
             expect_equal(publish(old, payload.split("-")[1], payload.split("-")[1], payload)[0], "", f"publishing {payload}")
     publish_all("old")
+    time.sleep(3)  # a member takes its join for earlier by as long as an event is under way
     plain, replay = late = [members.agent("plain", handle="*"), members.agent("replay", handle="*", args=["-replay"])]
     members.start(late, others=[old])
     records = {order: Record(stage, order) for order in orders}
