@@ -39,6 +39,7 @@ std::map<std::string, std::set<std::string>> watchers(std::size_t members, std::
     EngineOptions options = LoneNode::options_named(name_of(i));
     options.swim.push_pull_interval = Duration::zero();
     options.swim.detect_others = {.within = 1s};
+    options.capacity.members_max = 256;
     Tested node(options, lanes...);
     for (std::size_t other = 0; other < members; ++other) {
       if (other == i) continue;
