@@ -57,7 +57,7 @@ bool looks_first(Node& node, Instant now, const Hosted& self, Incarnation accuse
   const bool again = comeback.refuted != Instant{} && now - comeback.refuted < a_moment;
   comeback.refuted = now;
   if (!again) comeback.weak = false;
-  comeback.waits = comeback.weak;
+  comeback.waits = comeback.weak || comeback.asks;
   if (again && !comeback.asks) {
     comeback.asks = true;
     comeback.in_vain = 0;

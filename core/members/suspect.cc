@@ -71,6 +71,27 @@ void tell_late_one(Node& node, Instant now, Slot slot, const Suspect& suspect) {
   if (out.ok()) send_datagram(node, node.members.endpoint(*accuser), out.written(), false);
 }
 
+// Neither those whom we watch answer, nor the juries about them: no datagram reaches us.
+bool is_deaf(const Node& node) {
+  bool asked = false;
+  for (std::uint32_t place = 0; place < node.watched.end(); ++place) {
+    const Watched& row = node.watched.at(place);
+    if (!row.used || !row.time || !node.members.occupied(row.slot)) continue;
+    if (!is_exposed(node.members.state(row.slot))) continue;
+    if (row.in_vain == 0 || row.cut) return false;
+    asked = true;
+  }
+  return asked;
+}
+
+// Others hold it for dead and have said so; it answers when somebody reaches it. A stream does not
+// count: who came back for what a state says (we are the accuser then) would fail again at once.
+bool stays_away(Node& node, Slot self, const Suspect& suspect) {
+  if (to_number(node.hosted.of(self)->id) != 0) return false;
+  return node.comeback.waits ||
+         (suspect.from == node.speaker_name() && detect_time(node, self) && is_deaf(node));
+}
+
 }  // namespace
 
 void apply_suspect(Node& node, Instant now, const Suspect& suspect) {
@@ -88,8 +109,7 @@ void apply_suspect(Node& node, Instant now, const Suspect& suspect) {
     case Verdict::confirm:
       return confirm(node, now, *slot, suspect);
     case Verdict::refute:
-      // Others hold it for dead and have said so; it answers when somebody reaches it.
-      if (node.comeback.waits && to_number(node.hosted.of(*slot)->id) == 0) return;
+      if (stays_away(node, *slot, suspect)) return;
       refute(node, now, *node.hosted.of(*slot), suspect.incarnation);
       // So a watcher says that it still holds us for dead, see rounds/watch.cc.
       if (suspect.incarnation > known.incarnation && detect_time(node, *slot)) {

@@ -32,7 +32,7 @@ void watch_again(Node& node, Instant now, Slot slot) {
   }
   Watched* const row = node.watched.find(slot);
   if (row == nullptr) return;
-  row->sent = row->acks_while_dead = 0;
+  row->sent = row->in_vain = row->acks_while_dead = 0;
   if (!row->time || row->judged) return;
   row->due = now;
   node.wheel.arm(node.watch_timer(node.watched.place_of(*row)), now);

@@ -24,7 +24,8 @@ TEST(WeakLinks, WhoComesAndGoesIsShownAsItIs) {
                                                   .within = {.within = seconds(1)}});
   EXPECT_GE(reports.weak_shown_failed, 0.4);
   EXPECT_LE(reports.weak_shown_failed, 0.65);
-  EXPECT_LE(reports.changes_a_minute, 5);
+  // Three are true. It must not come back by a stream while no datagram reaches it.
+  EXPECT_LE(reports.changes_a_minute, 3);
   EXPECT_EQ(reports.healthy_failed, 0U);
 }
 

@@ -97,6 +97,13 @@ TEST(Comeback, TheSecondTimeItRefutesAtOnceAndAsksWhetherItIsReached) {
   EXPECT_NE(member.called_dead(2ms, 0), 0U) << "others reach it";
 }
 
+TEST(Comeback, TheThirdTimeItWaitsForTheJuryThatSits) {
+  Returner member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 1), 0U);
+  EXPECT_EQ(member.called_dead(50ms, 1), 0U);
+  EXPECT_NE(member.look(1s, 1), 0U);
+}
+
 TEST(Comeback, WhoIsHardlyReachedStaysAway) {
   Returner member;
   for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
