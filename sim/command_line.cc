@@ -39,6 +39,7 @@ std::string_view usage() {
          "starling_sim --reduce SEED        which kinds of fault a failing seed needs\n"
          "starling_sim --detect             when do nodes know of a death; raw samples as JSON\n"
          "starling_sim --disseminate        when do nodes have an update; raw samples as JSON\n"
+         "starling_sim --weak-links         what is shown of members that are half there\n"
          "starling_sim --stalls             who is taken for dead while some members are "
          "overloaded:\n"
          "                                  Lifeguard's experiment, 80 clusters of 128; exit "
@@ -57,7 +58,7 @@ std::string_view usage() {
          "  --repeat R          repetitions of a measurement (20)\n"
          "  --lanes L           shards of every node (1)\n"
          "  --victims V         nodes that die at once in --detect (1)\n"
-         "  --within TIME       the detection time of all nodes, in --detect and --stalls\n"
+         "  --within TIME       the detection time of all nodes, for measurements\n"
          "  --loss PERCENT      of datagrams, in --detect\n"
          "  --dark              in --detect whole machines die, not processes\n"
          "  --profile P         lan, wan or local, for measurements (lan)\n"
@@ -91,8 +92,8 @@ std::expected<CommandLine, std::string> read_command_line(
       line.probe.dark = true;
       continue;
     }
-    if (argument == "--stalls") {
-      line.task = Task::stalls;
+    if (argument == "--stalls" || argument == "--weak-links") {
+      line.task = argument == "--stalls" ? Task::stalls : Task::weak_links;
       continue;
     }
     if (!argument.starts_with("-")) {

@@ -16,7 +16,16 @@
 namespace starling::sim {
 
 struct CommandLine {
-  enum class Task : std::uint8_t { trace, campaign, reduce, detect, disseminate, stalls, help };
+  enum class Task : std::uint8_t {
+    trace,
+    campaign,
+    reduce,
+    detect,
+    disseminate,
+    stalls,
+    weak_links,
+    help
+  };
   Task task = Task::help;
   std::uint64_t seed = 0;        // trace, reduce
   std::uint64_t seeds = 0;       // campaign; 0: until stopped
