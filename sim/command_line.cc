@@ -39,7 +39,8 @@ std::string_view usage() {
          "starling_sim --reduce SEED        which kinds of fault a failing seed needs\n"
          "starling_sim --detect             when do nodes know of a death; raw samples as JSON\n"
          "starling_sim --disseminate        when do nodes have an update; raw samples as JSON\n"
-         "starling_sim --weak-links         what is shown of members that are half there\n"
+         "starling_sim --weak-links         what is shown of members that are half there: 2 of\n"
+         "                                  128, always one lane; exit status as for --stalls\n"
          "starling_sim --stalls             who is taken for dead while some members are "
          "overloaded:\n"
          "                                  Lifeguard's experiment, 80 clusters of 128; exit "
@@ -92,8 +93,12 @@ std::expected<CommandLine, std::string> read_command_line(
       line.probe.dark = true;
       continue;
     }
-    if (argument == "--stalls" || argument == "--weak-links") {
-      line.task = argument == "--stalls" ? Task::stalls : Task::weak_links;
+    if (argument == "--stalls") {
+      line.task = Task::stalls;
+      continue;
+    }
+    if (argument == "--weak-links") {
+      line.task = Task::weak_links;
       continue;
     }
     if (!argument.starts_with("-")) {
@@ -120,10 +125,10 @@ std::expected<CommandLine, std::string> read_command_line(
       line.task = Task::reduce;
       line.seed = *number;
     } else if (argument == "--first") {
-      line.first_seed = line.probe.first_seed = line.stalls.seed = *number;
+      line.first_seed = line.probe.first_seed = line.stalls.seed = line.weak_links.seed = *number;
     } else if (argument == "--nodes") {
       if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes: 2 to 4096");
-      line.run.nodes = line.probe.nodes = line.stalls.nodes = *number;
+      line.run.nodes = line.probe.nodes = line.stalls.nodes = line.weak_links.nodes = *number;
     } else if (argument == "--lanes") {
       if (*number < 1 || *number > lanes_max) return std::unexpected("--lanes: 1 to 32");
       line.run.lanes = line.probe.lanes = line.stalls.lanes = static_cast<std::uint32_t>(*number);
@@ -144,7 +149,7 @@ std::expected<CommandLine, std::string> read_command_line(
     } else if (argument == "--within") {
       const std::optional<DetectTime> within = detect_time_from(value);
       if (!within) return std::unexpected("no such time: " + std::string(value));
-      line.probe.within = line.stalls.within = *within;
+      line.probe.within = line.stalls.within = line.weak_links.within = *within;
     } else if (argument == "--loss") {
       if (*number > 99) return std::unexpected("--loss: 0 to 99");
       line.probe.loss = static_cast<double>(*number) / 100;

@@ -12,6 +12,7 @@
 #include "sim/campaign.h"
 #include "sim/probe.h"
 #include "sim/stalls.h"
+#include "sim/weak_links.h"
 
 namespace starling::sim {
 
@@ -35,6 +36,7 @@ struct CommandLine {
   RunOptions run;
   ProbeOptions probe;
   StallOptions stalls;
+  WeakLinkOptions weak_links;
   std::string json;  // probes: the file; empty: standard output
 };
 

@@ -6,7 +6,6 @@
 
 #include "sim/campaign.h"
 #include "sim/command_line.h"
-#include "sim/weak_links.h"
 
 namespace starling::sim {
 namespace {
@@ -148,19 +147,17 @@ int measure_stalls(const CommandLine& line) {
   return sum.at_healthy == 0 ? 0 : 1;
 }
 
-int measure_weak_links(const CommandLine& line) {
+int measure_weak_links(WeakLinkOptions options) {
   std::uint64_t wrong = 0;
   const auto row = [&](const char* what, double loss, Duration bad) {
-    const WeakLinkReports reports = run_weak_links({.nodes = line.stalls.nodes,
-                                                    .loss = loss,
-                                                    .bad = bad,
-                                                    .seed = line.first_seed,
-                                                    .within = line.probe.within});
+    options.loss = loss;
+    options.bad = bad;
+    const WeakLinkReports reports = run_weak_links(options);
     std::printf("%-22s  %13.0f %%  %16.1f  %14llu\n", what, 100 * reports.weak_shown_failed,
                 reports.changes_a_minute, static_cast<unsigned long long>(reports.healthy_failed));
     wrong += reports.healthy_failed;
   };
-  seed_under_way = line.first_seed;
+  seed_under_way = options.seed;
   std::printf("two members lose        shown as failed  changes a minute  healthy failed\n");
   row("80 % of what is sent", 0.8, {});
   row("all, each other 20 s", 1, std::chrono::seconds(20));
@@ -188,7 +185,7 @@ int run(std::span<const std::string_view> arguments) {
     case CommandLine::Task::stalls:
       return measure_stalls(*line);
     case CommandLine::Task::weak_links:
-      return measure_weak_links(*line);
+      return measure_weak_links(line->weak_links);
     case CommandLine::Task::help:
       break;
   }

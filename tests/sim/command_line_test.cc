@@ -23,6 +23,15 @@ TEST(CommandLine, Tasks) {
   EXPECT_EQ(read({"5", "--help"})->task, Task::help);
 }
 
+TEST(CommandLine, WeakLinks) {
+  const auto line = read({"--weak-links", "--nodes", "40", "--first", "7", "--within", "1s"});
+  ASSERT_TRUE(line.has_value());
+  EXPECT_EQ(line->task, Task::weak_links);
+  EXPECT_EQ(line->weak_links.nodes, 40U);
+  EXPECT_EQ(line->weak_links.seed, 7U);
+  EXPECT_EQ(line->weak_links.within.within, std::chrono::seconds(1));
+}
+
 TEST(CommandLine, FaultsToLeaveOut) {
   const auto line = read({"3", "--without", "crash,partition"});
   ASSERT_TRUE(line.has_value());
