@@ -84,8 +84,8 @@ bool is_deaf(const Node& node) {
   return asked;
 }
 
-// Others hold it for dead and have said so; it answers when somebody reaches it. A stream does not
-// count: who came back for what a state says (we are the accuser then) would fail again at once.
+// Whether we leave an accusation of ourselves standing: rounds/comeback.h. One that bears our own
+// name is from a push/pull. A stream may reach a deaf member, which would come back and fail again.
 bool stays_away(Node& node, Slot self, const Suspect& suspect) {
   if (to_number(node.hosted.of(self)->id) != 0) return false;
   return node.comeback.waits ||

@@ -6,6 +6,9 @@
 // less than a quarter of the questions lead to an answer, the next accusation is left standing, and
 // we ask again after 1, 2, 4 ... 32 seconds, until others reach us or that minute is over. Members
 // without a detection time refute at once, as memberlist does.
+//
+// An accusation that comes while that jury sits waits for its finding. One that a push/pull brings
+// is left standing while no datagram reaches us (members/suspect.cc).
 #pragma once
 
 #include "core/node/node.h"
