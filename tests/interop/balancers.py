@@ -14,10 +14,10 @@ import threading
 import time
 
 import consumers
-from harness import ROOT, check, expect, expect_equal, needs, has_agent_flag
+from harness import ROOT, check, expect, expect_equal
 
 EXAMPLES = ROOT / "examples"
-# What the design promises, from the moment that the agent beside the balancer knows.
+# What docs/discovery.md promises, from the moment that the agent beside the balancer knows.
 LAST_REQUEST_SECONDS = 2.0
 
 
@@ -83,7 +83,6 @@ class Load:
 
 def follow(stage, ports, start_balancer):
     """start_balancer(agent, address) starts one that listens on port 8000 of this address."""
-    needs(has_agent_flag("starling", "dns-addr"), "this starling has no name server")
     address = stage.addresses.take()
     beside = stage.started("starling", "balancer", address=address, args=[f"-dns-addr={address}:8600"], handle="")
     agents, servers = {}, {}

@@ -4,8 +4,7 @@ import threading
 import time
 
 from answers import acks_and_answers, expect_answers
-from harness import (BOTH_WAYS, EACH_KIND, OTHER, Failure, answers_queries, check, expect, expect_equal, has_agent_flag, has_command,
-                     needs, new_key)
+from harness import BOTH_WAYS, EACH_KIND, OTHER, Failure, check, expect, expect_equal, new_key
 from rpc import Rpc
 
 SETTINGS = {
@@ -142,9 +141,8 @@ def basics(stage, first, setting):
             agent.do("event", "-coalesce=false", f"from-{agent.name}", payload)
             wanted.append((f"from-{agent.name}", payload + ";" if payload else ""))
     expect_events_once(stage, everyone, wanted)
-    if answers_queries("starling"):
-        expect_query_answered(everyone, asked=one)
-        expect_query_answered(everyone, asked=two)
+    expect_query_answered(everyone, asked=one)
+    expect_query_answered(everyone, asked=two)
 
     two.do("leave")
     two.expect_exit(0, 10)
@@ -229,7 +227,6 @@ def queries_pass_on(stage):
 @check(60, BOTH_WAYS)
 def queries(stage, asker, other):
     """Filters, acks, relays and answers across kinds."""
-    needs(answers_queries("starling"), "starling has no query command")
     one = stage.started(asker, "one", tags={"role": "web"})
     two = stage.started(other, "two", join=[one], tags={"role": "db"})
     three = stage.started(other, "three", join=[one], tags={"role": "web"})
@@ -255,7 +252,6 @@ def queries(stage, asker, other):
 @check(45, EACH_KIND)
 def reachability_and_rtt(stage, asker):
     """Everybody acks the internal ping; coordinates are exchanged on probes."""
-    needs(has_command("starling", "reachability") and has_command("starling", "rtt"), "starling has no rtt command")
     one, two = stage.pair(asker, OTHER[asker])
     stage.wait("all are contacted", lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability").stdout), seen), 10)
     for agent in (one, two):
@@ -284,7 +280,6 @@ def different_keys_stay_apart(stage, first, second):
 @check(60, BOTH_WAYS)
 def keyring_files(stage, first, second):
     """Members whose keyrings share a primary key understand each other; a key that one alone has opens nothing."""
-    needs(has_agent_flag("starling", "-keyring-file"), "starling has no -keyring-file flag")
     shared, own = new_key(), new_key(16)
     agents = []
     for name, kind, keys in (("one", first, [shared]), ("two", second, [shared, own]), ("three", first, [shared])):
@@ -310,7 +305,6 @@ def change_keys(stage, agent, *step):
             (("starling", 16), ("serf", 24), ("starling", 32))})
 def keys_rotate(stage, asker, bytes_count):
     """Install, use and remove a key on a mixed cluster through one member; the keyring files follow."""
-    needs(has_command("starling", "keys"), "starling has no keys command")
     old, new = new_key(bytes_count), new_key(bytes_count)
     agents = []
     for name, kind in (("one", asker), ("two", OTHER[asker]), ("three", OTHER[asker])):
@@ -343,7 +337,6 @@ def keys_rotate(stage, asker, bytes_count):
 @check(120, {f"ask-{kind}": (kind,) for kind in ("starling", "serf")})
 def keys_rotate_under_load(stage, asker):
     """Events every 50 ms before, between and after the steps: every member of either kind gets every one of them."""
-    needs(has_command("starling", "keys"), "starling has no keys command")
     old, new = new_key(32), new_key(32)
     agents = []
     for name, kind in (("one", asker), ("two", OTHER[asker]), ("three", asker), ("four", OTHER[asker])):

@@ -3,7 +3,7 @@ import json
 import re
 import signal
 
-from harness import (BINARIES, EACH_KIND, KINDS, OTHER, Failure, answers_queries, check, expect, expect_equal, has_command)
+from harness import BINARIES, EACH_KIND, KINDS, OTHER, Failure, check, expect, expect_equal
 from basics import expect_query_answered
 
 
@@ -74,8 +74,6 @@ def errors_output(stage, kind):
         # The first paragraph is the message; a help text of the client's own may follow.
         return text.split("\n\n")[0].strip().removeprefix("==> ")
     for command, *arguments in full_text:
-        if not has_command("starling", command):
-            continue
         results = both(agent, command, *arguments)
         ours, theirs = results["starling"], results["serf"]
         what = f"{command} {' '.join(arguments)[:40]}"
@@ -92,8 +90,6 @@ def errors_output(stage, kind):
             expect_equal(bool(getattr(ours, stream).strip()), bool(getattr(theirs, stream).strip()), f"{what}: something on {stream}")
     agent.kill()
     for command in (("members",), ("event", "x"), ("info",), ("leave",), ("query", "x"), ("monitor",), ("reachability",)):
-        if not has_command("starling", command[0]):
-            continue
         results = both(agent, *command)
         expect_same(results, f"{command[0]} without an agent", unnamed)
 
@@ -112,15 +108,14 @@ def commands_cross(stage, kind):
     expect_equal(one.do("tags", "-set", "a=1", "-set", "b=2", by=by), "Successfully updated agent tags\n", "tags")
     expect_equal(one.do("tags", "-delete", "a", by=by), "Successfully updated agent tags\n", "tags")
     stage.wait("the tags arrive", lambda: (two.members()["one"]["tags"] == {"b": "2"}, two.members()["one"]), 8)
-    if answers_queries("starling"):
-        expect_query_answered([one, two], one, by=by)
+    expect_query_answered([one, two], one, by=by)
 
-        def shown():
-            lines = one.do("query", "-timeout=1s", "-node=one", "whoami", by=by).splitlines()
-            return [lines[0], *sorted(lines[1:3]), *lines[3:]] == [  # the ack and the answer race
-                "Query 'whoami' dispatched", "Ack from 'one'", "Response from 'one': i am one", "Total Acks: 1", "Total Responses: 1"], lines
-        stage.wait("the query as text", shown, 5)
-        stage.wait("all are reached", lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability", by=by).stdout), seen), 10)
+    def shown():
+        lines = one.do("query", "-timeout=1s", "-node=one", "whoami", by=by).splitlines()
+        return [lines[0], *sorted(lines[1:3]), *lines[3:]] == [  # the ack and the answer race
+            "Query 'whoami' dispatched", "Ack from 'one'", "Response from 'one': i am one", "Total Acks: 1", "Total Responses: 1"], lines
+    stage.wait("the query as text", shown, 5)
+    stage.wait("all are reached", lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability", by=by).stdout), seen), 10)
     expect_equal(one.do("force-leave", "stranger", by=by), "", "force-leave")
     expect_equal(one.do("leave", by=by), "Graceful leave complete\n", "leave")
     one.expect_exit(0, 10)
@@ -231,8 +226,6 @@ def monitor_output(stage, kind):
               "user empty": {'Event: "user"', 'Name: "empty"', "Coalesce: false", f"LTime: {greetings + 2}"},
               "query": {'Event: "query"', 'Name: "load"', "Payload: []byte{0x6e, 0x6f, 0x77}"},
               "member-join": {'Event: "member-join"'}}
-    if kind == "starling" and not answers_queries("starling"):
-        del wanted["query"]
 
     def shown():
         missing = [f"{what} at {by}" for by in KINDS for what, lines in wanted.items()

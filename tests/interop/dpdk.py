@@ -11,7 +11,7 @@ import secrets
 
 from basics import expect_events_once, expect_query_answered, expect_tags
 from detecting import WITHIN, get_acquainted, time_to_fail, time_to_return
-from harness import Failure, Skip, Space, answers_queries, check, detection_bound, expect, expect_equal, new_key
+from harness import Failure, Skip, Space, check, detection_bound, expect, expect_equal, new_key
 
 PREFIX_BITS = 24
 AF_PACKET = "--no-huge --vdev=net_af_packet0,iface={iface},blocksz=4096,framesz=2048,framecnt=512,qpairs=1,qdisc_bypass=1"
@@ -118,9 +118,8 @@ def af_packet_life(stage, first):
     for agent in (star, serf):
         expect_tags(stage, [star, serf], agent.name, {"role": agent.name, "padding": "x" * 300})
     events_both_ways(stage, star, serf)
-    if answers_queries("starling"):
-        for asked in (star, serf):
-            expect_query_answered([star, serf], asked)
+    for asked in (star, serf):
+        expect_query_answered([star, serf], asked)
 
 
 @check(90)

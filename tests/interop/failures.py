@@ -10,8 +10,8 @@ import sys
 import threading
 import time
 
-from harness import (BINARIES, BOTH_WAYS, EACH_KIND, OTHER, PATIENCE_SECONDS, Failure, Space, answers_queries, check,
-                     detection_bound, expect, expect_equal, has_agent_flag, needs, new_key)
+from harness import (BINARIES, BOTH_WAYS, EACH_KIND, OTHER, PATIENCE_SECONDS, Failure, Space, check, detection_bound, expect, expect_equal,
+                     new_key)
 
 
 def cluster(stage, kinds, **options):
@@ -181,7 +181,6 @@ def paused_briefly(stage, kind):
 @check(60, EACH_KIND)
 def name_taken(stage, kind):
     """A second member with a taken name loses the vote and ends with status 0; the first stays."""
-    needs(OTHER[kind] == "serf" or answers_queries("starling"), "starling asks no queries, so it calls no vote on its name")
     agents = cluster(stage, [kind, OTHER[kind], OTHER[kind]])
     double = stage.agent(OTHER[kind], "double", args=[f"-node={agents[0].name}"])
     double.start(join=[agents[1]], wait=False)
@@ -194,7 +193,6 @@ def name_taken(stage, kind):
 @check(60, BOTH_WAYS)
 def snapshot_rejoins(stage, kind, writer_kind):
     """A member comes back through its snapshot alone, also through one that the other kind wrote."""
-    needs(has_agent_flag("starling", "-snapshot"), "starling has no -snapshot flag")
     peer = stage.started(OTHER[writer_kind], "peer")
     snapshot = stage.folder / "member.snapshot"
     first = stage.started(writer_kind, "member", join=[peer], args=[f"-snapshot={snapshot}"])

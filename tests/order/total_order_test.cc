@@ -1,5 +1,5 @@
 // Total order as a whole, many times: whatever happens, there is one order, and nobody is told
-// anything else. And what the rules are worth: each decision of the design that is left out must be
+// anything else. And what the rules are worth: each decision that is left out must be
 // noticed by what members are told.
 #include <gtest/gtest.h>
 

@@ -37,7 +37,7 @@ class TotalOrderWorld {
     double restarts = 0;            // of publishers, a step
     bool forgetful = false;         // journal and archives keep little
     bool old_copy = false;          // once the journal's disk is replaced by an old copy of it
-    // What the design asks for, left out:
+    // What docs/decisions/order.md asks for, left out:
     bool nobody_asked = false;   // a new sequencer does not ask how far members have come
     bool nobody_doubts = false;  // whoever was cut off does not ask what it has missed
     bool hasty = false;          // members do not mind that a part of an answer is missing
