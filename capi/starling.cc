@@ -30,8 +30,8 @@ constexpr std::uint64_t joining = 1, leaving = 2, counting = 3;
 constexpr std::size_t burst = Lane::burst_wanted;
 // Lanes have news for each other, and nobody wakes one up.
 constexpr std::uint64_t between_lanes_ns = 1'000'000;
-// A name and a payload of the largest event, each with the byte that ends a text.
-constexpr std::size_t text_bytes = 2 * user_event_bytes_sane;
+// Name and payload of the largest event that Serf sends, each with the byte that ends a text.
+constexpr std::size_t text_bytes = user_event_bytes_sane + 2;
 
 IpAddress ip_of(const starling_address& address) {
   constexpr std::array<std::uint8_t, 12> mapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
@@ -170,7 +170,7 @@ starling_state state_after(MemberEventKind change) {
     case MemberEventKind::update:
       return STARLING_ALIVE;
     case MemberEventKind::leave:
-      return STARLING_GONE;
+      return STARLING_HAS_LEFT;
     case MemberEventKind::failed:
       return STARLING_FAILED;
     case MemberEventKind::reap:
@@ -194,8 +194,9 @@ struct starling_member {
   std::array<char, text_bytes> texts{};                    // of the last event
   std::array<starling_counter, counter_count> counters{};  // the same
 
-  // A copy that ends with 0, behind `used` bytes.
+  // A copy that ends with 0, behind `used` bytes; cut where it does not fit.
   const char* keep(std::string_view text, std::size_t& used) {
+    if (used == texts.size()) return &texts.back();
     const std::size_t bytes = std::min(text.size(), texts.size() - used - 1);
     char* const copy = texts.data() + used;
     std::memcpy(copy, text.data(), bytes);
@@ -219,6 +220,8 @@ struct starling_member {
       return true;
     }
     if (const auto* user = event.as<events::User>()) {
+      // The engine takes whatever a datagram unfolds to, as Serf does.
+      if (user->name.size() + user->payload.size() > user_event_bytes_sane) return false;
       out.kind = STARLING_USER_EVENT;
       out.name = keep(user->name, used);
       out.payload = keep(as_text(user->payload), used);

@@ -100,7 +100,7 @@ typedef enum {
   STARLING_MEMBER_FAILED = 3,
   STARLING_MEMBER_UPDATE = 4, /* other tags, or another address */
   STARLING_MEMBER_REAP = 5,   /* forgotten: its number may soon be another member's */
-  STARLING_USER_EVENT = 6,
+  STARLING_USER_EVENT = 6, /* of at most 9216 bytes; no Serf sends longer ones, and none is told */
   STARLING_JOINED = 7, /* starling_join() has reached somebody */
   STARLING_JOIN_FAILED = 8,
   STARLING_LEFT = 9,     /* starling_leave() is over: destroy it */
@@ -231,7 +231,7 @@ STARLING_API int starling_next_stream_op(starling_member* member, starling_strea
 typedef enum {
   STARLING_NOBODY = 0, /* nobody has this number, or he was forgotten */
   STARLING_ALIVE = 1,
-  STARLING_GONE = 2, /* has left */
+  STARLING_HAS_LEFT = 2,
   STARLING_FAILED = 3
 } starling_state;
 typedef struct {

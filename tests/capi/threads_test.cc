@@ -205,7 +205,7 @@ TEST_F(Threads, TwoLanesAnOwnerAndAReaderGoThroughAMembersLife) {
   };
   ASSERT_TRUE(run(go, [&] {
     return rows_[2].state == STARLING_FAILED && rows_[3].state == STARLING_FAILED &&
-           rows_[4].state == STARLING_GONE;
+           rows_[4].state == STARLING_HAS_LEFT;
   }));
   EXPECT_TRUE(run([&] { starling_leave(hub); }, [&] { return told_[STARLING_LEFT] == 1; }));
 }
