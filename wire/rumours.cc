@@ -185,6 +185,7 @@ Decoded<RumourMessage> decode_rumour(Bytes body) {
     case 10:
       message.body = RumourClocks{.asks = read_flag(in, "asks"),
                                   .members = LamportTime{in.u64()},
+                                  .events = LamportTime{in.u64()},
                                   .queries = LamportTime{in.u64()}};
       break;
     default:
@@ -257,6 +258,7 @@ void encode(SyncCookie cookie, const RumourClocks& message, Writer& out) {
   put_head<RumourClocks>(cookie, out);
   out.u8(message.asks ? 1 : 0);
   out.u64(to_number(message.members));
+  out.u64(to_number(message.events));
   out.u64(to_number(message.queries));
 }
 

@@ -24,7 +24,7 @@
 //   members         name u64, incarnation varint, each
 //                                    we have news of these members
 //   members_wanted  the same         tell us; the incarnations mean nothing
-//   clocks  asks u8, members u64, queries u64
+//   clocks  asks u8, members u64, events u64, queries u64
 //                                    what are your Lamport clocks? Or, with the question's cookie:
 //                                    these
 //
@@ -197,7 +197,7 @@ struct RumourMembersWanted {
 };
 struct RumourClocks {
   bool asks = false;
-  LamportTime members{}, queries{};
+  LamportTime members{}, events{}, queries{};
 };
 // The place in the variant is the kind on the wire: only append.
 using RumourBody =

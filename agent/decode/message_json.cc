@@ -346,6 +346,7 @@ struct RumourShown {
     if (message.asks) return {{"kind", "clocks_wanted"}};
     return {{"kind", "clocks"},
             {"member_time", to_number(message.members)},
+            {"event_time", to_number(message.events)},
             {"query_time", to_number(message.queries)}};
   }
   Json operator()(const RumourList& message) const {

@@ -7,6 +7,7 @@
 #include "core/exchange/event_trace.h"
 #include "core/exchange/member_news.h"
 #include "core/exchange/notes.h"
+#include "core/exchange/sync.h"
 #include "core/node/cookie.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
@@ -37,7 +38,7 @@ void arm(Node& node, Instant now) {
 }
 
 // Without push/pulls there is no join to wait for, and without streams only one that leaves the
-// past out, see RumourIn::end_past.
+// past out: that waits for the clocks, see clocks.h.
 bool knows_past(const Node& node) {
   const SwimOptions& swim = node.options.swim;
   return node.event_lists.past_known || swim.push_pull_interval <= Duration::zero() ||
@@ -154,7 +155,6 @@ struct RumourIn {
   }
 
   void operator()(const RumourList& message) {
-    if (leaves_past_out(node) && !node.options.swim.streams) end_past(message);
     if (!knows_past(node)) return;
     ++node.event_lists.number;
     std::size_t lacking = 0;
@@ -206,10 +206,13 @@ struct RumourIn {
   void operator()(const RumourMembersWanted& message) {
     tell_members(node, {from, cookie}, message);
   }
-  void operator()(const RumourClocks& message) { take_clocks(node, from, cookie, message); }
+  void operator()(const RumourClocks& message) {
+    if (message.asks) return tell_clocks(node, from, cookie);
+    if (node.options.swim.streams || take_clocks_of_join(node, now, cookie, message)) return;
+    if (cookie == cookie_for(node, from.address)) take_clocks(node, now, message);
+  }
 
   void compare_older(const RumourList& theirs);
-  void end_past(const RumourList& theirs);
 };
 
 constexpr LamportTime newest{UINT64_MAX};
@@ -296,19 +299,6 @@ void RumourIn::compare_older(const RumourList& theirs) {
   }
 }
 
-// Without streams no state says which events are older than our join. The first list does: all that
-// it names are.
-void RumourIn::end_past(const RumourList& theirs) {
-  LamportTime after{};
-  for (std::size_t i = 0; i < theirs.marks.size(); ++i) {
-    after = std::max(after, LamportTime{to_number(theirs.from) + theirs.marks[i].after + 1});
-  }
-  if (!node.events.believes(after)) return;
-  node.events.witness_clock(after);
-  node.events.raise_minimum(after);
-  note_past_known(node);
-}
-
 }  // namespace
 
 void apply_rumour(Node& node, Instant now, Bytes message, const Endpoint& from) {
@@ -335,7 +325,12 @@ void note_events_of(Node& node, Instant now, const Endpoint& peer, std::uint32_t
     return;
   }
   // The next ping does as well.
-  if (node.overrun() || !may_answer(node) || !knows_past(node)) return;
+  if (node.overrun() || !may_answer(node)) return;
+  if (!knows_past(node)) {
+    // Our join has failed, and others have come to us: no state will say where the past ends.
+    if (!node.options.swim.streams) ask_for_clocks(node, peer);
+    return;
+  }
   EventLists& lists = node.event_lists;
   const std::uint32_t pair = sum * 0x9e37'79b1 + node.events.digest();
   std::uint32_t& tried = lists.tried[pair % EventLists::tried_max];

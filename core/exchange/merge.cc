@@ -1,9 +1,8 @@
 #include "core/exchange/merge.h"
 
-#include "core/exchange/event_ids.h"
+#include "core/exchange/clocks.h"
 #include "core/members/alive.h"
 #include "core/members/dead.h"
-#include "core/members/event_order.h"
 #include "core/members/status.h"
 #include "core/members/suspect.h"
 #include "core/members/user_events.h"
@@ -168,15 +167,7 @@ void MergeSink::on_member_clock(LamportTime time) {
 }
 
 void MergeSink::on_event_clock(LamportTime time) {
-  const bool taken =
-      session_.dial.enter_time ? time <= LamportClock::joined_max : node_.events.believes(time);
-  if (!taken) return;
-  const bool ignore_old = session_.dial.ignore_old || leaves_past_out(node_);
-  if (!ignore_old) expect_events(node_, now_, time);
-  if (session_.dial.enter_time) node_.events.join_clock(time);
-  node_.events.witness_clock(time);
-  if (ignore_old) node_.events.raise_minimum(time);
-  note_past_known(node_);
+  take_event_clock(node_, now_, time, session_.dial);
 }
 
 void MergeSink::on_query_clock(LamportTime time) {

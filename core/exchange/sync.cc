@@ -24,6 +24,9 @@ namespace {
 // Up to this many a peer that falls silent in an exchange is tried over a stream.
 constexpr std::uint32_t stream_instead_max = 65'536;
 
+// Each question of a join without streams is repeated so often.
+constexpr std::uint8_t join_tries_more = 3;
+
 // An exchange waits so long for the cells of all lanes: a million rows take a second or two.
 constexpr Duration cells_wait_max = std::chrono::seconds(10);
 constexpr Duration between_cell_looks = std::chrono::milliseconds(5);
@@ -41,8 +44,6 @@ void full_exchange(Node& node, Instant now, Instant asked, const Endpoint& peer)
 void end_join(Node& node, Instant now, CommandResult result) {
   const auto join = std::exchange(node.sync->joins, std::nullopt);
   if (!join) return;
-  // Once more: the first question may have been lost.
-  if (result == CommandResult::ok) ask_for_clocks(node, node.sync->exchange.peer());
   if (result == CommandResult::ok && join->announce) announce_joins(node, now);
   node.report.done(now, join->token, result);
 }
@@ -167,70 +168,67 @@ bool ask(Node& node, Instant now, std::string_view name, SyncState::Ask question
   return true;
 }
 
-// Whoever shows that its events are others is told theirs, if its ping is long enough for a list:
-// this one names our address. Before the list comes we do not know the time of the cluster's
-// events.
-void ask_for_event_list(Node& node, const Endpoint& peer) {
-  const Hosted* const speaker = node.hosted.speaker();
-  if (speaker == nullptr) return;
-  StandingRoom room;
-  send_message(node, peer,
-               Ping{.sequence = node.next_sequence(),
-                    .node = {},
-                    .source = own_source(node, *speaker),
-                    .standing = own_standing(node, room)});
-}
-
-// A join without streams: who the others are, and that we are there, goes over datagrams.
-void join_by_digests(Node& node, Instant now, const SyncState::Ask& question,
-                     const std::optional<Standing>& theirs) {
-  SyncState& sync = *node.sync;
-  if (!theirs) {
-    return node.report.done(now, question.dial.token, CommandResult::timed_out, 0,
-                            "no starling answers there, and others need streams for a join");
-  }
-  if (theirs->events == node.events.digest()) {
-    note_past_known(node);
-  } else {
-    ask_for_event_list(node, question.peer);
-  }
-  if (Root{theirs->root, theirs->count} == node.view->root()) {
-    if (question.dial.announce) announce_joins(node, now);
-    return node.report.done(now, question.dial.token, CommandResult::ok);
-  }
-  sync.joins = question.dial;
-  begin_exchange(node, now, question.peer, theirs->cookie);
-}
-
-// One join at a time: it is asked again in a moment.
-void wait_for_exchange(Node& node, Instant now, SyncState::Ask& question) {
+// The question stays open for another time-out.
+void keep_open(Node& node, Instant now, SyncState::Ask& question) {
   question.used = true;
   question.sequence = node.next_sequence();  // further answers are nobody's
-  question.tries_left = std::max<std::uint8_t>(question.tries_left, 1);
   question.due = now + node.options.swim.probe_timeout;
   const TimerId id = timer(FixedTimer::sync_ask);
   if (!node.wheel.armed(id)) node.wheel.arm(id, question.due);
+}
+
+// A join without streams has two steps before the tables are compared: a ping shows that the peer
+// is of our kind, and only then it is asked for its clocks. Here one of them has been answered, or
+// has waited in vain.
+void join_without_streams(Node& node, Instant now, SyncState::Ask& question,
+                          const std::optional<Standing>& theirs) {
+  if (theirs) {
+    question.standing = theirs;
+    question.tries_left = join_tries_more;
+  } else if (question.tries_left == 0) {
+    return node.report.done(now, question.dial.token, CommandResult::timed_out, 0,
+                            "no starling answers there, and others need streams for a join");
+  } else {
+    --question.tries_left;
+  }
+  if (!question.standing) {
+    ask(node, now, {}, SyncState::Ask(question));
+    return;
+  }
+  ask_for_clocks(node, question.peer);
+  keep_open(node, now, question);
+}
+
+// The last step: who the others are, and that we are there.
+void join_by_digests(Node& node, Instant now, const SyncState::Ask& question) {
+  const Standing& theirs = *question.standing;
+  if (!question.dial.ignore_old && theirs.events != node.events.digest()) {
+    send_event_list(node, now, question.peer);
+  }
+  if (Root{theirs.root, theirs.count} == node.view->root()) {
+    if (question.dial.announce) announce_joins(node, now);
+    return node.report.done(now, question.dial.token, CommandResult::ok);
+  }
+  node.sync->joins = question.dial;
+  begin_exchange(node, now, question.peer, theirs.cookie);
 }
 
 // The question is over: with an answer of our kind, or without.
 void answered(Node& node, Instant now, SyncState::Ask& question,
               const std::optional<Standing>& theirs) {
   question.used = false;
+  const bool streams = node.options.swim.streams;
+  if (!question.periodic && !streams) return join_without_streams(node, now, question, theirs);
   if (!theirs && question.tries_left > 0) {
     --question.tries_left;
     ask(node, now, {}, SyncState::Ask(question));
     return;
   }
-  if (theirs && !node.options.swim.streams) ask_for_clocks(node, question.peer);
-  if (!question.periodic && !node.options.swim.streams) {
-    const bool busy = node.sync->exchange.running() || node.sync->waiting;
-    return busy ? wait_for_exchange(node, now, question)
-                : join_by_digests(node, now, question, theirs);
-  }
   if (!question.periodic) {
     question.dial.partial = theirs.has_value();
     return dial_push_pull(node, now, question.peer, question.dial);
   }
+  if (theirs && !streams) ask_for_clocks(node, question.peer);
   const Instant asked = question.due - node.options.swim.probe_timeout;
   if (theirs) return on_standing(node, now, asked, question.peer, *theirs);
   full_exchange(node, now, asked, question.peer);
@@ -271,7 +269,8 @@ void compare_with(Node& node, Instant now, std::string_view name, const Endpoint
 
 void dial_join(Node& node, Instant now, const Endpoint& peer, const DialOptions& options) {
   if (!node.options.swim.streams) {
-    if (node.sync && ask(node, now, {}, {.tries_left = 3, .peer = peer, .dial = options})) return;
+    const SyncState::Ask question{.tries_left = join_tries_more, .peer = peer, .dial = options};
+    if (node.sync && ask(node, now, {}, question)) return;
     return node.report.done(now, options.token, CommandResult::no_capacity, 0,
                             "too many joins at a time");
   }
@@ -344,6 +343,25 @@ bool apply_sync_ack(Node& node, Instant now, const Ack& ack) {
   });
   if (question == node.sync->asks.end()) return false;
   answered(node, now, *question, read_standing(ack.standing));
+  return true;
+}
+
+bool take_clocks_of_join(Node& node, Instant now, SyncCookie cookie, const RumourClocks& clocks) {
+  SyncState& sync = *node.sync;
+  const auto question = std::ranges::find_if(sync.asks, [&](const SyncState::Ask& each) {
+    return each.used && each.standing && cookie == cookie_for(node, each.peer.address);
+  });
+  if (question == sync.asks.end()) return false;
+  take_clocks(node, now, clocks, question->dial);
+  if (sync.exchange.running() || sync.waiting) {
+    // One exchange at a time: this join begins anew in a moment.
+    question->standing.reset();
+    question->tries_left = join_tries_more;
+    keep_open(node, now, *question);
+    return true;
+  }
+  question->used = false;
+  join_by_digests(node, now, *question);
   return true;
 }
 

@@ -39,6 +39,8 @@ void take_sync(Node& node, Instant now, const Endpoint& from, const SyncMessage&
                std::size_t bytes);
 // True when the ack answers a question of ours.
 bool apply_sync_ack(Node& node, Instant now, const Ack& ack);
+// True when a join without streams has waited for these clocks, wherever they come from.
+bool take_clocks_of_join(Node& node, Instant now, SyncCookie cookie, const RumourClocks& clocks);
 // A push/pull with a peer of this kind is over: the tables may be large, and it brought only a
 // part. The peer is asked where it stands, and the rest comes by an exchange.
 void go_on_by_digests(Node& node, Instant now, const Endpoint& peer);

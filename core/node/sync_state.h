@@ -54,6 +54,8 @@ struct SyncState {
     SequenceNumber sequence{};
     Endpoint peer;
     DialOptions dial;  // of a join
+    // Of a join without streams that has had its answer, and now waits for the peer's clocks.
+    std::optional<Standing> standing{};
     Instant due{};
   };
   std::array<Ask, 16> asks;

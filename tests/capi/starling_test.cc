@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "tests/capi/cluster.h"
+#include "wire/messages.h"
+#include "wire/serf_messages.h"
 
 namespace starling::test {
 namespace {
@@ -329,6 +331,68 @@ TEST_F(Cluster, WhoIsNewToABusyClusterIsHeard) {
     for (auto& [port, program] : programs_) starling_destroy(program.member);
     programs_.clear();
   }
+}
+
+// Those who left the past out before it show the same sum of events as it does: none.
+TEST_F(Cluster, WhoJoinsThroughALatecomerIsHeardAndNotToldThePast) {
+  Program& a = start("a", 1);
+  for (int i = 0; i < 600; ++i) {
+    starling_send(a.member, "old", &i, sizeof i);
+    run(5);
+  }
+  join(start("b", 2), 1);
+  run(100);
+  Program& c = start("c", 3);
+  join(c, 2);
+  run(20);
+  ASSERT_EQ(names(c, STARLING_JOINED).size(), 1u);
+  starling_send(c.member, "new", nullptr, 0);
+  run(40'000);
+  EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
+  EXPECT_EQ(names(c, STARLING_USER_EVENT), std::set<std::string>{"new"});
+}
+
+TEST_F(Cluster, TheFirstMemberWhoseOwnJoinFailedMissesNothing) {
+  Program& a = start("a", 1);
+  join(a, 9);
+  for (int i = 0; i < 600; ++i) {
+    starling_send(a.member, "old", &i, sizeof i);
+    run(5);
+  }
+  ASSERT_EQ(names(a, STARLING_JOIN_FAILED).size(), 1u);
+  Program& b = start("b", 2);
+  join(b, 1);
+  run(3000);
+  a.reached = false;
+  starling_send(b.member, "missed by gossip", nullptr, 0);
+  run(200);
+  a.reached = true;
+  run(5000);
+  EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("missed by gossip"));
+}
+
+TEST_F(Cluster, AnEventLongerThanSerfsLongestIsNotTold) {
+  Program& a = start("a", 1);
+  std::uint64_t time = 0;
+  const auto told = [&](std::size_t name_bytes, std::size_t payload_bytes) {
+    const std::string name(name_bytes, 'n'), payload(payload_bytes, 'p');
+    std::vector<std::byte> room(60'000);
+    Writer out(room);
+    out.u8(static_cast<std::uint8_t>(MessageType::user));
+    encode(UserEvent{.time = LamportTime{++time}, .name = name, .payload = as_bytes(payload)}, out);
+    wire_[1].push_back({9, std::string(as_text(out.written()))});
+    a.told.clear();
+    run(1000);
+    return std::ranges::any_of(a.told, [&](const Told& each) {
+      EXPECT_TRUE(each.kind != STARLING_USER_EVENT || each.name + each.text == name + payload);
+      return each.kind == STARLING_USER_EVENT;
+    });
+  };
+  EXPECT_TRUE(told(9'216, 0));
+  EXPECT_TRUE(told(1, 9'215));
+  EXPECT_FALSE(told(1, 9'216));
+  EXPECT_FALSE(told(10, 30'000));
+  EXPECT_FALSE(told(18'431, 30'000));
 }
 
 TEST_F(Cluster, LanesLookForNewsOfEachOther) {
