@@ -50,7 +50,7 @@ void carry_out(Node& node, Instant now, Slot slot, const Dead& dead, Ticket tick
 // it knows that it hardly is, it no longer says no at once: rounds/comeback.h. True: not now.
 bool looks_first(Node& node, Instant now, const Hosted& self, Incarnation accused) {
   constexpr Duration a_moment = std::chrono::minutes(1);
-  if (to_number(self.id) != 0 || !detect_time(node, self.slot)) return false;
+  if (to_number(self.id) != 0 || !detect_time(node, self.slot).binds()) return false;
   Comeback& comeback = node.comeback;
   comeback.accused = std::max(comeback.accused, accused);
   if (comeback.waits) return true;

@@ -89,7 +89,7 @@ bool is_deaf(const Node& node) {
 bool stays_away(Node& node, Slot self, const Suspect& suspect) {
   if (to_number(node.hosted.of(self)->id) != 0) return false;
   return node.comeback.waits ||
-         (suspect.from == node.speaker_name() && detect_time(node, self) && is_deaf(node));
+         (suspect.from == node.speaker_name() && detect_time(node, self).binds() && is_deaf(node));
 }
 
 }  // namespace

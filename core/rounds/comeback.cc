@@ -12,8 +12,10 @@ namespace starling {
 namespace {
 
 constexpr Duration first_pause = std::chrono::seconds(1);
+// Pauses double so often. With longer ones a member whose network is well again stays away in vain.
+constexpr std::uint32_t doublings_max = 2;
 // After so many juries in vain, a minute in all, we say that we are there, come what may.
-constexpr std::uint32_t most_in_vain = 6;
+constexpr std::uint32_t most_in_vain = 14;
 constexpr std::uint8_t steps = 5;
 constexpr Duration step_least = std::chrono::milliseconds(5);
 constexpr Duration step_most = std::chrono::milliseconds(100);
@@ -41,7 +43,8 @@ void say_no(Node& node, Instant now, Hosted& self) {
 }
 
 void ask_later(Node& node, Instant now) {
-  node.wheel.arm(timer(FixedTimer::comeback), now + first_pause * (1 << node.comeback.in_vain++));
+  const std::uint32_t doublings = std::min(node.comeback.in_vain++, doublings_max);
+  node.wheel.arm(timer(FixedTimer::comeback), now + first_pause * (1 << doublings));
 }
 
 // Our first member, if it may still say something; otherwise all is over.
@@ -67,8 +70,11 @@ void comeback_due(Node& node, Instant now) {
 }
 
 void comeback_unjudged(Node& node, Instant now) {
-  if (!node.comeback.waits) return comeback_due(node, now);
-  comeback_judged(node, now, {.jurors = 1, .questions = 1});
+  Comeback& comeback = node.comeback;
+  if (comeback.waits && comeback.in_vain++ >= most_in_vain) {
+    return comeback_judged(node, now, {.jurors = 1, .questions = 1});
+  }
+  comeback_due(node, now);
 }
 
 void comeback_judged(Node& node, Instant now, const Evidence& seen) {

@@ -4,8 +4,8 @@
 // moment later it fails again. Each time the whole cluster changes its mind. So the second time we
 // refute as well, and call a jury on ourselves: sixteen random members are asked to ping us. If
 // less than a quarter of the questions lead to an answer, the next accusation is left standing, and
-// we ask again after 1, 2, 4 ... 32 seconds, until others reach us or that minute is over. Members
-// without a detection time refute at once, as memberlist does.
+// we ask again after 1, 2, 4, 4 ... seconds, until others reach us or that minute is over. Members
+// without a detection time, or with one on trial, refute at once, as memberlist does.
 //
 // An accusation that comes while that jury sits waits for its finding. One that a push/pull brings
 // is left standing while no datagram reaches us (members/suspect.cc).
@@ -19,7 +19,8 @@ namespace starling {
 // The timer: the next jury.
 void comeback_due(Node& node, Instant now);
 void comeback_judged(Node& node, Instant now, const Evidence& seen);
-// We were too late to hear its answers. For who waits it counts as in vain, so that the wait ends.
+// We were too late to hear its answers: another is called at once. For who waits it counts as in
+// vain, so that the wait ends.
 void comeback_unjudged(Node& node, Instant now);
 
 }  // namespace starling

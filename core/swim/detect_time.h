@@ -24,6 +24,8 @@ struct DetectTime {
   bool trial = false;
 
   explicit operator bool() const { return within > Duration::zero(); }
+  // Whether anything may follow from it.
+  bool binds() const { return within > Duration::zero() && !trial; }
   friend bool operator==(const DetectTime&, const DetectTime&) = default;
 };
 

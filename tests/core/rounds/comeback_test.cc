@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 // A node with a detection time among twenty others, of whose pings only some reach it.
 class Returner {
  public:
-  explicit Returner(bool timed = true) : node_(options(timed)) {
+  explicit Returner(std::string_view time = "1s") : node_(options(time)) {
     for (int i = 0; i < 20; ++i) {
       const std::string name = "p" + std::to_string(i);
       node_.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
@@ -57,18 +57,22 @@ class Returner {
   }
 
   void wait(Duration time) { node_.advance(time); }
+  void stand_still(Duration time) {
+    node_.take_packets();
+    node_.receive_burst({}, 0, time);
+  }
 
   std::size_t asked = 0;
 
  private:
-  static EngineOptions options(bool timed) {
+  static EngineOptions options(std::string_view time) {
     EngineOptions options = LoneNode::options_named("me");
     options.swim.push_pull_interval = Duration::zero();
     options.swim.stream_pings = false;
-    if (!timed) return options;
+    if (time.empty()) return options;
     std::array<std::byte, 64> room;
     Writer out(room);
-    const Tag tag{detect_tag, "1s"};
+    const Tag tag{detect_tag, time};
     encode_meta({&tag, 1}, out);
     options.meta = as_text(out.written());
     return options;
@@ -127,11 +131,29 @@ TEST(Comeback, AMinuteLaterAllIsForgiven) {
   EXPECT_NE(member.called_dead(2ms, 0), 0U);
 }
 
-TEST(Comeback, WithoutADetectionTimeItRefutesAtOnceAlways) {
-  Returner member(false);
-  for (int i = 0; i < 5; ++i) {
-    EXPECT_NE(member.called_dead(2ms, 0), 0U);
-    member.wait(1s);  // more often it waits for the next round of gossip
+TEST(Comeback, WhoIsReachedAgainIsBackWithinSeconds) {
+  Returner member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
+  member.look(1s, 0);
+  EXPECT_EQ(member.called_dead(36s, 0), 0U);
+  EXPECT_NE(member.look(6s, 1), 0U);
+}
+
+TEST(Comeback, WhoOversleepsItsJuryCallsAnotherAtOnce) {
+  Returner member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 1), 0U);
+  EXPECT_EQ(member.called_dead(20ms, 1), 0U);
+  member.stand_still(2s);
+  EXPECT_NE(member.look(800ms, 1), 0U);
+}
+
+TEST(Comeback, WithoutADetectionTimeOrOnTrialItRefutesAtOnceAlways) {
+  for (const std::string_view time : {"", "1s,trial"}) {
+    Returner member(time);
+    for (int i = 0; i < 5; ++i) {
+      EXPECT_NE(member.called_dead(2ms, 0), 0U) << time;
+      member.wait(1s);  // more often it waits for the next round of gossip
+    }
   }
 }
 
