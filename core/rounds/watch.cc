@@ -195,7 +195,8 @@ void note_round_trip(Node& node, Instant now, Watched& row, Duration trip) {
   const bool first = row.heard == Instant{};
   row.round_trip =
       first || trip < row.round_trip ? trip : row.round_trip + (trip - row.round_trip) / 8;
-  const bool far = !steps_of(row).enough();
+  // One slow answer is nothing to warn of.
+  const bool far = !first && !steps_of(row).enough();
   if (far && !row.far) {
     node.report.trace(now, TraceKind::too_far,
                       {.name = node.members.name(row.slot),

@@ -233,6 +233,23 @@ TEST(Watch, DistantMembersAreAskedMoreSlowlyOrNotAtAll) {
   EXPECT_EQ(far_told, 1U);
 }
 
+TEST(Watch, OneSlowFirstAnswerIsNoDistance) {
+  LoneNode node(without_probes());
+  node.receive_message(Peer{.name = "near", .host = 10}.alive(1, meta_with("200ms")));
+  bool first = true;
+  for (const Instant end = node.now() + 5s; node.now() < end;) {
+    node.advance(1ms);
+    for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+      Scratch scratch;
+      const Ack ack{.sequence = decode_ping(body_of(message), scratch)->sequence, .payload = {}};
+      if (std::exchange(first, false)) node.advance(200ms);
+      node.receive_message(ack);
+    }
+    for (const KeptEvent& kept : node.take_events()) EXPECT_FALSE(kept.is(TraceKind::too_far));
+  }
+  EXPECT_FALSE(first);
+}
+
 TEST(Watch, AShortQuestionGetsAShortAnswer) {
   LoneNode node(without_probes());
   node.receive_message(Peer{.name = "news", .host = 10}.alive(1));
