@@ -1,10 +1,39 @@
 #include "agent/base/outside_expression.h"
 
+#include <algorithm>
+#include <charconv>
 #include <cstdint>
 
 #include <re2/re2.h>
 
 namespace starling::agent {
+
+namespace {
+
+// What RE2 takes for the program and its states.
+constexpr std::size_t instruction_bytes = 16;
+
+// An estimate from above of what RE2 does before it knows the size of the program, in about
+// microseconds. What only looks like one of these things counts as well.
+std::size_t work_of(std::string_view text) {
+  constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
+  constexpr std::size_t repeats_max = 1'000;  // RE2 refuses more
+  const bool may_fold = text.contains("(?");
+  std::size_t work = any + text.size();
+  for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(1)) {
+    if (rest.starts_with("\\p") || rest.starts_with("\\P")) work += unicode_class;
+    if (rest.front() == '-' && may_fold) work += folded_range;
+    if (rest.front() == '?') work += option;
+    if (rest.front() == '{' || rest.front() == ',') {
+      std::size_t repeats = 0;
+      std::from_chars(rest.data() + 1, rest.data() + rest.size(), repeats);
+      work += std::min(repeats, repeats_max);
+    }
+  }
+  return work;
+}
+
+}  // namespace
 
 OutsideExpression::OutsideExpression(std::unique_ptr<re2::RE2> compiled)
     : compiled_(std::move(compiled)) {}
@@ -12,22 +41,31 @@ OutsideExpression::~OutsideExpression() = default;
 OutsideExpression::OutsideExpression(OutsideExpression&&) noexcept = default;
 OutsideExpression& OutsideExpression::operator=(OutsideExpression&&) noexcept = default;
 
-std::expected<OutsideExpression, std::string> OutsideExpression::compile(std::string_view text,
-                                                                         std::size_t memory_bytes) {
-  re2::RE2::Options options;
-  options.set_log_errors(false);
-  options.set_max_mem(static_cast<std::int64_t>(memory_bytes));
-  auto compiled = std::make_unique<re2::RE2>(re2::StringPiece(text.data(), text.size()), options);
-  if (!compiled->ok()) return std::unexpected(compiled->error());
-  return OutsideExpression(std::move(compiled));
-}
-
 bool OutsideExpression::is_in(std::string_view text) const {
   return re2::RE2::PartialMatch(re2::StringPiece(text.data(), text.size()), *compiled_);
 }
 
 std::size_t OutsideExpression::size() const {
   return static_cast<std::size_t>(compiled_->ProgramSize());
+}
+
+ExpressionBudget::ExpressionBudget(std::size_t instructions_max)
+    : instructions_max_(instructions_max) {}
+
+std::expected<OutsideExpression, std::string> ExpressionBudget::compile(std::string_view text) {
+  const std::unexpected<std::string> spent("the expressions are too large");
+  if (text.size() > instructions_max_) return spent;
+  work_ += work_of(text);
+  if (work_ > instructions_max_) return spent;
+  re2::RE2::Options options;
+  options.set_log_errors(false);
+  options.set_max_mem(static_cast<std::int64_t>(instructions_max_ * instruction_bytes));
+  auto compiled = std::make_unique<re2::RE2>(re2::StringPiece(text.data(), text.size()), options);
+  if (!compiled->ok()) return std::unexpected(compiled->error());
+  OutsideExpression expression(std::move(compiled));
+  instructions_ += expression.size();
+  if (instructions_ > instructions_max_) return spent;
+  return expression;
 }
 
 }  // namespace starling::agent

@@ -8,7 +8,8 @@ namespace starling::agent {
 
 namespace {
 
-constexpr std::size_t query_expression_bytes = 64 << 10;
+// Of an expression, and of what is wrong with it, in the log.
+constexpr std::size_t shown_expression_bytes = 200;
 
 }  // namespace
 
@@ -21,13 +22,13 @@ QueryFilters::QueryFilters(const BytesList& filters)
 }
 
 void QueryFilters::add(std::string_view tag, std::string_view expression) {
-  const auto refuse = [&](std::string_view why) {
-    problem_ = fmt::format("failed to filter query regex ({}): {}", expression, why);
-  };
-  auto compiled = OutsideExpression::compile(expression, query_expression_bytes);
-  if (!compiled) return refuse(compiled.error());
-  instructions_ += compiled->size();
-  if (instructions_ > instructions_max) return refuse("the query's expressions are too large");
+  auto compiled = budget_.compile(expression);
+  if (!compiled) {
+    problem_ = fmt::format("failed to filter query regex ({}): {}",
+                           expression.substr(0, shown_expression_bytes),
+                           compiled.error().substr(0, shown_expression_bytes));
+    return;
+  }
   by_tag_.push_back({std::string(tag), std::move(*compiled)});
 }
 

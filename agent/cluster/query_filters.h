@@ -37,7 +37,7 @@ class QueryFilters {
   std::string raw_;  // of the list, for the filters by name
   std::size_t count_;
   std::vector<ByTag> by_tag_;
-  std::size_t instructions_ = 0;
+  ExpressionBudget budget_{instructions_max};
   std::string problem_;
 };
 

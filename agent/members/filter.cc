@@ -5,18 +5,18 @@
 namespace starling::agent {
 namespace {
 
-// Some thousands of instructions: hundreds of names, one after the other, fit.
-constexpr std::size_t member_expression_bytes = 256 << 10;
-
-std::optional<OutsideExpression> anchored(const std::string& expression) {
-  auto compiled = OutsideExpression::compile("^" + expression + "$", member_expression_bytes);
-  if (!compiled) return std::nullopt;
-  return std::move(*compiled);
-}
+// Of all expressions of a request: hundreds of names, one after the other, fit.
+constexpr std::size_t filter_instructions_max = 16'384;
 
 }  // namespace
 
 std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& request) {
+  ExpressionBudget budget(filter_instructions_max);
+  const auto anchored = [&](const std::string& expression) -> std::optional<OutsideExpression> {
+    auto compiled = budget.compile("^" + expression + "$");
+    if (!compiled) return std::nullopt;
+    return std::move(*compiled);
+  };
   MemberFilter filter;
   if (!request.name.empty()) {
     filter.name_ = anchored(request.name);

@@ -1,7 +1,7 @@
 // Which members a members-filtered request wants. protocol/serf section 17.
 //
 // Each expression is anchored as ^EXPR$ without a group, as Serf does: `a|b` means `^a|b$`. What is
-// too large is not valid, see OutsideExpression. One filter is for one walk over the members.
+// too large is not valid, see ExpressionBudget. One filter is for one walk over the members.
 #pragma once
 
 #include <array>

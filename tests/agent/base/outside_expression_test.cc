@@ -5,10 +5,12 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::size_t memory_bytes = 64 << 10;
+auto compiled(std::string_view text) {
+  return ExpressionBudget(4'096).compile(text);
+}
 
 TEST(OutsideExpression, IsFoundAnywhere) {
-  const auto expression = OutsideExpression::compile("b+c", memory_bytes);
+  const auto expression = compiled("b+c");
   ASSERT_TRUE(expression);
   EXPECT_TRUE(expression->is_in("abbcd"));
   EXPECT_FALSE(expression->is_in("abbd"));
@@ -17,13 +19,32 @@ TEST(OutsideExpression, IsFoundAnywhere) {
 }
 
 TEST(OutsideExpression, SaysWhatIsWrong) {
-  EXPECT_EQ(OutsideExpression::compile("(web", memory_bytes).error(), "missing ): (web");
+  EXPECT_EQ(compiled("(web").error(), "missing ): (web");
 }
 
 TEST(OutsideExpression, RefusesWhatIsTooLarge) {
   for (const char* const bomb :
        {R"((\pL{99}\pL{99})?)", R"(\pL{30}\pN{30}\pL{30})", "(x{1000}){1000}"}) {
-    EXPECT_FALSE(OutsideExpression::compile(bomb, memory_bytes)) << bomb;
+    EXPECT_FALSE(compiled(bomb)) << bomb;
+  }
+}
+
+// RE2's own refusal, with other words, would come after tenths of a second.
+TEST(OutsideExpression, RefusesWhatTakesLongToReadWithoutReadingIt) {
+  for (const char* const part : {R"(\PL)", "a{0,999}", "a?", R"([ -\x{ffff}])"}) {
+    std::string bomb = "(?i)";
+    while (bomb.size() < 2'000) bomb += part;
+    EXPECT_EQ(compiled(bomb + "(").error(), "the expressions are too large") << part;
+  }
+}
+
+TEST(OutsideExpression, ThoseOfARequestShareTheBudget) {
+  for (const char* const text : {"", "a{999}", R"(\pL)"}) {
+    ExpressionBudget budget(4'096);
+    int taken = 0;
+    while (taken < 1'000 && budget.compile(text)) ++taken;
+    EXPECT_GE(taken, 2) << text;
+    EXPECT_LE(taken, 128) << text;
   }
 }
 

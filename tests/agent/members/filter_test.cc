@@ -53,6 +53,16 @@ TEST(MemberFilter, ManyTagsOneAfterTheOther) {
   }
 }
 
+TEST(MemberFilter, HundredsOfNamesFitAndHundredsOfLargeExpressionsDoNot) {
+  MembersFilteredRequest names, large;
+  for (int i = 0; i < 300; ++i) {
+    names.name += "web-" + std::to_string(1'000 + 7 * i) + ".example.org|";
+    large.tags[std::to_string(i)] = "a{999}";
+  }
+  EXPECT_TRUE(MemberFilter::from(names));
+  EXPECT_FALSE(MemberFilter::from(large));
+}
+
 TEST(MemberFilter, BadExpressions) {
   EXPECT_FALSE(MemberFilter::from({.name = "((", .status = "", .tags = {}}));
   EXPECT_FALSE(MemberFilter::from({.name = "", .status = "[", .tags = {}}));
