@@ -131,8 +131,8 @@ def packages(stage):
     expect("systemctl enable --now starling" in said, "the installation does not say how to go on")
     expect_equal(machine.run("systemctl is-enabled starling; systemctl is-active starling").stdout.split(), ["disabled", "inactive"],
                  "the unit after the installation")
-    expect_equal(machine.do("stat -c '%a %U %G' /etc/starling/agent.json /var/lib/starling").splitlines(),
-                 ["640 root starling", "750 starling starling"], "whose the files are")
+    expect_equal(machine.do("stat -c '%a %U %G' /etc/starling /etc/starling/agent.json /var/lib/starling").splitlines(),
+                 ["750 root starling", "640 root starling", "750 starling starling"], "whose the files are")
     expect("keyring.json: no such file" in machine.run("systemctl start starling; journalctl -u starling").stdout,
            "without a key it starts, or does not say what is missing")
     machine.do("systemctl stop starling")
@@ -178,9 +178,16 @@ def packages(stage):
     machine.do("systemctl stop starling")
     expect_equal(machine.show("Result"), "success", "how it ended")
     expect("Gracefully shutting down agent" in machine.do("journalctl -u starling -n 20"), "it did not leave")
-    # The package's own words on handlers that need more.
-    words = (root / "usr/share/doc/starling/README.Debian").read_text().split("Who has to have that:")[1].split("\n\n")[1]
-    (root / "run-root.conf").write_text(words)
+    # The package's own words on machines with users, and on handlers that need more.
+    def words_after(text):
+        return (root / "usr/share/doc/starling/README.Debian").read_text().split(text)[1].split("\n\n")[1]
+    private = words_after("the group starling:")
+    machine.do(f"{private}\nsystemctl start starling && starling members")
+    for address in ("/run/starling/rpc", "127.0.0.1:7373"):
+        said = machine.run(f"runuser -u nobody -- starling keys -list -rpc-addr={address}")
+        expect("Error connecting" in said.stdout + said.stderr, f"anybody reaches RPC at {address}: {said.stdout}{said.stderr}")
+    machine.do("systemctl stop starling; rm /etc/starling/rpc.json")
+    (root / "run-root.conf").write_text(words_after("Who has to have that:"))
     machine.do("""echo '{"bind": "127.0.0.1", "event_handlers": ["user:who=id -u > /etc/starling/who"]}' >/etc/starling/test.json
                mv /run-root.conf /run/systemd/system/starling.service.d/; systemctl daemon-reload; systemctl start starling
                starling event -coalesce=false who""")
