@@ -110,15 +110,16 @@ doors_lib = static_library('starling_doors', files('doors.cc', 'health.cc'), htt
   include_directories: root, dependencies: [io, order, fmt, re2, nlohmann_json, microhttpd, libcurl],
   cpp_args: agent_arguments)
 discovery_lib = static_library('starling_discovery',
+  'discovery/capital_names.cc',
   'discovery/check_probe.cc',
   'discovery/discovery.cc',
   'discovery/dns_answer.cc',
   'discovery/dns_message.cc',
   'discovery/dns_server.cc',
+  'discovery/row_set.cc',
   'discovery/service_checks.cc',
   'discovery/service_index.cc',
   'discovery/service_pages.cc',
-  'discovery/slot_set.cc',
   include_directories: root, dependencies: [io, fmt, nlohmann_json, libcurl])
 agent = declare_dependency(link_with: [agent_lib, doors_lib, discovery_lib], include_directories: root,
   dependencies: [io, order, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],

@@ -26,12 +26,17 @@ constexpr Duration retry_interval = std::chrono::seconds(30);
 struct RenderFlags {
   RpcFlags rpc;
   std::string service, template_path, wait = "2s:10s";
+  std::vector<std::string> service_tags;  // none: role
   FileSwap file;
   bool once = false, allow_empty = false;
   FlagSet flags() {
     FlagSet set;
     set.text({"service", "name", "Whose instances are wanted: svc.NAME among the tags, or role."},
              service);
+    set.list({"service-tag", "key",
+              "A tag whose value names a service, as in the agent's\n"
+              "service_tags. Can be given several times. Default: role."},
+             service_tags);
     set.text({"template", "path", "A mustache template."}, template_path);
     set.text({"out", "path", "The file to be made of it."}, file.path);
     set.text({"check", "command", "Fails if the new file is wrong: the old one is put back then."},
@@ -65,7 +70,7 @@ std::string address_text(const IpAddress& address) {
 
 // Those that are up, by name. The agent looks for them, so that a large cluster is not sent here.
 std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& client,
-                                                                     const std::string& service) {
+                                                                     const RenderFlags& options) {
   std::set<ServedInstance> found;
   std::set<std::string> seen;
   const auto ask = [&](const std::string& key, const std::string& value) {
@@ -80,8 +85,10 @@ std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& 
                     .tags = std::move(member.tags)});
     });
   };
-  auto asked = ask(std::string(service_tag_prefix) + service, "\\d+ *( .*)?");
-  if (asked) asked = ask("role", "(?i)" + service);
+  auto asked = ask(std::string(service_tag_prefix) + options.service, "\\d+ *( .*)?");
+  for (const std::string& key : options.service_tags) {
+    if (asked) asked = ask(key, "(?i)" + options.service);
+  }
   if (!asked) return std::unexpected(asked.error());
   return std::vector<ServedInstance>(found.begin(), found.end());
 }
@@ -117,7 +124,7 @@ int follow(RpcClient& client, const RenderFlags& options, const SettlingTimes& t
   Instant retry = Instant::max();
   for (;;) {
     const Instant began = EventLoop::now();
-    auto now = instances_of(client, options.service);
+    auto now = instances_of(client, options);
     if (!now && interrupt.came()) return 0;
     if (!now) return console.fail("Error retrieving members: " + now.error());
     const Instant seen = EventLoop::now();
@@ -146,6 +153,7 @@ int run_render(std::span<const std::string> arguments, Console& console) {
     return console.fail("A service has letters, digits, '-' and '_' in its name");
   }
   options.service = to_lower(options.service);  // as names of services are everywhere
+  if (options.service_tags.empty()) options.service_tags = {"role"};
   const auto times = SettlingTimes::from(options.wait);
   if (!times) return console.fail("-wait: " + times.error());
   // A check or reload that does not read what it is given must not end us.
@@ -156,7 +164,7 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (!options.once) return follow(*client, options, *times, console);
-  const auto instances = instances_of(*client, options.service);
+  const auto instances = instances_of(*client, options);
   if (!instances) return console.fail("Error retrieving members: " + instances.error());
   const auto made = make(options, *instances, console);
   return made ? 0 : console.fail(made.error());

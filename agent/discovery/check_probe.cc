@@ -16,6 +16,7 @@ std::size_t drop_body(char*, std::size_t size, std::size_t count, void*) {
 ScriptLimits limits_of(const CheckSpec& check) {
   ScriptLimits limits;
   limits.time_limit = check.timeout;
+  limits.ends_with_runner = true;
   return limits;
 }
 

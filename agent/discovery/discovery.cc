@@ -29,6 +29,7 @@ Discovery::Discovery(const Parts& parts)
   if (config.dns_addr.empty() && config.http_addr.empty()) return;
   services_.emplace(members, index_options(config));
   pages_.emplace(members, *services_);
+  if (config.dns_addr.empty()) return;
   const auto ttl = std::chrono::ceil<std::chrono::seconds>(config.dns_ttl);
   answers_.emplace(members, *services_,
                    DnsAnswers::Options{.domain = config.dns_domain,
@@ -67,7 +68,17 @@ std::string Discovery::metrics() const {
 }
 
 void Discovery::reload() {
-  if (const auto services = read_services(parts_.config.services)) checks_.set(*services);
+  const auto services = read_services(parts_.config.services);
+  if (!services) return;
+  checks_.set(*services);
+  own_tags_ = {};
+  if (services->empty()) return;
+  MembersMirror& members = parts_.backend.members();
+  own_tags_ = members.changes().add([this, &members](const MembersMirror::Change& change) {
+    if (change.event.name != parts_.config.node_name) return;
+    if (const auto self = members.find(change.event.name))
+      checks_.hear_tags(decode_tags(self->tags));
+  });
 }
 
 }  // namespace starling::agent

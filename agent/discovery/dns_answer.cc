@@ -53,8 +53,12 @@ std::optional<IpAddress> address_in(std::string_view label) {
   return IpAddress(Bytes(raw).first(label.size() / 2));
 }
 
-DnsAnswers::DnsAnswers(const MembersMirror& members, const ServiceIndex& services, Options options)
-    : members_(members), services_(services), options_(std::move(options)), rng_(options_.seed) {}
+DnsAnswers::DnsAnswers(MembersMirror& members, const ServiceIndex& services, Options options)
+    : members_(members),
+      services_(services),
+      options_(std::move(options)),
+      capitals_(members),
+      rng_(options_.seed) {}
 
 std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Asker& asker) {
   const auto question = read_dns_question(packet);
@@ -105,11 +109,12 @@ DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question, 
 }
 
 // Members' names have capitals, and a resolver may change the case of what it asks for: the name is
-// looked for as it came, and in lower case.
+// looked for as it came, and then in any case.
 DnsOutcome DnsAnswers::node(std::string_view name, const DnsQuestion& question,
                             DnsAnswer& answer) const {
   auto member = members_.find(std::string_view(question.name).substr(0, name.size()));
   if (!member) member = members_.find(name);
+  if (!member) member = capitals_.find(name);
   if (!member) return DnsOutcome::no_such_name;
   if (lives(member->status)) add_if_wanted(question, unmapped(member->endpoint.address), answer);
   return DnsOutcome::fine;
@@ -134,11 +139,11 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
   const std::size_t looked_at_max = 2 * (room / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
   const std::string asked =
       fmt::format("{} {} {}", options_.own_name, address_label(asker.address), service->name);
-  const std::vector<SlotSet::Row> rows =
+  const std::vector<RowSet::Row> rows =
       service->up.choose(looked_at_max, hash_bytes(as_bytes(asked), 0));
   bool all = rows.size() == service->up.size();
   std::vector<Endpoint> chosen;  // hosted members may share an address
-  for (const SlotSet::Row row : rows) {
+  for (const RowSet::Row row : rows) {
     const auto instance = services_.instance(*service, row);
     if (!instance) continue;
     const Endpoint place{unmapped(instance->member.endpoint.address),

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/discovery/capital_names.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
 #include "agent/members/mirror.h"
@@ -41,7 +42,7 @@ class DnsAnswers {
   };
 
   // `members` and `services` must outlive it.
-  DnsAnswers(const MembersMirror& members, const ServiceIndex& services, Options options);
+  DnsAnswers(MembersMirror& members, const ServiceIndex& services, Options options);
 
   // Empty: there is nothing to be sent back.
   std::vector<std::byte> answer(Bytes packet, const Asker& asker);
@@ -58,6 +59,7 @@ class DnsAnswers {
   const MembersMirror& members_;
   const ServiceIndex& services_;
   const Options options_;
+  CapitalNames capitals_;
   Rng rng_;
 };
 

@@ -6,6 +6,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/events/shell.h"
+#include "agent/members/service_tag.h"
+
 namespace starling::agent {
 
 bool CheckedState::take(bool well, const CheckSpec& check) {
@@ -68,10 +71,7 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
   if (!start_worker()) return log_.err("agent: no thread for checks: services stay down");
   worker_loop_.post([this, now = std::move(now), round = ++round_] {
     worker_round_ = round;
-    std::vector<std::string> environment;
-    for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
-      environment.emplace_back(*entry);
-    }
+    const std::vector<std::string> environment = own_environment();
     std::erase_if(checked_, [&](const auto& entry) {
       const auto kept = now.find(entry.first);
       const bool same = kept != now.end() && *kept->second.service.check == entry.second->check &&
@@ -124,6 +124,24 @@ void ServiceChecks::on_change(const ServiceSpec& service, bool up, const std::st
   log_.told("service-check")
       .info("agent: Service {} is {}: {}", service.name, up ? "up" : "down", text);
   services_.at(service.name).up = up;
+  tell_soon();
+}
+
+void ServiceChecks::hear_tags(const Tags& tags) {
+  bool wrong = false;
+  for (auto& [name, told] : services_) {
+    const auto tag = tags.find(service_key(told.service));
+    if (tag == tags.end() || told.up || told.told_up != false) continue;
+    const auto said = service_of(tag->first, tag->second);
+    if (!said || !said->up) continue;
+    log_.told("service-check").warn("agent: Service {} stays down: its check fails", name);
+    told.told_up = true;
+    wrong = true;
+  }
+  if (wrong) tell();
+}
+
+void ServiceChecks::tell_soon() {
   if (timer_ != 0) return;
   const Instant due = told_ + options_.tags_interval;
   timer_ = loop_.at(std::max(due, EventLoop::now()), [this] {
@@ -141,11 +159,24 @@ void ServiceChecks::tell() {
   }
   if (change.tags.empty()) return;  // it is as it was
   told_ = EventLoop::now();
-  change_tags_(change, [&log = log_](const std::string& error) {  // we may be gone by then
-    if (!error.empty()) {
-      log.refused("service-tags").err("agent: others do not learn of services: {}", error);
-    }
+  change_tags_(change, [this, here = std::weak_ptr(here_), change](const std::string& error) {
+    if (error.empty() || here.expired()) return;
+    log_.refused("service-tags").err("agent: others do not learn of services: {}", error);
+    on_refusal(change);
   });
+}
+
+// The word "down" may not have fitted among the tags. No tag at all always does.
+void ServiceChecks::on_refusal(const TagsRequest& change) {
+  TagsRequest out;
+  for (auto& [name, told] : services_) {
+    const std::string key = service_key(told.service);
+    if (!change.tags.contains(key)) continue;
+    told.told_up.reset();
+    if (!told.up) out.delete_tags.push_back(key);
+  }
+  if (!out.delete_tags.empty()) change_tags_(out, [](const std::string&) {});
+  tell_soon();
 }
 
 }  // namespace starling::agent

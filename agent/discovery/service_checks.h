@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -53,6 +54,9 @@ class ServiceChecks {
   // What is to be checked from now on. New services have the tags of service_tags(). Where the port
   // is as before the state is, too: another check speaks against it first.
   void set(const std::vector<ServiceSpec>& services);
+  // The agent's tags are these now. A service that was put back by hand while its check fails is
+  // taken out again at once.
+  void hear_tags(const Tags& tags);
   // Of a service with a check; tags may say so a little later.
   bool is_up(const std::string& name) const {
     const auto service = services_.find(name);
@@ -69,14 +73,17 @@ class ServiceChecks {
   };
   struct Told {
     ServiceSpec service;
-    bool up = false, told_up = false;
+    bool up = false;
+    std::optional<bool> told_up = false;  // nullopt: the change was refused
   };
   bool start_worker();
   void ask(const std::string& name);
   void on_answer(const std::string& name, const CheckProbe::Answer& answer);
 
   void on_change(const ServiceSpec& service, bool up, const std::string& text);
+  void tell_soon();
   void tell();
+  void on_refusal(const TagsRequest& change);
 
   EventLoop& loop_;
   Log& log_;

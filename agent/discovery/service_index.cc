@@ -6,7 +6,7 @@ namespace starling::agent {
 
 ServiceIndex::ServiceIndex(MembersMirror& members, Options options)
     : members_(members), options_(std::move(options)) {
-  for (SlotSet::Row row = 0; row < members.rows(); ++row) look_at(row);
+  for (RowSet::Row row = 0; row < members.rows(); ++row) look_at(row);
   seat_ =
       members.changes().add([this](const MembersMirror::Change& change) { look_at(change.row); });
 }
@@ -16,7 +16,7 @@ const ServiceIndex::Service* ServiceIndex::find(std::string_view name) const {
   return at == services_.end() ? nullptr : &at->second;
 }
 
-std::optional<MemberView> ServiceIndex::member_at(SlotSet::Row row) const {
+std::optional<MemberView> ServiceIndex::member_at(RowSet::Row row) const {
   std::optional<MemberView> found;
   MembersMirror::Walk walk(row);
   members_.visit_more(walk, 1, [&](const MemberView& member) { found = member; });
@@ -24,7 +24,7 @@ std::optional<MemberView> ServiceIndex::member_at(SlotSet::Row row) const {
 }
 
 std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& service,
-                                                             SlotSet::Row row) const {
+                                                             RowSet::Row row) const {
   const auto member = member_at(row);
   if (!member) return std::nullopt;
   for (const ServiceTag& tag : services_of(member->tags, options_.value_tags)) {
@@ -36,7 +36,7 @@ std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& serv
 }
 
 // A member that was reaped has no row any more.
-void ServiceIndex::look_at(SlotSet::Row row) {
+void ServiceIndex::look_at(RowSet::Row row) {
   const std::size_t before =
       row < of_row_.size() && of_row_[row] != nullptr ? of_row_[row]->first.size() : 0;
   const auto member = member_at(row);
@@ -66,7 +66,7 @@ ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, std::size_t
   return offer;
 }
 
-void ServiceIndex::replace(SlotSet::Row row, Offer offer) {
+void ServiceIndex::replace(RowSet::Row row, Offer offer) {
   if (row >= of_row_.size()) {
     if (offer.empty()) return;
     of_row_.resize(row + 1);

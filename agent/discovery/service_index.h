@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "agent/discovery/slot_set.h"
+#include "agent/discovery/row_set.h"
 #include "agent/members/mirror.h"
 #include "agent/members/service_tag.h"
 
@@ -31,8 +31,8 @@ class ServiceIndex {
   };
   struct Service {
     std::string name;
-    SlotSet rows;  // of all that offer it, but for those who have left
-    SlotSet up;    // of them who is alive and has not taken itself out
+    RowSet rows;  // of all that offer it, but for those who have left
+    RowSet up;    // of them who is alive and has not taken itself out
   };
   struct Instance {
     MemberView member;
@@ -49,7 +49,7 @@ class ServiceIndex {
   const Service* find(std::string_view name) const;
   const std::map<std::string, Service, std::less<>>& all() const { return services_; }
   // What a row of service.rows says; valid until members change.
-  std::optional<Instance> instance(const Service& service, SlotSet::Row row) const;
+  std::optional<Instance> instance(const Service& service, RowSet::Row row) const;
   // How often something was beyond the bounds.
   std::uint64_t left_out() const { return left_out_; }
 
@@ -58,10 +58,10 @@ class ServiceIndex {
   using Offer = std::vector<std::pair<Service*, bool>>;
   using HeldOffer = std::pair<const Offer, std::uint32_t>;
 
-  std::optional<MemberView> member_at(SlotSet::Row row) const;
-  void look_at(SlotSet::Row row);
+  std::optional<MemberView> member_at(RowSet::Row row) const;
+  void look_at(RowSet::Row row);
   Offer offer_of(const MemberView& member, std::size_t entries_before);
-  void replace(SlotSet::Row row, Offer offer);
+  void replace(RowSet::Row row, Offer offer);
 
   const MembersMirror& members_;
   const Options options_;

@@ -23,7 +23,7 @@ constexpr std::size_t piece_bytes = 16 * 1024;
 // Goes through the instances of a service, a portion at a time. Others may come and go in between.
 class InstancesWalk {
  public:
-  InstancesWalk(const ServiceIndex& services, std::string name, SlotSet::Row row)
+  InstancesWalk(const ServiceIndex& services, std::string name, RowSet::Row row)
       : services_(services), name_(std::move(name)), row_(row) {}
 
   // Calls visit(const ServiceIndex::Instance&), which says whether to go on. False: that was all.
@@ -42,12 +42,12 @@ class InstancesWalk {
     }
     return true;
   }
-  SlotSet::Row row() const { return row_; }
+  RowSet::Row row() const { return row_; }
 
  private:
   const ServiceIndex& services_;
   const std::string name_;
-  SlotSet::Row row_;
+  RowSet::Row row_;
 };
 
 // {"instances": [...], "next": ROW}
@@ -181,7 +181,7 @@ void ServicePages::instances(const HttpRequest& request, const HttpDone& done) c
   if (services_.find(name) == nullptr) return done(http_error(404, "nobody offers this service"));
   const std::uint64_t limit =
       std::max<std::uint64_t>(1, request.number("limit", page_instances_max, page_instances_max));
-  const auto row = static_cast<SlotSet::Row>(request.number("from", 0, UINT32_MAX));
+  const auto row = static_cast<RowSet::Row>(request.number("from", 0, UINT32_MAX));
   done({.body = "{\"instances\": [",
         .rest = std::make_unique<InstancesBody>(InstancesWalk(services_, name, row), limit)});
 }

@@ -6,12 +6,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/events/shell.h"
+
 namespace starling::agent {
 
 EventHandlers::EventHandlers(Options options) : options_(std::move(options)) {
-  for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
-    environment_.emplace_back(*entry);
-  }
+  environment_ = own_environment();
   if (options_.adopt_orphans) start_worker();
 }
 

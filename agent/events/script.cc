@@ -81,6 +81,16 @@ class ScriptRunner::Run {
     return std::move(output_);
   }
 
+  // Without a word to anybody. What is stuck in the kernel is not waited for.
+  void kill() {
+    constexpr int patience_ms = 100;
+    if (ended_) return;
+    ::kill(-pid_, SIGKILL);
+    pollfd end{.fd = end_.descriptor(), .events = POLLIN, .revents = 0};
+    ::poll(&end, 1, patience_ms);
+    ::waitpid(pid_, nullptr, WNOHANG);
+  }
+
   void look_for_end() {
     if (ended_) return;
     siginfo_t info{};
@@ -207,6 +217,7 @@ ScriptRunner::ScriptRunner(EventLoop& loop, const ScriptLimits& limits)
 ScriptRunner::~ScriptRunner() {
   loop_.cancel(orphans_timer_);
   for (const auto& run : runs_) {
+    if (limits_.ends_with_runner) run->kill();
     if (io::File output = run->take_output(); output.open()) keep_reading(std::move(output));
   }
 }

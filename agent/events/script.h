@@ -3,7 +3,8 @@
 // protocol/serf section 16.4; how each is started says shell.h. A script belongs to the user. It is
 // ended only at a time limit that was asked for. It has ended when its shell has: what it leaves
 // running is not waited for, but its output is read on and thrown away, since it would die of a
-// closed pipe. Once the runner goes, scripts that still run are left alone in the same way.
+// closed pipe. Once the runner goes, scripts that still run are left alone in the same way, if
+// the limits do not say otherwise.
 //
 // Owned by EventHandlers; everything is called on the thread of the loop. Bounds: the last
 // `output_bytes_max` bytes of output are kept; `left_max` outputs are read on here, older ones by a
@@ -30,7 +31,8 @@ struct Script {
 
 struct ScriptLimits {
   Duration slow_after = std::chrono::seconds(1);
-  Duration time_limit{};  // zero: none
+  Duration time_limit{};          // zero: none
+  bool ends_with_runner = false;  // or its time limit would hold no more
   // Between SIGTERM and SIGKILL to the process group, and from there to no more waiting.
   Duration term_grace = std::chrono::seconds(2);
   // What a script has left running may still add to its output for so long.

@@ -89,6 +89,14 @@ int spawn_shell(std::string command, char* const* environment, int input, int ou
 
 }  // namespace
 
+std::vector<std::string> own_environment() {
+  std::vector<std::string> environment;
+  for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+    environment.emplace_back(*entry);
+  }
+  return environment;
+}
+
 std::expected<ShellProcess, int> start_shell(const std::string& command,
                                              const std::vector<std::string>& environment) {
   auto input = make_pipe();

@@ -21,6 +21,9 @@ struct ShellProcess {
   io::File output;  // what it says, standard output and error together; does not block
 };
 
+// What this process was started with, as NAME=VALUE.
+std::vector<std::string> own_environment();
+
 // `environment`: NAME=VALUE, all of it; of a repeated name the last counts.
 std::expected<ShellProcess, int> start_shell(const std::string& command,
                                              const std::vector<std::string>& environment);

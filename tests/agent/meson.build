@@ -164,15 +164,16 @@ endif
 # Apart from the others, so that they are built and run soon.
 discovery_test = executable('discovery_test',
   'config/services_test.cc',
+  'discovery/capital_names_test.cc',
   'discovery/check_probe_test.cc',
   'discovery/discovery_test.cc',
   'discovery/dns_answer_test.cc',
   'discovery/dns_message_test.cc',
   'discovery/dns_server_test.cc',
+  'discovery/row_set_test.cc',
   'discovery/service_checks_test.cc',
   'discovery/service_index_test.cc',
   'discovery/service_pages_test.cc',
-  'discovery/slot_set_test.cc',
   'dns/codec_test.cc',
   'members/service_tag_test.cc',
   dependencies: [agent, gtest, json], cpp_args: test_arguments)

@@ -48,7 +48,9 @@ TEST(RenderCommand, MakesAFileOfWhoIsUp) {
   capitals.front() = "-service=WEB";
   EXPECT_EQ(render({{member("b", up), member("c", down)}, {}}, capitals).status, 0);
   EXPECT_EQ(read_text_file(made), "b 10.0.0.1:8080;");
-  EXPECT_EQ(render({{member("a", up)}, {member("d", role)}}, arguments).status, 0);
+  std::vector<std::string> more_tags = arguments;
+  more_tags.insert(more_tags.end(), {"-service-tag=app", "-service-tag=role"});
+  EXPECT_EQ(render({{member("a", up)}, {}, {member("d", role)}}, more_tags).status, 0);
 
   // A partition must not take a site down.
   const Outcome empty = render({{}, {}}, arguments);

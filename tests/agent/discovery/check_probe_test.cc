@@ -10,6 +10,9 @@
 #include <netdb.h>
 
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+
+#include <fstream>
 
 #include "agent/config/door.h"
 
@@ -67,6 +70,26 @@ class CheckProbeTest : public ::testing::Test {
   std::optional<RpcDoor> door;
   std::vector<io::File> guests;
 };
+
+TEST_F(CheckProbeTest, ACommandEndsWithItsProbe) {
+  const std::string file = ::testing::TempDir() + "probe-pid-" + std::to_string(getpid());
+  pid_t pid = 0;
+  {
+    CheckProbe probe(loop,
+                     {.kind = Kind::script,
+                      .what = "echo $$ >" + file + "; exec sleep 100",
+                      .timeout = probe_patience},
+                     {"PATH=/usr/bin:/bin"});
+    probe.ask([](const CheckProbe::Answer&) {});
+    const Instant until = EventLoop::now() + probe_patience;
+    while (!(std::ifstream(file) >> pid) && EventLoop::now() < until) loop.turn(10ms);
+  }
+  std::remove(file.c_str());
+  ASSERT_GT(pid, 0);
+  // A slow machine leaves it to us.
+  int status = 0;
+  EXPECT_TRUE(::waitpid(pid, &status, 0) == -1 || WIFSIGNALED(status));
+}
 
 TEST_F(CheckProbeTest, ACommandIsWellWithStatus0) {
   EXPECT_TRUE(ask(Kind::script, "test \"$WORD\" = here").well);

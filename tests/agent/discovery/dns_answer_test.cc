@@ -58,6 +58,7 @@ TEST_F(DnsAnswersTest, TellsWhereAMemberIs) {
   members.put("Host.One", {}, MemberStatus::alive, one);
   members.put("gone", {}, MemberStatus::failed, two);
   EXPECT_EQ(ask({.name = "Host.One.node.starling"}).addresses(), All{one});
+  EXPECT_EQ(ask({.name = "host.oNE.node.starling"}).addresses(), All{one});
   members.put("low", {}, MemberStatus::alive, two);
   EXPECT_EQ(ask({.name = "LOW.node.starling"}).addresses(), All{two});
   EXPECT_EQ(ask({.name = "gone.node.starling"}).outcome(), DnsOutcome::fine);

@@ -44,6 +44,7 @@ class ServiceChecksTest : public ::testing::Test {
         loop, log,
         [this](const TagsRequest& change, const auto& done) {
           ++changes;
+          if (full && !change.tags.empty()) return done("Encoded length of tags exceeds limit");
           for (const auto& [key, value] : change.tags) tags[key] = value;
           for (const std::string& key : change.delete_tags) tags.erase(key);
           done("");
@@ -67,6 +68,7 @@ class ServiceChecksTest : public ::testing::Test {
   Log log{LogLevel::err, [](std::string_view) {}};
   Tags tags;
   int changes = 0;
+  bool full = false;  // tags cannot grow
 };
 
 TEST_F(ServiceChecksTest, TellsWhatCommandsAndConnectionsSay) {
@@ -121,6 +123,26 @@ TEST_F(ServiceChecksTest, AReloadLosesNoAnswer) {
   checks->set(services);
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
   std::remove(asked.c_str());
+}
+
+TEST_F(ServiceChecksTest, WhatIsDownIsOutThoughTheWordDoesNotFit) {
+  const auto checks = make(1ms);
+  checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  full = true;
+  checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
+  EXPECT_TRUE(comes([&] { return tags.empty(); }));
+  full = false;
+  EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
+}
+
+TEST_F(ServiceChecksTest, NobodyPutsBackWhatFailsItsCheck) {
+  const auto checks = make(10min);
+  checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
+  checks->hear_tags({{"svc.web", "80 draining"}});
+  EXPECT_EQ(changes, 0);
+  checks->hear_tags({{"svc.web", "80"}});
+  EXPECT_EQ(tags["svc.web"], "80 down");
 }
 
 // Whatever a check says, the cluster hears of it once in that time.

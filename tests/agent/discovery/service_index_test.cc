@@ -12,7 +12,7 @@ std::vector<std::string> names_in(const ServiceIndex& index, std::string_view se
   std::vector<std::string> names;
   const ServiceIndex::Service* const found = index.find(service);
   if (found == nullptr) return names;
-  const SlotSet& rows = up ? found->up : found->rows;
+  const RowSet& rows = up ? found->up : found->rows;
   for (auto row = rows.next(0); row; row = rows.next(*row + 1)) {
     names.emplace_back(index.instance(*found, *row).value().member.name);
   }

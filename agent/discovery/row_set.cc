@@ -1,4 +1,4 @@
-#include "agent/discovery/slot_set.h"
+#include "agent/discovery/row_set.h"
 
 #include <algorithm>
 #include <bit>
@@ -21,7 +21,7 @@ std::uint64_t rank_of(std::uint32_t number, std::uint64_t key) {
 
 }  // namespace
 
-void SlotSet::insert(Row row) {
+void RowSet::insert(Row row) {
   if (!bits_.empty()) {
     const std::size_t word = row / word_bits;
     if (word >= bits_.size()) bits_.resize(word + 1);
@@ -37,7 +37,7 @@ void SlotSet::insert(Row row) {
   settle();
 }
 
-void SlotSet::erase(Row row) {
+void RowSet::erase(Row row) {
   if (!contains(row)) return;
   --size_;
   if (bits_.empty()) {
@@ -48,7 +48,12 @@ void SlotSet::erase(Row row) {
   settle();
 }
 
-std::optional<SlotSet::Row> SlotSet::next(Row row) const {
+bool RowSet::contains(Row row) const {
+  if (bits_.empty()) return std::ranges::binary_search(list_, row);
+  return row / word_bits < bits_.size() && (bits_[row / word_bits] >> row % word_bits & 1) != 0;
+}
+
+std::optional<RowSet::Row> RowSet::next(Row row) const {
   if (bits_.empty()) {
     const auto at = std::ranges::lower_bound(list_, row);
     return at == list_.end() ? std::nullopt : std::optional(*at);
@@ -63,14 +68,19 @@ std::optional<SlotSet::Row> SlotSet::next(Row row) const {
   return static_cast<Row>(word * word_bits + static_cast<std::size_t>(std::countr_zero(rest)));
 }
 
-SlotSet::Row SlotSet::rows_end() const {
+RowSet::Row RowSet::rows_end() const {
   if (size_ == 0) return 0;
   return bits_.empty() ? list_.back() + 1 : static_cast<Row>(bits_.size() * word_bits);
 }
 
+// It seldom changes, and so do the places that a key names.
+std::uint64_t RowSet::places() const {
+  return std::bit_ceil(std::uint64_t{rows_end()});
+}
+
 // Between the two forms there is room for as many changes as half of the set, so that a set of
 // changing size is not written anew each time.
-void SlotSet::settle() {
+void RowSet::settle() {
   if (bits_.empty()) {
     if (size_ < word_bits || size_ * list_row_bits < rows_end()) return;
     std::vector<std::uint64_t> bits(rows_end() / word_bits + 1);
@@ -83,7 +93,7 @@ void SlotSet::settle() {
   }
 }
 
-std::vector<SlotSet::Row> SlotSet::all() const {
+std::vector<RowSet::Row> RowSet::all() const {
   if (bits_.empty()) return list_;
   std::vector<Row> rows;
   rows.reserve(size_);
@@ -91,12 +101,13 @@ std::vector<SlotSet::Row> SlotSet::all() const {
   return rows;
 }
 
-std::vector<SlotSet::Row> SlotSet::choose(std::size_t most, std::uint64_t key) const {
-  return size_ <= ranked_max || size_ / 2 <= most ? ranked(most, key) : sampled(most, key);
+std::vector<RowSet::Row> RowSet::choose(std::size_t most, std::uint64_t key) const {
+  if (size_ <= ranked_max || size_ / 2 <= most) return ranked(most, key);
+  return most * places() / size_ < size_ ? sampled(most, key) : ranked(most, key);
 }
 
 // Each row has its rank for this key, whoever else is there.
-std::vector<SlotSet::Row> SlotSet::ranked(std::size_t most, std::uint64_t key) const {
+std::vector<RowSet::Row> RowSet::ranked(std::size_t most, std::uint64_t key) const {
   std::vector<std::pair<std::uint64_t, Row>> ranks;
   ranks.reserve(size_);
   for (const Row row : all()) ranks.emplace_back(rank_of(row, key), row);
@@ -108,15 +119,16 @@ std::vector<SlotSet::Row> SlotSet::ranked(std::size_t most, std::uint64_t key) c
   return rows;
 }
 
-// The key names places among the rows, and the next one from each is meant.
-std::vector<SlotSet::Row> SlotSet::sampled(std::size_t most, std::uint64_t key) const {
+// The key names places among the rows, and those count that are taken. To go on to the next row
+// instead would give it the weight of the whole gap before it.
+std::vector<RowSet::Row> RowSet::sampled(std::size_t most, std::uint64_t key) const {
+  constexpr std::uint64_t spare = 16;  // times the draws that it takes on average
+  const std::uint64_t span = places(), draws = spare * most * span / size_;
   std::vector<Row> rows;
   std::unordered_set<Row> seen;
-  for (std::uint32_t i = 0; i < 4 * most && rows.size() < most; ++i) {
-    const auto place = static_cast<Row>(rank_of(i, key) % rows_end());
-    auto row = next(place);
-    if (!row) row = next(0);
-    if (seen.insert(*row).second) rows.push_back(*row);
+  for (std::uint32_t i = 0; i < draws && rows.size() < most; ++i) {
+    const auto row = static_cast<Row>(rank_of(i, key) % span);
+    if (contains(row) && seen.insert(row).second) rows.push_back(row);
   }
   return rows;
 }

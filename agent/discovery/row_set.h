@@ -10,7 +10,7 @@
 
 namespace starling::agent {
 
-class SlotSet {
+class RowSet {
  public:
   using Row = std::uint32_t;
   // Out of larger sets a choice is made without looking at every row.
@@ -18,7 +18,7 @@ class SlotSet {
 
   void insert(Row row);
   void erase(Row row);
-  bool contains(Row row) const { return next(row) == row; }
+  bool contains(Row row) const;
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
@@ -34,6 +34,7 @@ class SlotSet {
   std::vector<Row> sampled(std::size_t most, std::uint64_t key) const;
   void settle();         // in the smaller form
   Row rows_end() const;  // above every row that is in the set
+  std::uint64_t places() const;
   std::vector<Row> all() const;
 
   std::vector<Row> list_;
