@@ -92,8 +92,9 @@ class Fields {
 };
 
 HttpAnswer refusal(const std::string& error) {
-  const bool late =
-      error.find("timeout") != std::string::npos || error.find("timed out") != std::string::npos;
+  // Errors hold names of hosts and members, so the word alone says nothing.
+  const bool late = error.starts_with("timeout ") || error.starts_with("timed out ") ||
+                    error.contains(": i/o timeout");
   return http_error(late ? 504 : 409, error);
 }
 

@@ -176,6 +176,7 @@ EventStreams::MakeTopic events_topic(Listeners<const HandlerEvent&>& events,
                                      HandlerEvent::Kind kind, std::string_view name) {
   return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<News>(events.add([&out, kind, name](const HandlerEvent& event) {
+      if (event.place && event.place->told) return;  // it came without its place before
       if (event.kind == kind && out.open()) out.send(name, event_line(event));
     }));
   };

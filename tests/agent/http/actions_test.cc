@@ -98,6 +98,8 @@ TEST(Actions, SayWhoseMistakeItIs) {
   EXPECT_TRUE(backend.asked.empty());
   backend.error = "Leave already in progress";
   EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 409U);
+  backend.error = "no member is called timeout-1";
+  EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 409U);
   backend.error = "timed out broadcasting event";
   EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 504U);
   EXPECT_EQ(f.post("/v1/event", std::string(60'000, '[')).status, 400U);

@@ -72,6 +72,10 @@ TEST(Topics, EventsAndQueriesComeAsTheyAre) {
             "event: event\ndata: {\"name\": \"deploy\\nevent: forged\", \"time\": 0, \"payload\": "
             "\"v\\\"42\"}\n\n");
   EXPECT_EQ(more(queries), "");
+  event.place.emplace().told = true;
+  f.events.tell(event);
+  EXPECT_EQ(more(both), "") << "the same once more, with its place";
+  event.place.reset();
   event.kind = HandlerEvent::Kind::query;
   f.events.tell(event);
   EXPECT_TRUE(more(queries).starts_with("event: query\n"));
