@@ -214,9 +214,10 @@ def play(agents):
     except ValueError:
         program = STARLING
     headline("your turn")
-    print(f"   {program} agent -node me -bind 127.0.0.1     then, beside it: {program} top")
-    print("   scripts/demo --keep                          leaves this cluster up, with its page for your browser")
-    print("   scripts/demo --million                       a million members in one process\n", flush=True)
+    print("   scripts/demo --keep       leaves this cluster up, with its page for your browser")
+    print("   scripts/demo --million    a million members in one process")
+    print(f"   {program} agent -node me -bind 127.0.0.1 -http-addr 127.0.0.1:7380")
+    print("                             an agent of your own; its page is at http://127.0.0.1:7380/\n", flush=True)
 
 
 def keep(agents, page):

@@ -1,6 +1,8 @@
 """The examples of the quick starts (docs/quick-start.md), as they stand in examples/: only places and pauses are others."""
 import json
 import os
+import re
+import socket
 import time
 
 try:
@@ -235,3 +237,29 @@ def kubernetes_statefulset(stage):
             url = f"http://{agent.address}:{ports['http']}{container[probe]['httpGet']['path']}"
             done = stage.run([*names.prefix, "curl", "-s", "--fail", url])
             expect_equal(done.returncode, 0, f"curl {url}: {done.stdout}")
+
+
+@check(90, about_time=True)
+def the_demo_stays_up(stage):
+    """scripts/demo --keep: the page is at the address that it prints, until an interrupt ends all."""
+    demo = stage.spawn([ROOT / "scripts/demo", "--keep"], "demo", env=os.environ | {"STARLING": BINARIES["starling"]})
+
+    def end():
+        """Before the stage kills it: its agents are to end, too."""
+        demo.terminate()
+        demo.wait(30)
+    stage.at_end(end)
+
+    def page():
+        said = text_of(stage.folder / "demo")
+        expect(demo.poll() is None, f"the demo has ended: {said[-300:]}")
+        return re.search(r"http://(\S+):7380/ +its page", said)
+    stage.wait("the demo names its page", lambda: (page() is not None, text_of(stage.folder / "demo")[-300:]), 80)
+    address = (page()[1], 7380)
+    with socket.create_connection(address, 10) as browser:
+        browser.sendall(f"GET / HTTP/1.0\r\nHost: {address[0]}:7380\r\n\r\n".encode())
+        expect(b" 200 " in browser.makefile("rb").readline(), "the page is not served")
+    demo.terminate()
+    demo.wait(30)
+    with socket.socket() as browser:
+        expect(browser.connect_ex(address) != 0, "an agent has outlived the demo")
