@@ -17,11 +17,12 @@ namespace {
 
 constexpr std::size_t file_bytes_max = 16U << 20;
 
-std::unexpected<std::string> failed(std::string_view call, const std::string& path, int error) {
+}  // namespace
+
+std::unexpected<std::string> file_failure(std::string_view call, const std::string& path,
+                                          int error) {
   return std::unexpected(std::string(call) + " " + path + ": " + io::errno_text(error));
 }
-
-}  // namespace
 
 bool write_whole(int descriptor, std::string_view text) {
   while (!text.empty()) {
@@ -36,7 +37,7 @@ bool write_whole(int descriptor, std::string_view text) {
 
 std::expected<std::string, std::string> read_text_file(const std::string& path) {
   const io::File file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file.open()) return failed("open", path, errno);
+  if (!file.open()) return file_failure("open", path, errno);
   std::string text;
   for (;;) {
     constexpr std::size_t chunk = 64 * 1024;
@@ -46,8 +47,8 @@ std::expected<std::string, std::string> read_text_file(const std::string& path) 
     const int error = errno;
     text.resize(before + static_cast<std::size_t>(count > 0 ? count : 0));
     if (count == 0) return text;
-    if (count < 0 && error != EINTR) return failed("read", path, error);
-    if (text.size() > file_bytes_max) return failed("read", path, EFBIG);
+    if (count < 0 && error != EINTR) return file_failure("read", path, error);
+    if (text.size() > file_bytes_max) return file_failure("read", path, EFBIG);
   }
 }
 
@@ -69,12 +70,12 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
     }
     error = errno;
     if (file.open()) unlink(beside.c_str());
-    if (!file.open() && !only_in_place(error)) return failed("open", path, error);
+    if (!file.open() && !only_in_place(error)) return file_failure("open", path, error);
   }
-  if (!only_in_place(error)) return failed("write", path, error);
+  if (!only_in_place(error)) return file_failure("write", path, error);
   const io::File file(open(target.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-  if (!file.open()) return failed("open", path, errno);
-  if (!written(file)) return failed("write", path, errno);
+  if (!file.open()) return file_failure("open", path, errno);
+  if (!written(file)) return file_failure("write", path, errno);
   return {};
 }
 
@@ -106,14 +107,15 @@ int overwrite_file(const std::string& path, int source) {
 
 std::expected<ResultFile, std::string> ResultFile::open(const std::string& path) {
   io::File file(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0666));
-  if (!file.open()) return failed("open", path, errno);
+  if (!file.open()) return file_failure("open", path, errno);
   return ResultFile(path, std::move(file));
 }
 
 std::expected<void, std::string> ResultFile::write(std::string_view text) {
   // Pipes and devices have no length.
   const bool emptied = ftruncate(file_.descriptor(), 0) == 0 || errno == EINVAL;
-  if (!emptied || !write_whole(file_.descriptor(), text)) return failed("write", path_, errno);
+  if (!emptied || !write_whole(file_.descriptor(), text))
+    return file_failure("write", path_, errno);
   return {};
 }
 

@@ -9,7 +9,11 @@
 
 namespace starling::agent {
 
-// The whole file; errors as Go words them: "open PATH: no such file or directory". Bound: 16 MiB.
+// An error as Go words it: "open PATH: no such file or directory". `error` is an errno.
+std::unexpected<std::string> file_failure(std::string_view call, const std::string& path,
+                                          int error);
+
+// The whole file; errors as above. Bound: 16 MiB.
 std::expected<std::string, std::string> read_text_file(const std::string& path);
 
 // Gives the file this content. Written beside it with mode 0600 and renamed, so that a crash leaves

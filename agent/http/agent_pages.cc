@@ -24,7 +24,7 @@ using Json = nlohmann::ordered_json;
 Stats counted_then(const Counters& counters) {
   const auto text = [](std::uint64_t number) { return std::to_string(number); };
   return {{"starling",
-           {{"pings_sent", text(counters.pings_sent)},
+           {{"probes_sent", text(counters.probes_sent)},
             {"acks_received", text(counters.acks_received)},
             {"packets_in", text(counters.packets_in)},
             {"packets_out", text(counters.packets_out)},

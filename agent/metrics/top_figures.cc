@@ -76,7 +76,7 @@ TopFigures top_figures(const Stats& now, const std::optional<Stats>& before, Dur
     if (fresh < old) return 0.0;
     return static_cast<double>(fresh - old) / std::chrono::duration<double>(elapsed).count();
   };
-  top.probes = each_second("pings_sent");
+  top.probes = each_second("probes_sent");
   top.acks = each_second("acks_received");
   top.packets_in = each_second("packets_in");
   top.packets_out = each_second("packets_out");

@@ -11,8 +11,8 @@
 #include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
 #include "agent/events/script.h"
+#include "agent/events/shell.h"
 #include "agent/loop/event_loop.h"
-#include "io/errno_text.h"
 #include "io/file.h"
 
 namespace starling::agent {
@@ -22,16 +22,12 @@ constexpr mode_t new_file_mode = 0644;  // others are to read it
 
 std::optional<std::string> run_command(const std::string& command, Duration time_max) {
   if (command.empty()) return std::nullopt;
-  std::vector<std::string> environment;
-  for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
-    environment.emplace_back(*entry);
-  }
   EventLoop loop;
   ScriptLimits limits;
   limits.time_limit = time_max;
   ScriptRunner runner(loop, limits);
   ScriptResult result;
-  runner.run({.command = command, .environment = std::move(environment), .input = {}},
+  runner.run({.command = command, .environment = own_environment(), .input = {}},
              {.on_slow = {}, .on_fed = {}, .on_end = [&](ScriptResult ended) {
                 result = std::move(ended);
                 loop.stop();
@@ -42,7 +38,7 @@ std::optional<std::string> run_command(const std::string& command, Duration time
 }
 
 std::string failed(const char* call, const std::string& path) {
-  return std::string(call) + " " + path + ": " + io::errno_text(errno);
+  return file_failure(call, path, errno).error();
 }
 
 // Hidden: "include sites-enabled/*" finds every other name, and people keep their own copies there.

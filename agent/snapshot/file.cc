@@ -10,27 +10,9 @@
 
 #include "agent/base/text_file.h"
 #include "agent/snapshot/recovery.h"
-#include "io/errno_text.h"
 
 namespace starling::agent {
 namespace {
-
-std::unexpected<std::string> file_failure(std::string_view call, const std::string& path,
-                                          int error) {
-  return std::unexpected(std::string(call) + " " + path + ": " + io::errno_text(error));
-}
-
-// An errno, or 0.
-int write_all(int descriptor, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t count = write(descriptor, text.data(), text.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return errno;
-    if (count == 0) return ENOSPC;
-    text.remove_prefix(static_cast<std::size_t>(count));
-  }
-  return 0;
-}
 
 // Length of what follows the last newline, or more than a line may have.
 std::size_t unterminated_bytes(int descriptor, std::uint64_t bytes) {
@@ -76,7 +58,8 @@ std::expected<SnapshotFile, std::string> SnapshotFile::open(const std::string& g
 }
 
 SnapshotFile::Result SnapshotFile::append(std::string_view lines) {
-  if (const int error = write_all(file_.descriptor(), lines); error != 0) {
+  if (!write_whole(file_.descriptor(), lines)) {
+    const int error = errno;
     // If even this fails, the next start finds a line without its end.
     static_cast<void>(ftruncate(file_.descriptor(), static_cast<off_t>(bytes_)) == 0);
     return file_failure("write", path_, error);
@@ -109,7 +92,8 @@ SnapshotFile::Result SnapshotFile::begin_compaction() {
 }
 
 SnapshotFile::Result SnapshotFile::append_compacted(std::string_view lines) {
-  if (const int error = write_all(fresh_.descriptor(), lines); error != 0) {
+  if (!write_whole(fresh_.descriptor(), lines)) {
+    const int error = errno;
     abandon_compaction();
     return file_failure("write", fresh_path(), error);
   }

@@ -48,7 +48,7 @@ const Sample& Timeline::take(Instant now, std::span<const Snapshot> engines,
     const Counters& counters = engine.stats.counters;
     totals.packets += counters.packets_out;
     totals.bytes += counters.bytes_out;
-    totals.probes += counters.pings_sent;
+    totals.probes += counters.probes_sent;
     sample.failures += engine.sightings.failed;
     sample.false_failures += engine.sightings.false_failures;
     sample.refutations += counters.refutations;

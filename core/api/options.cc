@@ -120,9 +120,6 @@ std::optional<std::string> problem_with(const EngineOptions& options) {
   if (auto problem = at_most("answerable_queries_max", capacity.answerable_queries_max, 1u << 20)) {
     return problem;
   }
-  if (auto problem = at_most("query_answers_max", capacity.query_answers_max, 1u << 24)) {
-    return problem;
-  }
   if (capacity.streams_max < 4) return "streams_max is below 4";
   if (auto problem = at_most("streams_max", capacity.streams_max, 4096)) return problem;
   if (auto problem = at_most("streams_per_source_max", capacity.streams_per_source_max,

@@ -113,7 +113,6 @@ struct CapacityOptions {
   std::uint32_t watched_max = 4'096;
   std::uint32_t open_queries_max = 256;          // asked here, until their deadline
   std::uint32_t answerable_queries_max = 1'024;  // seen here; newer ones replace the oldest
-  std::uint32_t query_answers_max = 0;  // to all open queries, each noted; 0: see answers_max()
   std::size_t name_bytes_max = 255;
   std::size_t member_slab_bytes = 0;  // 0: derived from members_max, see slab_bytes()
   std::size_t event_slab_bytes = 4u << 20;
@@ -131,10 +130,7 @@ struct CapacityOptions {
   }
 
   // Acks and responses of every member, and once more, up to 131072.
-  std::uint32_t answers_max() const {
-    if (query_answers_max != 0) return query_answers_max;
-    return std::min<std::uint32_t>(members_max, 1u << 15) * 4;
-  }
+  std::uint32_t answers_max() const { return std::min<std::uint32_t>(members_max, 1u << 15) * 4; }
 
   // Room for all names and metadata. By default a name and metadata of an ordinary size each; a
   // table full of the largest ones takes fewer rows.

@@ -26,10 +26,6 @@ void RangeStream::mark(std::uint32_t fold_log2, std::uint32_t group) {
   }
 }
 
-void RangeStream::mark_all() {
-  marks_.fill(0xff);
-}
-
 void RangeStream::begin(Instant now, const Pace& pace, std::uint32_t rows, const SyncHeader& header,
                         SyncOutbox& out) {
   window_.clear();

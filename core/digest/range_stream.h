@@ -22,7 +22,6 @@ class RangeStream {
   // Which buckets: none, then those marked. A group is 4096 >> fold_log2 buckets.
   void clear();
   void mark(std::uint32_t fold_log2, std::uint32_t group);
-  void mark_all();
 
   struct Pace {
     Duration answer_wait{};

@@ -3,8 +3,8 @@
 //
 // The problem: everybody is to be watched by a few, without anybody dealing out who. The idea: each
 // starling looks after those that follow it, up to the third starling behind it. So every member,
-// of whatever kind, has exactly three watchers, in places that chance has chosen; who lives where
-// it lives does not count, as he would fail with it. While tables differ somebody has two or four
+// of whatever kind, has exactly three watchers, in places that chance has chosen; members at its
+// own address do not count: they would fail together. While tables differ somebody has two or four
 // of them, which does no harm. The member table lies in that order, bucket by bucket, so there is
 // nothing to maintain: once a second the rows behind our own hash are read again.
 //

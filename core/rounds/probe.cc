@@ -33,7 +33,7 @@ void send_direct(Node& node, const Hosted& member) {
                   .node = name,
                   .source = own_source(node, member),
                   .standing = own_standing(node, standing)};
-  ++node.counters.pings_sent;
+  ++node.counters.probes_sent;
   if (node.members.state(target) == MemberState::alive) {
     send_message(node, node.members.endpoint(target), ping, SIZE_MAX,
                  speaks_rumours(node.members.versions(target)));

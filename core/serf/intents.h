@@ -27,9 +27,6 @@ struct RecentIntent {
 
 class RecentIntents {
  public:
-  // Intents older than this are dropped by the reaper (protocol/serf section 8).
-  static constexpr Duration age_max = std::chrono::minutes(5);
-
   // `key`: where names go; nobody who sends intents can tell.
   RecentIntents(Arena& arena, std::uint32_t intents_max, PlaceKey key);
   static std::size_t footprint(std::uint32_t intents_max);

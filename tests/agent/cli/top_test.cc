@@ -11,7 +11,7 @@ std::string answers(int looks) {
     append(bytes, ResponseHeader{.error = "", .sequence = static_cast<std::uint64_t>(2 + i)});
     append_stats(bytes, Stats{{"agent", {{"name", "a"}}},
                               {"serf", {{"members", "3"}, {"failed", "1"}, {"left", "0"}}},
-                              {"starling", {{"pings_sent", std::to_string(100 * i)}}}});
+                              {"starling", {{"probes_sent", std::to_string(100 * i)}}}});
   }
   return bytes;
 }

@@ -18,7 +18,7 @@ Stats answer(int pings, int bytes_out) {
             {"health_score", "1"},
             {"event_queue", "3"}}},
           {"starling",
-           {{"pings_sent", std::to_string(pings)},
+           {{"probes_sent", std::to_string(pings)},
             {"bytes_out", std::to_string(bytes_out)},
             {"hosted", "4"},
             {"leaving", "1"},

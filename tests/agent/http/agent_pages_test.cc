@@ -21,7 +21,7 @@ TEST(AgentPages, SayWhoTheAgentIs) {
 TEST(AgentPages, TellRatesSinceTheReadingBefore) {
   PagesFixture f;
   struct Counting : SmallBackend {
-    void stats(StatsDone done) override { done({{"starling", {{"pings_sent", "100"}}}}); }
+    void stats(StatsDone done) override { done({{"starling", {{"probes_sent", "100"}}}}); }
   } backend;
   const AgentPages pages({.config = f.config,
                           .facts = f.facts,

@@ -11,7 +11,7 @@ Stats counted(int pings, int bytes_out) {
   return {{"agent", {{"name", "a"}}},
           {"serf", {{"members", "10"}, {"failed", "2"}, {"left", "1"}, {"health_score", "1"}}},
           {"starling",
-           {{"pings_sent", std::to_string(pings)},
+           {{"probes_sent", std::to_string(pings)},
             {"bytes_out", std::to_string(bytes_out)},
             {"hosted", "4"},
             {"leaving", "1"}}}};

@@ -24,7 +24,7 @@ class Reporting : public testing::Test {
     result_.engines.resize(3);
     for (Snapshot& engine : result_.engines) {
       engine.stats.members_alive = 37;
-      engine.stats.counters.pings_sent = 100;
+      engine.stats.counters.probes_sent = 100;
     }
     result_.timeline.take(Instant{} + std::chrono::hours(1), result_.engines, {});
     result_.agreement = agreement(result_.engines);
@@ -47,7 +47,7 @@ TEST_F(Reporting, Json) {
   EXPECT_EQ(json["acts"][1]["engine"], 2);
   EXPECT_FALSE(json["acts"][1].contains("first_report")) << "nothing was measured";
   EXPECT_EQ(json["agreement"]["alive"], 37);
-  EXPECT_EQ(json["counters"]["pings_sent"], 300);
+  EXPECT_EQ(json["counters"]["probes_sent"], 300);
   EXPECT_EQ(json["counters"].size(), counter_count);
   EXPECT_EQ(json["timeline"].size(), 1u);
 }

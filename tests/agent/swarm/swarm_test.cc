@@ -42,7 +42,7 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
   EXPECT_EQ(json["acts"][0]["false_failures"], 0);
   EXPECT_EQ(json["agreement"]["alive"], 58);
   EXPECT_EQ(json["agreement"]["failed"], 2);
-  EXPECT_GT(json["counters"]["pings_sent"], 0);
+  EXPECT_GT(json["counters"]["probes_sent"], 0);
   EXPECT_FALSE(json["timeline"].empty());
   EXPECT_EQ(json["counters"]["packets_dropped"], 0) << "all engines have the key";
 }

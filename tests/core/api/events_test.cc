@@ -33,7 +33,7 @@ TEST(Events, ArriveAsTheyWereSent) {
                             .error = {"crc", "sum", WireFault::mismatch, 4}};
   ASSERT_TRUE(writer.send(Instant{}, trace));
   events::Stats stats{.token = 3, .stats = {}};
-  stats.stats.counters.pings_sent = 12;
+  stats.stats.counters.probes_sent = 12;
   stats.stats.encrypted = true;
   ASSERT_TRUE(writer.send(Instant{}, stats));
 
@@ -60,7 +60,7 @@ TEST(Events, ArriveAsTheyWereSent) {
     } else {
       const auto& last = std::get<events::Stats>(event.what);
       EXPECT_EQ(last.token, 3u);
-      EXPECT_EQ(last.stats.counters.pings_sent, 12u);
+      EXPECT_EQ(last.stats.counters.probes_sent, 12u);
       EXPECT_TRUE(last.stats.encrypted);
     }
   });

@@ -81,7 +81,7 @@ TEST(RangeStream, MakesBothEqual) {
   Pair::fill(pair.theirs, 2000, 2500, 7);
   Pair::fill(pair.ours, 2500, 3000, 7);
   pair.stream.clear();
-  pair.stream.mark_all();
+  pair.stream.mark(0, 0);
   pair.begin(4000);
   pair.exchange();
   EXPECT_TRUE(pair.stream.done());
@@ -116,7 +116,7 @@ TEST(RangeStream, GoesOnAfterLoss) {
   Pair pair;
   Pair::fill(pair.theirs, 0, 4000);
   pair.stream.clear();
-  pair.stream.mark_all();
+  pair.stream.mark(0, 0);
   Rng rng(3);
   pair.swallow = [&] { return rng.chance(0.2); };
   pair.begin(4000);
@@ -133,7 +133,7 @@ TEST(RangeStream, GoesOnAfterLoss) {
 TEST(RangeStream, GivesUpOnSilence) {
   Pair pair;
   pair.stream.clear();
-  pair.stream.mark_all();
+  pair.stream.mark(0, 0);
   pair.begin(1'000'000);
   const std::size_t at_first = pair.to_them.size();
   EXPECT_EQ(at_first, ranges_max);

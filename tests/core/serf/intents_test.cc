@@ -39,11 +39,11 @@ TEST(RecentIntents, ExpireByWhenTheyWereLastRenewed) {
   intents.upsert(hash_name("b"), IntentKind::join, LamportTime{1}, began + seconds(1));
   intents.upsert(hash_name("a"), IntentKind::join, LamportTime{2}, began + seconds(2));
 
-  EXPECT_EQ(intents.expire(began + seconds(301), RecentIntents::age_max), 0u);
-  EXPECT_EQ(intents.expire(began + seconds(302), RecentIntents::age_max), 1u);
+  EXPECT_EQ(intents.expire(began + seconds(301), seconds(300)), 0u);
+  EXPECT_EQ(intents.expire(began + seconds(302), seconds(300)), 1u);
   EXPECT_TRUE(intents.find(hash_name("a")));
   EXPECT_FALSE(intents.find(hash_name("b")));
-  EXPECT_EQ(intents.expire(began + seconds(303), RecentIntents::age_max), 1u);
+  EXPECT_EQ(intents.expire(began + seconds(303), seconds(300)), 1u);
   EXPECT_EQ(intents.size(), 0u);
 }
 
