@@ -4,6 +4,7 @@
 
 #include "sim/bounds.h"
 #include "sim/convergence.h"
+#include "sim/ordered_talk.h"
 
 namespace starling::sim {
 
@@ -71,6 +72,10 @@ class Run {
         questions_(world_, Random(seed).fork("answers")) {
     result_.seed = seed;
     result_.cluster = describe(world_.options());
+    if (options.everything || Random(seed).fork("with order").chance(0.3)) {
+      ordered_.emplace(world_, Random(seed).fork("ordered"));
+      result_.cluster += ", ordered events";
+    }
   }
 
   RunResult go() {
@@ -127,6 +132,7 @@ class Run {
                                options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
     Chaos chaos(world_, questions_, std::move(plan));
+    if (ordered_) ordered_->talk_for(length);
     world_.run_until(world_.now() + length + milliseconds(1));
     chaos.calm();
     const Instant calm = world_.now();
@@ -145,6 +151,7 @@ class Run {
     result_.converged_after = world_.now() - calm;
     old_views_end();
     chaos_events_arrive(chaos);
+    if (ordered_) ordered_->expect_all();
   }
 
   // A state that was under way when all agreed may be older than that. Where gossip has missed the
@@ -301,6 +308,7 @@ class Run {
   RunResult result_;
   World world_;
   Questions questions_;
+  std::optional<OrderedTalk> ordered_;
   NodeId left_{};
 };
 

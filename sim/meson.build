@@ -12,6 +12,7 @@ sim_sources = files(
   'key_rotation.cc',
   'links.cc',
   'network.cc',
+  'ordered_talk.cc',
   'owner_checker.cc',
   'probe.cc',
   'process.cc',
@@ -35,8 +36,8 @@ sim_sources = files(
   'lab/wire_sizes.cc',
 )
 sim_lib = static_library('starling_sim_parts', sim_sources, include_directories: root,
-  dependencies: [core], override_options: simulated_options)
-sim = declare_dependency(link_with: sim_lib, include_directories: root, dependencies: [core])
+  dependencies: [core, order], override_options: simulated_options)
+sim = declare_dependency(link_with: sim_lib, include_directories: root, dependencies: [core, order])
 
 # Not a part of starling itself: the program behind scripts/sim.
 starling_sim = executable('starling_sim', 'main.cc', dependencies: [sim])

@@ -51,6 +51,7 @@ constexpr std::array<std::string_view, count_kinds> names = {
     "member_updates",
     "member_reaps",
     "user_events",
+    "ordered_events",
     "queries_asked",
     "queries_heard",
     "query_acks",

@@ -60,6 +60,7 @@ enum class Count : std::uint8_t {
   member_updates,
   member_reaps,
   user_events,
+  ordered_events,  // told in their places
   queries_asked,
   queries_heard,
   query_acks,

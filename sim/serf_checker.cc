@@ -104,6 +104,7 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
   if (!sent_.contains({name, payload})) {
     violations_.add(Rule::foreign_event, now, observer, name);
   }
+  if (event.repeated) return;  // with the stamp that it lacked, and marked so
   if (++delivered_[index_of(observer)][{name, payload, event.time}] > 1) {
     violations_.add(Rule::event_twice, now, observer,
                     name + " at " + std::to_string(to_number(event.time)));

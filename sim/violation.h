@@ -33,6 +33,7 @@ enum class Rule : std::uint8_t {
   event_twice,        // a user event delivered a second time to one process
   foreign_event,      // a user event that nobody sent
   event_lost,         // a user event that a running node never got
+  out_of_order,       // an ordered event before one that it must follow
   foreign_query,      // a query that nobody asked, or not of those who report it
   query_twice,        // a query handed to the owner of one process a second time
   query_lost,         // a query in the quiet that nobody heard but the one who asked

@@ -263,9 +263,10 @@ bool World::set_meta(NodeId node) {
 }
 
 bool World::send_user_event(NodeId node, std::string_view name, std::string_view payload,
-                            StopRule gossip) {
+                            StopRule gossip, Bytes stamp) {
   if (!command(node,
-               commands::UserEvent{.name = name, .payload = as_bytes(payload), .gossip = gossip})) {
+               commands::UserEvent{
+                   .name = name, .payload = as_bytes(payload), .gossip = gossip, .stamp = stamp})) {
     return false;
   }
   trace_.note(now_,
@@ -393,6 +394,7 @@ void World::on_event(NodeId from, const Event& event) {
     life.incarnation = std::max(life.incarnation, stats->stats.incarnation_max);
   }
   if (hook_) hook_(now_, from, event);
+  for (const EventHook& listener : listeners_) listener(now_, from, event);
   const std::vector<Violation>& kept = checkers_.violations().kept();
   for (std::size_t i = before; i < kept.size(); ++i) {
     trace_.note(now_, "VIOLATION " + std::string(to_text(kept[i].rule)) + " at " +

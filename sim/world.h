@@ -97,7 +97,7 @@ class World : private HostOutlet {
   bool force_leave(NodeId node, NodeId other);
   bool set_meta(NodeId node);  // to a metadata that it never had
   bool send_user_event(NodeId node, std::string_view name, std::string_view payload,
-                       StopRule gossip = {});
+                       StopRule gossip = {}, Bytes stamp = {});
   bool command(NodeId node, const commands::Any& what);  // see last_token()
   std::uint64_t last_token() const { return tokens_; }
 
@@ -123,6 +123,8 @@ class World : private HostOutlet {
   Report& report() { return report_; }
   Trace& trace() { return trace_; }
   void set_event_hook(EventHook hook) { hook_ = std::move(hook); }
+  // Beside that hook, and for as long as the world runs.
+  void add_listener(EventHook listener) { listeners_.push_back(std::move(listener)); }
   // Sees each datagram when it is sent, also those that get lost.
   void set_packet_hook(PacketHook hook) { packet_hook_ = std::move(hook); }
   // Grows whenever a node may have changed its view of another: a cheap way to see that none has.
@@ -187,6 +189,7 @@ class World : private HostOutlet {
   Trace trace_;
   std::vector<std::unique_ptr<Host>> hosts_;
   EventHook hook_;
+  std::vector<EventHook> listeners_;
   PacketHook packet_hook_;
   std::uint64_t order_ = 0;
   std::uint64_t tokens_ = 0;

@@ -319,18 +319,18 @@ std::uint32_t recent_events_sum(const Node& node) {
 }
 
 void note_events_of(Node& node, Instant now, const Endpoint& peer, std::uint32_t sum) {
+  // Our join has failed, and others have come to us: no state will say where the past ends.
+  if (node.id == front_lane && !node.options.swim.streams && !knows_past(node) &&
+      may_answer(node)) {
+    return ask_for_clocks(node, peer);
+  }
   if (sum == recent_events_sum(node)) return;
   if (node.id != front_lane) {
     post(node, front_lane, mails::EventsOf{.peer = peer, .sum = sum});
     return;
   }
   // The next ping does as well.
-  if (node.overrun() || !may_answer(node)) return;
-  if (!knows_past(node)) {
-    // Our join has failed, and others have come to us: no state will say where the past ends.
-    if (!node.options.swim.streams) ask_for_clocks(node, peer);
-    return;
-  }
+  if (node.overrun() || !may_answer(node) || !knows_past(node)) return;
   EventLists& lists = node.event_lists;
   const std::uint32_t pair = sum * 0x9e37'79b1 + node.events.digest();
   std::uint32_t& tried = lists.tried[pair % EventLists::tried_max];

@@ -353,6 +353,8 @@ bool take_clocks_of_join(Node& node, Instant now, SyncCookie cookie, const Rumou
   });
   if (question == sync.asks.end()) return false;
   take_clocks(node, now, clocks, question->dial);
+  // For the joins that are under way the past has ended now. What comes from here on is news.
+  for (SyncState::Ask& each : sync.asks) each.dial.ignore_old = false;
   if (sync.exchange.running() || sync.waiting) {
     // One exchange at a time: this join begins anew in a moment.
     question->standing.reset();

@@ -355,10 +355,7 @@ TEST_F(Cluster, WhoJoinsThroughALatecomerIsHeardAndNotToldThePast) {
 TEST_F(Cluster, TheFirstMemberWhoseOwnJoinFailedMissesNothing) {
   Program& a = start("a", 1);
   join(a, 9);
-  for (int i = 0; i < 600; ++i) {
-    starling_send(a.member, "old", &i, sizeof i);
-    run(5);
-  }
+  run(3000);
   ASSERT_EQ(names(a, STARLING_JOIN_FAILED).size(), 1u);
   Program& b = start("b", 2);
   join(b, 1);
@@ -369,6 +366,23 @@ TEST_F(Cluster, TheFirstMemberWhoseOwnJoinFailedMissesNothing) {
   a.reached = true;
   run(5000);
   EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("missed by gossip"));
+}
+
+TEST_F(Cluster, ASecondSeedTakesNoEventAwayThatWasSentAfterTheJoin) {
+  Program& a = start("a", 1);
+  join(start("b", 2), 1);
+  run(3000);
+  Program& c = start("c", 3);
+  join(c, 1);
+  join(c, 2);
+  run(20);
+  ASSERT_FALSE(names(c, STARLING_JOINED).empty());
+  c.reached = false;
+  starling_send(a.member, "missed by gossip", nullptr, 0);
+  run(200);
+  c.reached = true;
+  run(5000);
+  EXPECT_TRUE(names(c, STARLING_USER_EVENT).contains("missed by gossip"));
 }
 
 TEST_F(Cluster, AnEventLongerThanSerfsLongestIsNotTold) {
