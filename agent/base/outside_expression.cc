@@ -13,22 +13,38 @@ namespace {
 // What RE2 takes for the program and its states.
 constexpr std::size_t instruction_bytes = 16;
 
+// Whether a group of flags such as (?i) or (?si: makes letters of both cases equal.
+bool may_fold(std::string_view text) {
+  for (auto at = text.find("(?"); at != text.npos; at = text.find("(?", at + 1)) {
+    const std::string_view rest = text.substr(at + 2);
+    if (rest.substr(0, rest.find_first_not_of("imsU-")).contains('i')) return true;
+  }
+  return false;
+}
+
+// The greater number of "{2,5}" or "{2}", which `text` begins with; 0 where that is no repetition.
+std::size_t repeats_at(std::string_view text) {
+  constexpr std::size_t repeats_max = 1'000;  // RE2 refuses more
+  const char* const end = text.data() + text.size();
+  std::size_t least = 0, most = 0;
+  const char* const behind = std::from_chars(text.data() + 1, end, least).ptr;
+  if (behind != end && *behind == ',') std::from_chars(behind + 1, end, most);
+  return std::min(std::max(least, most), repeats_max);
+}
+
 // An estimate from above of what RE2 does before it knows the size of the program, in about
 // microseconds. What only looks like one of these things counts as well.
 std::size_t work_of(std::string_view text) {
   constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
-  constexpr std::size_t repeats_max = 1'000;  // RE2 refuses more
-  const bool may_fold = text.contains("(?");
+  const bool folds = may_fold(text);
+  bool classes = false;  // where one ends is not looked for
   std::size_t work = any + text.size();
   for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(1)) {
     if (rest.starts_with("\\p") || rest.starts_with("\\P")) work += unicode_class;
-    if (rest.front() == '-' && may_fold) work += folded_range;
+    classes |= rest.front() == '[';
+    if (rest.front() == '-' && classes && folds) work += folded_range;
     if (rest.front() == '?') work += option;
-    if (rest.front() == '{' || rest.front() == ',') {
-      std::size_t repeats = 0;
-      std::from_chars(rest.data() + 1, rest.data() + rest.size(), repeats);
-      work += std::min(repeats, repeats_max);
-    }
+    if (rest.front() == '{') work += repeats_at(rest);
   }
   return work;
 }

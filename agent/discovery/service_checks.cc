@@ -131,11 +131,12 @@ void ServiceChecks::hear_tags(const Tags& tags) {
   bool wrong = false;
   for (auto& [name, told] : services_) {
     const auto tag = tags.find(service_key(told.service));
-    if (tag == tags.end() || told.up || told.told_up != false) continue;
+    if (tag == tags.end() || told.told_up != false) continue;
     const auto said = service_of(tag->first, tag->second);
     if (!said || !said->up) continue;
-    log_.told("service-check").warn("agent: Service {} stays down: its check fails", name);
     told.told_up = true;
+    if (told.up) continue;
+    log_.told("service-check").warn("agent: Service {} stays down: its check fails", name);
     wrong = true;
   }
   if (wrong) tell();
@@ -173,7 +174,11 @@ void ServiceChecks::on_refusal(const TagsRequest& change) {
     const std::string key = service_key(told.service);
     if (!change.tags.contains(key)) continue;
     told.told_up.reset();
-    if (!told.up) out.delete_tags.push_back(key);
+    if (told.up) {
+      out.tags[key] = service_value(told.service, true);
+    } else {
+      out.delete_tags.push_back(key);
+    }
   }
   if (!out.delete_tags.empty()) change_tags_(out, [](const std::string&) {});
   tell_soon();

@@ -11,6 +11,8 @@
 #include <cctype>
 #include <cerrno>
 #include <cstring>
+#include <mutex>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -25,6 +27,17 @@ constexpr int orphans_at_once = 1024;
 // How often a child is looked at where the system cannot say when it ends.
 constexpr Duration look_interval = std::chrono::milliseconds(20);
 
+// Children are the process's, whichever runner on whichever thread has started them: who adopts
+// orphans must not take away the status that another one waits for.
+struct AwaitedChildren {
+  std::mutex lock;  // held from before a start until the number is noted
+  std::multiset<pid_t> pids;
+};
+AwaitedChildren& awaited_children() {
+  static AwaitedChildren all;
+  return all;
+}
+
 }  // namespace
 
 // One script, from its start until its shell has ended and nobody holds its output open.
@@ -37,6 +50,7 @@ class ScriptRunner::Run {
         script_(std::move(script)),
         callbacks_(std::move(callbacks)) {}
   ~Run() {
+    if (!ended_) await_no_more();
     for (const EventLoop::TimerId timer : {slow_, deadline_, linger_, look_}) loop_.cancel(timer);
     for (io::File* file : {&input_, &output_, &end_}) close(*file);
   }
@@ -45,7 +59,10 @@ class ScriptRunner::Run {
 
   void start() {
     started_at_ = EventLoop::now();
+    std::unique_lock starting(awaited_children().lock);
     auto process = start_shell(script_.command, script_.environment);
+    if (process) awaited_children().pids.insert(process->pid);
+    starting.unlock();
     if (!process) {
       result_.status = process.error();
       ended_ = true;
@@ -100,6 +117,7 @@ class ScriptRunner::Run {
     if (pressed_ > 0) ::kill(-pid_, SIGKILL);  // what the shell started and left behind
     int status = 0;
     const bool reaped = ::waitpid(pid_, &status, WNOHANG) == pid_;
+    await_no_more();
     ended_ = true;
     loop_.cancel(look_);
     close(end_);
@@ -115,6 +133,11 @@ class ScriptRunner::Run {
   void close(io::File& file) {
     if (file.open()) loop_.forget(file.descriptor());
     file.close();
+  }
+
+  void await_no_more() {
+    const std::lock_guard held(awaited_children().lock);
+    awaited_children().pids.extract(pid_);
   }
 
   void look_later() {
@@ -254,9 +277,11 @@ void ScriptRunner::reap_orphans() {
         runs_, [&](const auto& run) { return run->pid() == info.si_pid && !run->ended(); });
     if (own != runs_.end()) {
       (*own)->look_for_end();
-    } else {
-      ::waitpid(info.si_pid, nullptr, WNOHANG);
+      continue;
     }
+    const std::lock_guard held(awaited_children().lock);
+    if (awaited_children().pids.contains(info.si_pid)) return;  // the others wait for the next look
+    ::waitpid(info.si_pid, nullptr, WNOHANG);
   }
 }
 

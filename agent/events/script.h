@@ -76,7 +76,7 @@ class ScriptRunner {
   void run(Script script, Callbacks callbacks);
 
   // From now on ends every child of this process that nobody waits for, so that none stays as a
-  // zombie: the duty of process 1, to whom orphans are given. Only where nobody else has children.
+  // zombie: the duty of process 1, to whom orphans are given. Those of other runners are left.
   void adopt_orphans();
 
  private:

@@ -167,6 +167,16 @@ def tags_survive_reload(stage):
     for viewer in (one, two):
         stage.wait(f"{viewer.name} sees the tags", lambda: (viewer.members()["one"]["tags"] == wanted, viewer.members()["one"]), 15)
 
+    # Tags that do not fit are refused, and come with the next reload when there is room.
+    one.do("tags", "-set", "filling=" + "x" * 400)
+    settings["tags"]["rack"] = "r" * 200
+    (one.folder / "config.json").write_text(json.dumps(settings))
+    one.signal(signal.SIGHUP)
+    one.expect_logged("Failed to update tags")
+    one.do("tags", "-delete", "filling")
+    one.signal(signal.SIGHUP)
+    stage.wait("the refused tag comes", lambda: ("rack" in one.members()["one"]["tags"], one.members()["one"]), 15)
+
 
 def children_of(pid):
     """(pid, state) of each."""

@@ -38,6 +38,13 @@ TEST(OutsideExpression, RefusesWhatTakesLongToReadWithoutReadingIt) {
   }
 }
 
+TEST(OutsideExpression, TakesListsOfPortsAndOfNames) {
+  EXPECT_TRUE(compiled("8080,8081,8443,9090,9100,9200"));
+  std::string names = "(?i)(?:x";
+  for (int i = 0; i < 100; ++i) names += "|ip-10-0-1-" + std::to_string(i);
+  EXPECT_TRUE(compiled(names + ")"));
+}
+
 TEST(OutsideExpression, ThoseOfARequestShareTheBudget) {
   for (const char* const text : {"", "a{999}", R"(\pL)"}) {
     ExpressionBudget budget(4'096);

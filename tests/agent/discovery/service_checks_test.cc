@@ -145,6 +145,19 @@ TEST_F(ServiceChecksTest, NobodyPutsBackWhatFailsItsCheck) {
   EXPECT_EQ(tags["svc.web"], "80 down");
 }
 
+// The check passes for a moment, too short to be told, and a deployment puts the service back.
+TEST_F(ServiceChecksTest, WhatWasPutBackByHandIsTakenOutAgain) {
+  const auto checks = make(2s);
+  checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
+  checks->hear_tags({{"svc.web", "80"}});
+  checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
+  EXPECT_TRUE(comes([&] { return checks->is_up("web"); }));
+  tags["svc.web"] = "80";
+  checks->hear_tags(tags);
+  checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
+}
+
 // Whatever a check says, the cluster hears of it once in that time.
 TEST_F(ServiceChecksTest, AFlappingCheckChangesTagsSeldom) {
   const auto checks = make(10min);

@@ -306,6 +306,18 @@ TEST_F(ScriptTest, AdoptsOrphansAndLeavesItsOwnChildrenTheirStatus) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
+TEST_F(ScriptTest, TakesNoChildOfAnotherRunnerForAnOrphan) {
+  EventLoop loop, other_loop;
+  ScriptRunner adopter(loop, quick()), other(other_loop, quick());
+  adopter.adopt_orphans();
+  std::optional<int> status;
+  other.run({"exit 7", environment_, ""},
+            {.on_end = [&](const ScriptResult& result) { status = result.status; }});
+  run_on(loop, adopter, "sleep 1.3");
+  EXPECT_TRUE(turn_until(other_loop, [&] { return status.has_value(); }));
+  EXPECT_EQ(status, 7);
+}
+
 TEST_F(ScriptTest, RunsSideBySide) {
   EventLoop loop;
   ScriptRunner runner(loop, quick());
