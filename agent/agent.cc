@@ -458,13 +458,9 @@ void Agent::take_over(const Config& fresh) {
   }
   router_->set_handlers(config_.event_handlers);
   // A tags file holds what RPC clients have set; it stays, where Serf would wipe it.
-  Tags in_force = std::exchange(tags_before_refusal_, std::nullopt).value_or(own_tags(before));
-  const Tags tags = reloaded_tags(service_->tags(), in_force, own_tags(config_));
-  if (tags == service_->tags()) return;
-  service_->set_tags(tags, [this](const std::string& error) {
+  service_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {
     if (!error.empty()) say("Failed to update tags: " + error);
   });
-  if (tags != service_->tags()) tags_before_refusal_ = std::move(in_force);
 }
 
 void Agent::stop_with(int status) {

@@ -6,7 +6,6 @@
 
 #include <expected>
 #include <memory>
-#include <optional>
 #include <ostream>
 #include <string>
 #include <string_view>
@@ -113,9 +112,6 @@ class Agent {
 
   bool leaving_for_signal_ = false;
   bool leave_refused_ = false;  // to the signal, since a client had made us leave already
-  // The configured tags that are in force, while those of a reload were refused: the next tries
-  // again.
-  std::optional<Tags> tags_before_refusal_;
   bool stopping_ = false;
   int status_ = 0;
 };

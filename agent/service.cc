@@ -9,6 +9,7 @@
 #include "agent/base/version.h"
 #include "agent/cluster/command_error.h"
 #include "agent/cluster/event_trace.h"
+#include "agent/config/changes.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/services.h"
 #include "agent/config/tags_file.h"
@@ -201,6 +202,16 @@ Tags Service::tags_for_file(Tags tags) const {
 void Service::set_tags(Tags tags, Done done) {
   auto meta = metadata_of(tags, static_cast<std::uint8_t>(parts_.config.protocol));
   if (!meta) return done(meta.error());
+  // A check must be able to take its service out at any time.
+  Tags longest = tags;
+  for (const auto& [key, value] : service_tags(parts_.config.services)) {
+    const auto tag = longest.find(key);
+    if (tag != longest.end() && tag->second.size() < value.size()) tag->second = value;
+  }
+  if (const auto room = metadata_of(longest, static_cast<std::uint8_t>(parts_.config.protocol));
+      !room) {
+    return done(room.error() + " when services are down");
+  }
   // Not for what checks change: others must hear of it on a full disk, too.
   const Tags kept = tags_for_file(tags);
   const bool to_keep = tags == tags_ || kept != tags_for_file(tags_);
@@ -215,6 +226,14 @@ void Service::set_tags(Tags tags, Done done) {
   parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timeout waiting for update broadcast"));
   });
+}
+
+void Service::reload_tags(Tags before, const Tags& now, Done done) {
+  if (tags_before_refusal_) before = *std::exchange(tags_before_refusal_, std::nullopt);
+  const Tags wanted = reloaded_tags(tags_, before, now);
+  if (wanted == tags_) return done("");
+  set_tags(wanted, std::move(done));
+  if (wanted != tags_) tags_before_refusal_ = std::move(before);
 }
 
 void Service::host_member(const HostMemberRequest& request, Done done) {

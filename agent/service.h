@@ -9,6 +9,7 @@
 #include <expected>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,6 +60,9 @@ class Service : public Backend {
   void leave_cluster(Done done);
   bool left() const { return left_; }
   void set_tags(Tags tags, Done done);
+  // The configured tags were `before`, and are `now`; what clients have set stays. What is refused
+  // is tried again the next time.
+  void reload_tags(Tags before, const Tags& now, Done done);
   const Tags& tags() const { return tags_; }
   std::size_t hosted() const { return hosting_.size(); }  // besides the agent's own member
   QueryDesk& desk() { return desk_; }
@@ -112,6 +116,7 @@ class Service : public Backend {
   KeyManager keys_;
   Hosting hosting_;
   Tags tags_;
+  std::optional<Tags> tags_before_refusal_;  // the configured ones that are still in force
   const std::vector<EventScript> scripts_;
   bool left_ = false;
 };

@@ -23,6 +23,7 @@
 #include <cstdlib>
 #include <vector>
 
+#include "core/base/place.h"
 #include "core/engine/engine.h"
 #include "io/dpdk/mbuf_burst.h"
 #include "wire/messages.h"
@@ -141,18 +142,23 @@ class Application {
   }
   void send(std::size_t filled) {
     std::array<rte_mbuf*, 2 * Lane::blanks_wanted> mbufs;
-    for (std::size_t i = 0; i < filled; ++i) {
-      mbufs[i] = io::finish_datagram(blanks_[i], {.source_mac = mac_,
-                                                  .source = own.address,
-                                                  .destination = blanks_[i].to.address,
-                                                  .source_port = own.port,
-                                                  .destination_port = blanks_[i].to.port});
+    std::uint16_t count = 0;
+    for (const TxPacket& packet : std::span(blanks_).first(filled)) {
+      // Anybody can ask for an answer at an IPv6 address, and this device has none.
+      const IpAddress to = unmapped(packet.to.address);
+      if (to.bytes().size() != own.address.bytes().size()) {
+        rte_pktmbuf_free(io::mbuf_of(packet.cookie));
+        continue;
+      }
+      mbufs[count++] = io::finish_datagram(packet, {.source_mac = mac_,
+                                                    .source = own.address,
+                                                    .destination = to,
+                                                    .source_port = own.port,
+                                                    .destination_port = packet.to.port});
     }
-    const std::uint16_t sent =
-        rte_eth_tx_burst(device_, 0, mbufs.data(), static_cast<std::uint16_t>(filled));
-    if (sent < filled) {
-      rte_pktmbuf_free_bulk(mbufs.data() + sent, static_cast<unsigned>(filled - sent));
-    }
+    const std::uint16_t sent = rte_eth_tx_burst(device_, 0, mbufs.data(), count);
+    if (sent < count)
+      rte_pktmbuf_free_bulk(mbufs.data() + sent, static_cast<unsigned>(count - sent));
     std::shift_left(blanks_.begin(), blanks_.begin() + static_cast<std::ptrdiff_t>(lent_),
                     static_cast<std::ptrdiff_t>(filled));
     lent_ -= filled;

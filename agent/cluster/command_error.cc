@@ -20,4 +20,8 @@ std::string command_error(const events::Done& answer, std::string_view on_timeou
   return std::string(to_text(answer.result));
 }
 
+bool is_broadcast_timeout(std::string_view error) {
+  return error.starts_with("timeout ") || error.starts_with("timed out ");
+}
+
 }  // namespace starling::agent

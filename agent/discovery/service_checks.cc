@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/cluster/command_error.h"
 #include "agent/events/shell.h"
 #include "agent/members/service_tag.h"
 
@@ -163,25 +164,12 @@ void ServiceChecks::tell() {
   change_tags_(change, [this, here = std::weak_ptr(here_), change](const std::string& error) {
     if (error.empty() || here.expired()) return;
     log_.refused("service-tags").err("agent: others do not learn of services: {}", error);
-    on_refusal(change);
-  });
-}
-
-// The word "down" may not have fitted among the tags. No tag at all always does.
-void ServiceChecks::on_refusal(const TagsRequest& change) {
-  TagsRequest out;
-  for (auto& [name, told] : services_) {
-    const std::string key = service_key(told.service);
-    if (!change.tags.contains(key)) continue;
-    told.told_up.reset();
-    if (told.up) {
-      out.tags[key] = service_value(told.service, true);
-    } else {
-      out.delete_tags.push_back(key);
+    if (is_broadcast_timeout(error)) return;
+    for (auto& [name, told] : services_) {
+      if (change.tags.contains(service_key(told.service))) told.told_up.reset();
     }
-  }
-  if (!out.delete_tags.empty()) change_tags_(out, [](const std::string&) {});
-  tell_soon();
+    tell_soon();
+  });
 }
 
 }  // namespace starling::agent

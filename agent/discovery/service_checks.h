@@ -83,7 +83,6 @@ class ServiceChecks {
   void on_change(const ServiceSpec& service, bool up, const std::string& text);
   void tell_soon();
   void tell();
-  void on_refusal(const TagsRequest& change);
 
   EventLoop& loop_;
   Log& log_;

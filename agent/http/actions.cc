@@ -10,6 +10,7 @@
 
 #include "agent/base/durations.h"
 #include "agent/base/go_text.h"
+#include "agent/cluster/command_error.h"
 #include "agent/http/member_json.h"
 
 namespace starling::agent {
@@ -93,8 +94,7 @@ class Fields {
 
 HttpAnswer refusal(const std::string& error) {
   // Errors hold names of hosts and members, so the word alone says nothing.
-  const bool late = error.starts_with("timeout ") || error.starts_with("timed out ") ||
-                    error.contains(": i/o timeout");
+  const bool late = is_broadcast_timeout(error) || error.contains(": i/o timeout");
   return http_error(late ? 504 : 409, error);
 }
 

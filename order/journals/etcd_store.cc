@@ -50,6 +50,9 @@ std::string writer_in(const Json& answer) {
 }
 
 // Its value is the nonce and the member's name.
+std::string value_of_writer(const EtcdStore::Options& options) {
+  return to_base64(sixteen_digits(options.nonce) + " " + options.writer);
+}
 std::string name_of_writer(const std::string& value) {
   const std::vector<std::byte> bytes = from_base64(value);
   const std::string_view text = as_text(bytes);
@@ -67,7 +70,7 @@ EtcdStore::EtcdStore(Options options)
     : options_(std::move(options)),
       prefix_("/starling/" + options_.group + "/"),
       writer_key_(to_base64(prefix_ + "writer")),
-      writer_value_(to_base64(sixteen_digits(options_.nonce) + " " + options_.writer)),
+      writer_value_(value_of_writer(options_)),
       client_(options_.servers) {}
 
 EtcdStore::~EtcdStore() {
@@ -90,11 +93,13 @@ std::string EtcdStore::batch_key(Mark first) const {
 
 // ---- the writer ---------------------------------------------------------------------------------
 
+EtcdStore::Json EtcdStore::writer_is(const std::string& value) const {
+  return {{"key", writer_key_}, {"target", "VALUE"}, {"result", "EQUAL"}, {"value", value}};
+}
+
 EtcdStore::Answer EtcdStore::if_writer(Json then, Duration at_most) {
-  const Json mine = {
-      {"key", writer_key_}, {"target", "VALUE"}, {"result", "EQUAL"}, {"value", writer_value_}};
-  Answer answer =
-      client_.call("/v3/kv/txn", transaction(mine, std::move(then), writer_key_), at_most);
+  Answer answer = client_.call(
+      "/v3/kv/txn", transaction(writer_is(writer_value_), std::move(then), writer_key_), at_most);
   if (answer) revision_ = std::max(revision_, number_at(member_at(*answer, "header"), "revision"));
   return answer;
 }
@@ -137,6 +142,13 @@ std::expected<std::string, std::string> EtcdStore::take_over() {
   if (!answer) return std::unexpected(answer.error().text);
   if (succeeded(*answer)) return std::string();
   const std::string value = writer_in(*answer);
+  if (value == former_value_ && !value.empty()) {
+    const auto replaced = client_.call(
+        "/v3/kv/txn", transaction(writer_is(former_value_), Json::array({put}), writer_key_));
+    if (!replaced) return std::unexpected(replaced.error().text);
+    if (!succeeded(*replaced)) return std::unexpected("the writer has changed just now");
+    return std::string();
+  }
   // An earlier attempt has succeeded, and its answer was lost.
   if (value == writer_value_) return std::string();
   const std::string name = name_of_writer(value);
@@ -262,6 +274,11 @@ Store::Appended EtcdStore::append(const Journal::Batch& batch) {
   const Answer answer = repeat_if_writer(then);
   if (!answer) {
     const bool full = answer.error().code == EtcdClient::resource_exhausted;
+    if (!full) {
+      // It may still wait in a server. Once open() has read what is there, it must not count.
+      ++options_.nonce;
+      former_value_ = std::exchange(writer_value_, value_of_writer(options_));
+    }
     return {.result = full ? Journal::Result::full : Journal::Result::failed,
             .why = answer.error().text};
   }
@@ -279,13 +296,16 @@ Store::Appended EtcdStore::append(const Journal::Batch& batch) {
   return {.result = Journal::Result::durable};
 }
 
-// etcd keeps old versions of all keys until it is told not to.
+// etcd keeps old versions of all keys until it is told not to. That holds for the keys of others,
+// too, whose watches and paged reads need a moment of history: it keeps the last interval.
 void EtcdStore::compact() {
   const Instant now = io::MonotonicClock::now();
   if (now < compact_next_ || revision_ == 0) return;
   compact_next_ = now + compact_interval;
+  const std::uint64_t old = std::exchange(revision_to_compact_, revision_);
+  if (old == 0) return;
   // A failure is of no account: the next one does the same.
-  static_cast<void>(client_.call("/v3/kv/compaction", {{"revision", std::to_string(revision_)}}));
+  static_cast<void>(client_.call("/v3/kv/compaction", {{"revision", std::to_string(old)}}));
 }
 
 }  // namespace starling::order

@@ -56,6 +56,7 @@ class EtcdStore final : public Store {
   using Answer = std::expected<Json, EtcdClient::Error>;
 
   std::string batch_key(Mark first) const;
+  Json writer_is(const std::string& value) const;  // a condition
   // If the writer is still this one, does `then`; otherwise the answer says who is.
   Answer if_writer(Json then, Duration at_most);
   Answer repeat_if_writer(const Json& then);
@@ -70,11 +71,12 @@ class EtcdStore final : public Store {
   std::string prefix_;      // of all keys
   std::string writer_key_;  // base64, as the following
   std::string writer_value_;
+  std::string former_value_;  // ours before an append that nobody answered
   EtcdClient client_;
   std::string lease_;  // its number; empty: none
   Instant lease_ends_{};
   Instant compact_next_{};
-  std::uint64_t revision_ = 0;
+  std::uint64_t revision_ = 0, revision_to_compact_ = 0;
   std::deque<Kept> kept_;
   std::size_t kept_bytes_ = 0;
 };

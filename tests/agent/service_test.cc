@@ -24,6 +24,18 @@ TEST(Service, ChangesTagsOneByOne) {
   EXPECT_EQ(f.service.tags(), (Tags{{"x", "1"}}));
 }
 
+TEST(Service, KeepsRoomAmongTheTagsForAServiceThatGoesDown) {
+  ServiceFixture f("a");
+  f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
+  const auto set = [&](const std::string& key, const std::string& value) {
+    return f.answer(&Backend::change_tags, TagsRequest{.tags = {{key, value}}, .delete_tags = {}});
+  };
+  ASSERT_EQ(set("svc.web", "80"), "");
+  std::string most(512, 'x');
+  while (!set("filling", most).empty()) most.pop_back();
+  EXPECT_EQ(set("svc.web", "80 down"), "");
+}
+
 // Others must not send requests to a service that is down because a disk is full.
 TEST(Service, TellsWhatChecksSayWhereNoFileCanBeWritten) {
   ServiceFixture f("a");

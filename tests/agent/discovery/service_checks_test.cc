@@ -125,13 +125,13 @@ TEST_F(ServiceChecksTest, AReloadLosesNoAnswer) {
   std::remove(asked.c_str());
 }
 
-TEST_F(ServiceChecksTest, WhatIsDownIsOutThoughTheWordDoesNotFit) {
+TEST_F(ServiceChecksTest, WhatIsRefusedIsToldAgain) {
   const auto checks = make(1ms);
   checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
   full = true;
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
-  EXPECT_TRUE(comes([&] { return tags.empty(); }));
+  EXPECT_TRUE(comes([&] { return changes >= 2; }));
   full = false;
   EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
 }

@@ -201,6 +201,30 @@ TEST_F(EtcdStores, DropWhatNobodyNeeds) {
 }
 
 // etcd's leader is killed under load, and comes back: nothing that was acknowledged is missing.
+// It may wait in a server that stands still, and would be written when nobody expects it any more.
+TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatNobodyAnswered) {
+  EtcdStore::Options impatient = options("n1");
+  impatient.give_up = 100ms;
+  const auto writer = [&] {
+    EtcdClient client(cluster->urls());
+    const nlohmann::json key = {{"key", to_base64("/starling/" + impatient.group + "/writer")}};
+    for (int tries = 0; tries < 30; ++tries) {
+      if (const auto found = client.call("/v3/kv/range", key))
+        return found->at("kvs")[0].at("value");
+    }
+    return nlohmann::json();
+  };
+  EtcdStore store(impatient);
+  ASSERT_TRUE(open(store).open);
+  const nlohmann::json before = writer();
+  for (std::size_t server = 0; server < 3; ++server) cluster->kill(server);
+  EXPECT_EQ(store.append(batch_number(1)).result, Result::failed);
+  for (std::size_t server = 0; server < 3; ++server) cluster->start(server);
+  const Store::Opened opened = open_or_hear_who_writes(store);
+  ASSERT_TRUE(opened.open) << opened.writer;
+  EXPECT_NE(writer(), before) << "the condition of that append holds no more";
+}
+
 TEST_F(EtcdStores, OutliveALeader) {
   EtcdStore store(options("n1"));
   ASSERT_TRUE(open(store).open);
