@@ -441,14 +441,20 @@ void Inbox::tell_by_time(Topic& topic, const std::pair<Mark, std::string>& up_to
 
 // ---- what others want to know -------------------------------------------------------------------
 
-// What was delivered longer ago than anybody waits holds nobody up.
+// What is older than anybody waits may still be missing behind a partition, so it is named as well.
+// But it must not keep an event from being sent: the newest of it fill up a short list.
 std::vector<Dependency> Inbox::frontier(std::string_view topic, Mark clock) const {
+  constexpr std::size_t names_with_old_max = 16;
   const auto found = topics_.find(topic);
   if (found == topics_.end()) return {};
-  std::vector<Dependency> all;
+  std::vector<Dependency> all, old;
   const auto waits = static_cast<std::uint64_t>(limits_.gap_time / std::chrono::microseconds(1));
   for (const auto& [chain, mark] : found->second.frontier) {
-    if (to_number(mark) + waits >= to_number(clock)) all.push_back({chain, mark});
+    (to_number(mark) + waits >= to_number(clock) ? all : old).push_back({chain, mark});
+  }
+  std::ranges::sort(old, std::greater(), &Dependency::mark);
+  for (std::size_t i = 0; i < old.size() && all.size() < names_with_old_max; ++i) {
+    all.push_back(old[i]);
   }
   return all;
 }

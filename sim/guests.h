@@ -27,6 +27,8 @@ class Guests {
   NodeId member(std::size_t number) const {
     return NodeId{static_cast<std::uint16_t>(nodes_ + number)};
   }
+  // Where it is, or is to be taken in.
+  NodeId home_of(NodeId guest) const { return guests_[index_of(guest) - nodes_].home; }
   // The node that has taken it in; nothing while none has.
   std::optional<NodeId> host_of(NodeId guest) const;
   std::size_t at(NodeId node) const;  // guests that live there

@@ -55,7 +55,8 @@ class OrderedTalk::Owner : public order::Inbox::Reader {
     if (found->mark <= last) fault(Rule::out_of_order, found->name + " after a later one");
     last = found->mark;
     for (const std::size_t earlier : found->seen) {
-      if (!misses(earlier)) continue;
+      // A gap is told of the chain that has waited, whosever event was missing.
+      if (!misses(earlier) || talk_.sent_[earlier].mark < last_gap_end_) continue;
       fault(Rule::out_of_order, found->name + " before " + talk_.sent_[earlier].name);
     }
     told.insert(static_cast<std::size_t>(found - talk_.sent_.begin()));
@@ -63,6 +64,7 @@ class OrderedTalk::Owner : public order::Inbox::Reader {
   }
   void on_gap(const order::Gap& gap) override {
     gaps_.push_back({std::string(gap.sender), gap.after, gap.before});
+    last_gap_end_ = std::max(last_gap_end_, gap.before);
   }
 
   // Whether it is owed this event, and has heard nothing of it.
@@ -95,6 +97,7 @@ class OrderedTalk::Owner : public order::Inbox::Reader {
   OrderedTalk& talk_;
   std::map<std::tuple<NodeId, std::uint32_t, Order>, Mark> last_of_;
   std::vector<Announced> gaps_;
+  Mark last_gap_end_{};
 };
 
 OrderedTalk::OrderedTalk(World& world, Random random)

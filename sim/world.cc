@@ -237,7 +237,7 @@ bool World::leave(NodeId node) {
   trace_.note(now_, "leave " + name_of(node));
   checkers_.on_leave(node);
   for (std::size_t i = 0; i < guests_.count(); ++i) {
-    if (guests_.host_of(guests_.member(i)) == node) checkers_.on_leave(guests_.member(i));
+    if (guests_.home_of(guests_.member(i)) == node) checkers_.on_leave(guests_.member(i));
   }
   lives_[index_of(node)].leaving = true;
   report_.add(Count::leaves);

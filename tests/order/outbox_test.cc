@@ -93,5 +93,16 @@ TEST(Outbox, NamesWhatItsMemberHasSeenAndNoMore) {
   EXPECT_EQ(world.sent().size(), sent + 1) << "nobody waits for them any longer";
 }
 
+// After a long partition the answer would come before its question, and nobody would be told.
+TEST(Outbox, NamesWhatWasSeenLongAgo) {
+  OrderWorld world(1, {.slow = 0, .skew_us = 0});
+  for (int i = 0; i < 2; ++i) world.add_member();
+  world.publish(0, Order::causal, "web");
+  world.run(std::chrono::seconds(1));
+  const Inbox& inbox = world.member(1).inbox;
+  const Mark an_hour_later{to_number(inbox.greatest("web")) + 3'600'000'000};
+  EXPECT_EQ(Outbox("b", 3).stamp(Order::causal, "web", an_hour_later, inbox)->named_count, 1u);
+}
+
 }  // namespace
 }  // namespace starling::order

@@ -17,7 +17,7 @@ using order::Outbox;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-struct SentEvent {
+struct StampedEvent {
   std::string sender;
   Order order{};
   Mark mark{};
@@ -27,12 +27,12 @@ struct SentEvent {
 // The owner of one node.
 class OrderedNode : public Inbox::Reader {
  public:
-  OrderedNode(std::vector<SentEvent>& sent, const std::string& node_name)
+  OrderedNode(std::vector<StampedEvent>& sent, const std::string& node_name)
       : name(node_name), inbox({}, *this), outbox(node_name, 7), sent_(sent) {}
 
   void on_event(const order::OrderedEvent& event) override {
     if (event.told) return;  // counted when it came without its stamp
-    const auto is_it = [&](const SentEvent& one) {
+    const auto is_it = [&](const StampedEvent& one) {
       return one.mark == event.stamp.mark && one.sender == event.stamp.sender;
     };
     const auto found = std::ranges::find_if(sent_, is_it);
@@ -58,7 +58,7 @@ class OrderedNode : public Inbox::Reader {
   std::size_t told_early = 0;  // as ordinary events, before they had their stamps
 
  private:
-  std::vector<SentEvent>& sent_;
+  std::vector<StampedEvent>& sent_;
 };
 
 struct OrderedCluster {
@@ -86,7 +86,7 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
   Random random = Random(cluster.seed).fork("ordered");
   settle(world, random);
 
-  std::vector<SentEvent> sent;
+  std::vector<StampedEvent> sent;
   std::vector<std::unique_ptr<OrderedNode>> nodes;
   for (std::size_t i = 0; i < cluster.nodes; ++i) {
     nodes.push_back(std::make_unique<OrderedNode>(sent, "n" + std::to_string(i)));
@@ -130,7 +130,7 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
     std::array<std::byte, stamp_bytes_max> room;
     Writer out(room);
     encode_stamp(*stamp, out);
-    SentEvent event{.sender = node.name, .order = order, .mark = stamp->mark};
+    StampedEvent event{.sender = node.name, .order = order, .mark = stamp->mark};
     for (const std::size_t seen : node.delivered) {
       if (order == Order::causal && sent[seen].order == order) event.seen.insert(seen);
     }
