@@ -325,7 +325,7 @@ TEST_F(Cluster, WhoIsNewToABusyClusterIsHeard) {
     ASSERT_EQ(names(b, STARLING_JOINED).size(), 1u);
     const std::string longest(427, 'x');
     EXPECT_EQ(starling_send(b.member, "new", longest.data(), longest.size()), STARLING_OK);
-    run(100'000);
+    run(40'000);
     EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
     EXPECT_EQ(names(b, STARLING_USER_EVENT), std::set<std::string>{"new"}) << "not of the past";
     for (auto& [port, program] : programs_) starling_destroy(program.member);

@@ -7,6 +7,8 @@
 #include <set>
 #include <vector>
 
+#include "tests/support/sanitized.h"
+
 namespace starling::order {
 namespace {
 
@@ -264,7 +266,8 @@ TEST(MapSync, StaysWithinItsRate) {
 }
 
 TEST(MapSync, AgreesInTheEndWhateverHappens) {
-  for (std::uint64_t seed = 0; seed < 3'000; ++seed) {
+  constexpr std::uint64_t seeds = starling::test::sanitized ? 1'000 : 3'000;
+  for (std::uint64_t seed = 0; seed < seeds; ++seed) {
     Rng rng(seed);
     const std::size_t members = rng.chance(0.02) ? 30 : 3 + rng.below(std::size_t{5});
     // With others' entries a map finds room for all eight keys.

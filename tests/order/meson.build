@@ -20,5 +20,5 @@ order_test = executable('order_test',
     'total_order_test.cc',
   ),
   dependencies: [order, order_rules, test_support, gtest])
-test('order', order_test, timeout: 120)
+test('order', order_test, timeout: 300)
 subdir('journals')

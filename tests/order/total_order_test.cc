@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/order/total_order_world.h"
+#include "tests/support/sanitized.h"
 
 namespace starling::order {
 namespace {
@@ -39,11 +40,7 @@ Outcome run_seeds(std::uint64_t count, const TotalOrderWorld::Faults& worst) {
   return all;
 }
 
-#ifdef __SANITIZE_ADDRESS__
-constexpr std::uint64_t seeds = 200;
-#else
-constexpr std::uint64_t seeds = 1'000;
-#endif
+constexpr std::uint64_t seeds = starling::test::sanitized ? 200 : 1'000;
 
 constexpr TotalOrderWorld::Faults everything{.loss = 0.5,
                                              .repeats = 0.5,

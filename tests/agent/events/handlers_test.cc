@@ -43,6 +43,9 @@ HandlerEvent user(std::string name, std::string payload = "") {
 class EventHandlersTest : public testing::Test {
  protected:
   EventHandlersTest() {
+    // Agents of earlier tests have left their last handlers alone, as they should.
+    while (::waitpid(-1, nullptr, 0) > 0) {
+    }
     std::string name = testing::TempDir() + "handlersXXXXXX";
     folder_ = ::mkdtemp(name.data());
     ::setenv("HANDLER_FOLDER", folder_.c_str(), 1);

@@ -22,6 +22,7 @@
 #include "order/publisher.h"
 #include "order/sequencer.h"
 #include "tests/order/journals/owner_loop.h"
+#include "tests/support/sanitized.h"
 #include "tests/support/temporary_folder.h"
 
 namespace starling::order {
@@ -186,11 +187,7 @@ void expect_one_order(const PatientPublisher& publisher) {
 }
 
 TEST(KilledSequencers, KeepOneOrder) {
-#ifdef __SANITIZE_ADDRESS__
-  constexpr int kills = 26;
-#else
-  constexpr int kills = 200;
-#endif
+  constexpr int kills = starling::test::sanitized ? 26 : 200;
   const test::TemporaryFolder folder;
   const KilledOptions options{.folder = folder.path("j")};
   PatientPublisher publisher;

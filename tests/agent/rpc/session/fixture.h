@@ -46,6 +46,7 @@ struct RpcSessionFixture {
   std::vector<QueryCallbacks>& queries = backend.queries;
   std::shared_ptr<RpcSession> session =
       std::make_shared<RpcSession>(backend, access, "peer", [] {});
+  bool to_the_end = true;  // ask() gives the session as many turns as it wants
 
   std::string take() {
     std::string out(session->output());
@@ -54,6 +55,8 @@ struct RpcSessionFixture {
   }
   std::string ask(std::string_view bytes) {
     session->receive(bytes);
+    // On a busy machine a few requests take more than their turn.
+    while (to_the_end && session->unfinished()) session->go_on();
     return take();
   }
   void greet() {

@@ -126,6 +126,7 @@ TEST(RpcSession, FilteredAndHostedLists) {
 
 TEST(RpcSession, SelectsMembersInPortions) {
   RpcSessionFixture f;
+  f.to_the_end = false;
   f.greet();
   constexpr int members = 12;
   for (int i = 0; i < members; ++i) f.members.apply(joined("m" + std::to_string(i)));
