@@ -456,6 +456,7 @@ std::vector<Dependency> Inbox::frontier(std::string_view topic, Mark clock) cons
   for (std::size_t i = 0; i < old.size() && all.size() < names_with_old_max; ++i) {
     all.push_back(old[i]);
   }
+  std::ranges::sort(all, {}, &Dependency::chain);  // as a stamp has them
   return all;
 }
 

@@ -153,11 +153,12 @@ void OrderedTalk::publish(NodeId node) {
 void OrderedTalk::on_event(NodeId node, const events::User& event) {
   Owner* const owner = owner_of(node);
   if (owner == nullptr) return;
-  const auto stamp = decode_stamp(event.stamp);
-  if (!stamp) {
+  if (event.stamp.empty()) {
     owner->told_plainly.emplace(event.name);
     return;
   }
+  const auto stamp = decode_stamp(event.stamp);
+  if (!stamp) return owner->fault(Rule::foreign_event, "the stamp of " + std::string(event.name));
   owner->inbox.take(world_.now(), clock_of(world_.now()),
                     {.raw_stamp = event.stamp,
                      .stamp = *stamp,
