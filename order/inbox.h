@@ -116,7 +116,7 @@ class Inbox {
   // ---- for who publishes here
 
   // What an event in causal order has to name: the last one delivered of each chain that no other
-  // has named since.
+  // has named since, by chain. Those older than `gap_time` only fill the list up to 16 names.
   std::vector<Dependency> frontier(std::string_view topic, Mark clock) const;
   // The greatest mark delivered in a topic that can be believed.
   Mark greatest(std::string_view topic) const;

@@ -34,6 +34,7 @@ class RowSet {
   std::vector<Row> sampled(std::size_t most, std::uint64_t key) const;
   void settle();         // in the smaller form
   Row rows_end() const;  // above every row that is in the set
+  // What sampled() draws from: the power of two that holds all rows.
   std::uint64_t places() const;
   std::vector<Row> all() const;
 

@@ -31,8 +31,9 @@ struct Script {
 
 struct ScriptLimits {
   Duration slow_after = std::chrono::seconds(1);
-  Duration time_limit{};          // zero: none
-  bool ends_with_runner = false;  // or its time limit would hold no more
+  Duration time_limit{};  // zero: none
+  // A script that still runs is killed when its runner goes, which waits up to 100 ms for each.
+  bool ends_with_runner = false;
   // Between SIGTERM and SIGKILL to the process group, and from there to no more waiting.
   Duration term_grace = std::chrono::seconds(2);
   // What a script has left running may still add to its output for so long.
