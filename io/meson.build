@@ -5,9 +5,6 @@ threads = dependency('threads')
 io_sources = files(
   'address.cc',
   'bind.cc',
-  'faulty/datagrams.cc',
-  'faulty/ports.cc',
-  'faulty/streams.cc',
   'mapped_memory.cc',
   'memory/datagrams.cc',
   'memory/network.cc',

@@ -26,7 +26,7 @@ FLOORS = [
     "capi",
     "order",
     "io",
-    "io/sockets io/uring io/dpdk io/memory io/faulty",
+    "io/sockets io/uring io/dpdk io/memory",
     "io/thread",
     "order/journals",
     "sim",
