@@ -1,10 +1,10 @@
 #include <algorithm>
-#include <array>
 
 #include <fmt/format.h>
 
 #include "agent/base/go_text.h"
 #include "agent/cli/command.h"
+#include "agent/members/explain.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -24,43 +24,6 @@ std::string value(const Stats& answer, const std::string& section, const std::st
   if (values == answer.end()) return "";
   const auto at = values->second.find(key);
   return at == values->second.end() ? "" : at->second;
-}
-
-// Keys whose texts are numbers.
-bool is_number(std::string_view key) {
-  constexpr std::array<std::string_view, 9> counts{
-      "jurors", "jurors_there",  "incarnation", "status_time", "health", "confirmations_needed",
-      "time",   "confirmations", "dropped"};
-  return key.ends_with("_s") || key.ends_with("_ms") ||
-         std::ranges::find(counts, key) != counts.end();
-}
-
-nlohmann::ordered_json json_value(std::string_view key, const std::string& text) {
-  if (text == "true" || text == "false") {
-    if (key == "listed" || key == "hosted" || key == "trial" || key == "event_ids")
-      return text == "true";
-  }
-  if (!is_number(key)) return text;
-  const auto number = nlohmann::ordered_json::parse(text, nullptr, false);
-  return number.is_number() ? number : nlohmann::ordered_json(text);
-}
-
-nlohmann::ordered_json as_json(const Stats& answer) {
-  nlohmann::ordered_json shown = nlohmann::ordered_json::object();
-  for (const auto& [section, values] : answer) {
-    if (section == "history") {
-      nlohmann::ordered_json& history = shown[section] = nlohmann::ordered_json::array();
-      for (const auto& [number, line] : values) {
-        const std::size_t blank = line.find(' ');
-        history.push_back({{"ago_s", json_value("ago_s", line.substr(0, blank))},
-                           {"what", blank == std::string::npos ? "" : line.substr(blank + 1)}});
-      }
-      continue;
-    }
-    nlohmann::ordered_json& object = shown[section] = nlohmann::ordered_json::object();
-    for (const auto& [key, text] : values) object[key] = json_value(key, text);
-  }
-  return shown;
 }
 
 void print_member(const Stats& answer, std::ostream& out) {
@@ -156,7 +119,7 @@ int run_explain(std::span<const std::string> arguments, Console& console) {
     return console.fail("Error explaining " + *name + ": " + answer.error());
   }
   if (options.format.json()) {
-    print_json(console.out, as_json(*answer));
+    print_json(console.out, explanation_json(*answer));
   } else {
     print_text(printable(*name), printable_stats(*answer), console.out);
   }

@@ -9,9 +9,11 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "agent/http/member_json.h"
 #include "agent/http/wanted_members.h"
+#include "agent/members/explain.h"
 
 namespace starling::agent {
 namespace {
@@ -189,15 +191,7 @@ void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
     } else {
       body += "null";
     }
-    body += ", \"explain\": {";
-    bool first = true;
-    for (const auto& [section, values] : explained) {
-      if (!std::exchange(first, false)) body += ", ";
-      append_json(body, section);
-      body += ": ";
-      append_json_tags(body, encode_tags(values));
-    }
-    done({.body = body + "}}\n"});
+    done({.body = body + ", \"explain\": " + line_of(explanation_json(explained)) + "}\n"});
   });
 }
 

@@ -1,10 +1,12 @@
 #include "agent/members/explain.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
 #include "agent/base/durations.h"
 #include "agent/dns/addresses.h"
@@ -136,6 +138,25 @@ void add_history(Stats& answer, Instant now, const MemberHistory::Member& histor
   }
 }
 
+// Keys whose texts are numbers.
+bool is_number(std::string_view key) {
+  constexpr std::array<std::string_view, 9> counts{
+      "jurors", "jurors_there",  "incarnation", "status_time", "health", "confirmations_needed",
+      "time",   "confirmations", "dropped"};
+  return key.ends_with("_s") || key.ends_with("_ms") ||
+         std::ranges::find(counts, key) != counts.end();
+}
+
+nlohmann::ordered_json json_value(std::string_view key, const std::string& text) {
+  if (text == "true" || text == "false") {
+    if (key == "listed" || key == "hosted" || key == "trial" || key == "event_ids")
+      return text == "true";
+  }
+  if (!is_number(key)) return text;
+  const auto number = nlohmann::ordered_json::parse(text, nullptr, false);
+  return number.is_number() ? number : nlohmann::ordered_json(text);
+}
+
 }  // namespace
 
 std::string age_text(Instant now, Instant then) {
@@ -163,6 +184,24 @@ Stats explain(std::string_view name, const Explanation& explanation,
   }
   if (history != nullptr) add_history(answer, explanation.now, *history);
   return answer;
+}
+
+nlohmann::ordered_json explanation_json(const Stats& answer) {
+  nlohmann::ordered_json shown = nlohmann::ordered_json::object();
+  for (const auto& [section, values] : answer) {
+    if (section == "history") {
+      nlohmann::ordered_json& history = shown[section] = nlohmann::ordered_json::array();
+      for (const auto& [number, line] : values) {
+        const std::size_t blank = line.find(' ');
+        history.push_back({{"ago_s", json_value("ago_s", line.substr(0, blank))},
+                           {"what", blank == std::string::npos ? "" : line.substr(blank + 1)}});
+      }
+      continue;
+    }
+    nlohmann::ordered_json& object = shown[section] = nlohmann::ordered_json::object();
+    for (const auto& [key, text] : values) object[key] = json_value(key, text);
+  }
+  return shown;
 }
 
 }  // namespace starling::agent

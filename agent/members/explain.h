@@ -21,6 +21,8 @@
 #include <string_view>
 #include <vector>
 
+#include <nlohmann/json_fwd.hpp>
+
 #include "agent/members/history.h"
 #include "agent/members/requests.h"
 #include "core/shard/explain.h"
@@ -35,6 +37,11 @@ using NameOf = std::function<std::string(NameHash)>;
 Stats explain(std::string_view name, const Explanation& explanation,
               const MemberHistory::Member* history, const NameOf& name_of,
               const std::vector<std::string>& watchers = {});
+
+// An answer of explain() for scripts, by command and by HTTP: numbers and truths have their types,
+// and `history` is an array of {"ago_s", "what"}, oldest first. Texts keep the bytes that strangers
+// chose, so whoever dumps it must replace what is not UTF-8.
+nlohmann::ordered_json explanation_json(const Stats& answer);
 
 // "2.123", of a time that has passed.
 std::string age_text(Instant now, Instant then);

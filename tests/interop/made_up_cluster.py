@@ -118,17 +118,17 @@ class Cluster:
 
     def explain(self, row):
         accusers = self.accused.get(row, (0, []))[1]
-        why = {"member": {"changed_s": "41.2"}, "probe": {"ago_s": "3.1", "result": "unanswered"}}
+        why = {"member": {"changed_s": 41.2}, "probe": {"ago_s": 3.1, "result": "unanswered"}}
         if self.states[row] < FAILED:
-            why["probe"] |= {"result": "acked", "round_trip_ms": "0.41"}
+            why["probe"] |= {"result": "acked", "round_trip_ms": 0.41}
         happened = [[5210.0, "joined"], [5209.9, "is alive, incarnation 1"]]
         if self.states[row] >= FAILED:
             happened += [[62.0, "a probe was not answered"], [61.6, "suspected by db-3, incarnation 1"], [55.1, "also suspected by web-20"]]
         if self.states[row] == FAILED:
             happened += [[41.2, "declared dead by db-3, incarnation 1"], [41.2, "failed"]]
         if self.states[row] == SUSPECTED:
-            why["suspicion"] = {"since_s": "4.1", "ends_in_s": "12.2", "accusers": ", ".join(accusers)}
-        why["history"] = {f"{number:02}": f"{ago} {what}" for number, (ago, what) in enumerate(happened)}
+            why["suspicion"] = {"since_s": 4.1, "ends_in_s": 12.2, "accusers": ", ".join(accusers)}
+        why["history"] = [{"ago_s": ago, "what": what} for ago, what in happened]
         return {"member": self.info(row), "explain": why}
 
     def history(self):

@@ -94,6 +94,23 @@ TEST(MemberPages, ExplainOneMember) {
   EXPECT_EQ(ask_route(f.routes, "/v1/members/other").status, 404U);
 }
 
+TEST(MemberPages, AnExplanationHasTypesAndBearsNamesThatAreNoText) {
+  struct Accused : SmallBackend {
+    void explain(const ExplainRequest&, ExplainDone done) override {
+      done({{"death", {{"by", "b\xff"}, {"incarnation", "3"}}},
+            {"history", {{"01", "1.500 declared dead by b\xff"}}}},
+           "");
+    }
+  } backend;
+  MemberPages pages{backend};
+  HttpRoutes routes;
+  pages.add_to(routes);
+  const Json why = Json::parse(ask_route(routes, "/v1/members/x").body)["explain"];
+  EXPECT_EQ(why["death"]["incarnation"], 3);
+  EXPECT_EQ(why["death"]["by"], "b\uFFFD");
+  EXPECT_EQ(why["history"][0]["ago_s"], 1.5);
+}
+
 TEST(MemberPages, SumUpByATag) {
   MemberPagesFixture f;
   f.join(0, 10);

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include <nlohmann/json.hpp>
+
 #include "core/base/hash.h"
 #include "core/swim/versions.h"
 
@@ -110,6 +112,16 @@ TEST(Explain, HowSoonAFailureIsKnownAndWhoLooksAfterIt) {
   EXPECT_EQ(failed.at("verdict_s"), "2.000");
   EXPECT_EQ(failed.at("jurors"), "16");
   EXPECT_EQ(failed.at("jurors_there"), "15");
+}
+
+TEST(ExplanationJson, TypesGoByTheKey) {
+  const Stats answer{{"member", {{"name", "17"}, {"incarnation", "3"}, {"listed", "false"}}},
+                     {"detection", {{"time", "1s"}}},
+                     {"history", {{"01", "2.500 joined"}, {"02", "0.000 suspected by b"}}}};
+  EXPECT_EQ(explanation_json(answer).dump(),
+            R"({"detection":{"time":"1s"},)"
+            R"("history":[{"ago_s":2.5,"what":"joined"},{"ago_s":0.0,"what":"suspected by b"}],)"
+            R"("member":{"incarnation":3,"listed":false,"name":"17"}})");
 }
 
 }  // namespace
