@@ -39,8 +39,8 @@ void print_member(const Stats& answer, std::ostream& out) {
     out << "  events       as Serf's members get them: it understands no ids\n";
   }
   if (of("hosted") == "true") {
-    out << "  hosted       by this agent, health " << value(answer, "host", "health") << ", leave "
-        << value(answer, "host", "leave") << "\n";
+    out << "  hosted       by this agent, health " << value(answer, "host", "health_score")
+        << ", leave " << value(answer, "host", "leave") << "\n";
   }
 }
 

@@ -60,12 +60,12 @@ std::vector<std::string> top_frame(const TopFigures& top, const TopSize& size, b
   lines.push_back(row("streams", fmt::format("{} open, {} RPC clients", grouped(top.streams),
                                              grouped(top.rpc_clients))));
   lines.emplace_back();
-  lines.push_back(row(
-      "queued",
-      fmt::format("{}, {}, {}, {}", queue(top.membership_queue, "members", top.membership_age_ms),
-                  queue(top.intent_queue, "intents", top.intent_age_ms),
-                  queue(top.event_queue, "events", top.event_age_ms),
-                  queue(top.query_queue, "queries", top.query_age_ms))));
+  lines.push_back(
+      row("queued", fmt::format("{}, {}, {}, {}",
+                                queue(top.membership_queue, "membership", top.membership_age_ms),
+                                queue(top.intent_queue, "intents", top.intent_age_ms),
+                                queue(top.event_queue, "events", top.event_age_ms),
+                                queue(top.query_queue, "queries", top.query_age_ms))));
   lines.push_back(row("digests", fmt::format("{} equal, {} made equal, {}, {} broken off",
                                              grouped(top.syncs_equal), grouped(top.syncs_converged),
                                              alarm(top.syncs_differing, "differing", coloured),

@@ -141,8 +141,9 @@ void add_history(Stats& answer, Instant now, const MemberHistory::Member& histor
 // Keys whose texts are numbers.
 bool is_number(std::string_view key) {
   constexpr std::array<std::string_view, 9> counts{
-      "jurors", "jurors_there",  "incarnation", "status_time", "health", "confirmations_needed",
-      "time",   "confirmations", "dropped"};
+      "jurors",      "jurors_there",  "incarnation",
+      "status_time", "health_score",  "confirmations_needed",
+      "time",        "confirmations", "dropped"};
   return key.ends_with("_s") || key.ends_with("_ms") ||
          std::ranges::find(counts, key) != counts.end();
 }
@@ -170,7 +171,7 @@ Stats explain(std::string_view name, const Explanation& explanation,
   if (explanation.known) {
     answer["member"] = member_section(name, explanation);
     if (explanation.hosted) {
-      answer["host"] = {{"health", std::to_string(explanation.health)},
+      answer["host"] = {{"health_score", std::to_string(explanation.health)},
                         {"leave", std::string(leave_text(explanation.leave))}};
     }
     if (explanation.detect) answer["detection"] = detection_section(explanation, watchers);

@@ -40,7 +40,7 @@ TEST(TopView, AFrameFitsTheTerminal) {
   std::string text;
   for (const std::string& line : whole) text += line + "\n";
   EXPECT_NE(text.find("6 alive, 1 leaving, 2 failed, 1 left"), std::string::npos) << text;
-  EXPECT_NE(text.find("5 members (1.5 s), 0 intents, 3 events (0.0 s), 0 queries"),
+  EXPECT_NE(text.find("5 membership (1.5 s), 0 intents, 3 events (0.0 s), 0 queries"),
             std::string::npos)
       << text;
   EXPECT_NE(text.find("2.000 s, by b, c"), std::string::npos) << text;
@@ -80,7 +80,10 @@ TEST(TopView, ALineAndAnObject) {
       "a: 6 alive, 1 leaving, 2 failed, 1 left, 1 suspected, health 1"));
   const auto json = top_json(figures);
   EXPECT_EQ(json["per_second"]["probes"], 15.0);
-  EXPECT_EQ(json["digests"]["equal"], 7);
+  EXPECT_EQ(json["health_score"], 1);
+  EXPECT_EQ(json["syncs"]["equal"], 7);
+  EXPECT_EQ(json["queued"]["event"], 3);
+  EXPECT_EQ(json["events"]["delivered"], 4);
   EXPECT_EQ(json["oldest_queued_ms"]["membership"], 1500);
   EXPECT_EQ(json["suspected"]["x"], "2.000 s, by b, c");
 }

@@ -83,7 +83,7 @@ TEST(Explain, AFailedMemberAHostedOneAndAnIntent) {
   const Explanation own{
       .now = now, .known = true, .hosted = true, .health = 2, .leave = LeaveStage::left};
   EXPECT_EQ(explain("me", own, nullptr, nobody).at("host"),
-            (Tags{{"health", "2"}, {"leave", "has left"}}));
+            (Tags{{"health_score", "2"}, {"leave", "has left"}}));
   const Explanation intent{
       .now = now, .has_intent = true, .intent = IntentKind::leave, .intent_time = LamportTime{5}};
   EXPECT_EQ(explain("x", intent, nullptr, nobody),
