@@ -200,10 +200,13 @@ Fault fault_of(const Option& option, const std::string& value) {
     return fmt::format("{} must have at most {} bytes, not {}", key, traits.most, value.size());
   }
   if (!traits.choice) return std::nullopt;
+  std::string choices;
   for (const auto word : std::views::split(flag.hint, '|')) {
     if (std::string_view(word) == value) return std::nullopt;
+    if (!choices.empty()) choices += ", ";
+    choices += std::string_view(word);
   }
-  return fmt::format("Unknown -{}: {}", flag.name, value);
+  return fmt::format("Unknown -{}: {}. It must be one of {}", flag.name, value, choices);
 }
 
 // List.

@@ -87,7 +87,8 @@ TEST(Config, ErrorsAreSerfs) {
   EXPECT_EQ(refusal_of({"-profile", "foo"}), "Unknown profile: foo");
   EXPECT_EQ(refusal_of({"-event-handler", "foo=bar"}),
             "Invalid event script: Event 'foo' invoking 'bar'");
-  EXPECT_EQ(refusal_of({"-io", "xdp"}), "Unknown -io: xdp");
+  EXPECT_EQ(refusal_of({"-io", "xdp"}),
+            "Unknown -io: xdp. It must be one of auto, uring, sockets, dpdk");
   EXPECT_EQ(refusal_of({"-dpdk-args", "-m 32"}), "-dpdk-args goes with -io=dpdk only");
   EXPECT_EQ(refusal_of({"-io", "dpdk", "-dpdk-args", "-m 32"}), "");
   EXPECT_EQ(refusal_of({"-syslog=false"}), "");

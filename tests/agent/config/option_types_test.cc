@@ -80,7 +80,8 @@ TEST(OptionTypes, AChoiceIsAWordOfTheHint) {
   }
   for (const char* const io : {"", "aut", "auto|uring", "xdp"}) {
     config.io = io;
-    EXPECT_EQ(out_of_bounds(option_of("io"), config), "Unknown -io: " + std::string(io));
+    EXPECT_EQ(out_of_bounds(option_of("io"), config),
+              "Unknown -io: " + std::string(io) + ". It must be one of auto, uring, sockets, dpdk");
   }
 }
 
