@@ -41,7 +41,7 @@ int run_join(std::span<const std::string> arguments, Console& console) {
     return console.fail("Error joining the cluster: " + joined.error());
   }
   if (options.format.json()) {
-    print_json(console.out, {{"contacted", *joined}});
+    print_json(console.out, {{"reached", *joined}});
     return 0;
   }
   console.out << "Successfully joined cluster by contacting " << *joined << " nodes.\n";

@@ -21,7 +21,7 @@ Outcome replayed_with(std::string_view name, const std::string& flag) {
 }
 
 TEST(JoinCommand, AsJson) {
-  EXPECT_EQ(replayed_with("cli:join", "-format=json").out, "{\"contacted\":2}\n");
+  EXPECT_EQ(replayed_with("cli:join", "-format=json").out, "{\"reached\":2}\n");
   const Outcome failed = replayed_with("cli:join_fail", "-format=json");
   EXPECT_EQ(failed.status, 1);
   EXPECT_TRUE(nlohmann::json::parse(failed.out).contains("error"));
