@@ -128,7 +128,8 @@ void append_state(std::string& page, const starling::Stats& stats, const MemberC
   one(page, "starling_suspicions", "gauge", "members that are suspected now", stats.suspicions);
   one(page, "starling_health_score", "gauge",
       "how well this agent keeps up, as memberlist has it: 0 is good", stats.health_score);
-  one(page, "starling_hosted_members", "gauge", "members that this agent hosts", stats.hosted);
+  one(page, "starling_hosted_members", "gauge", "members that this agent hosts, its own among them",
+      stats.hosted);
   one(page, "starling_streams", "gauge", "open streams with members", stats.streams);
 }
 
