@@ -63,7 +63,7 @@ std::size_t Peeler::workspace_bytes(const EnvelopeLimits& limits) {
 }
 
 Peeler::Peeler(const EnvelopeLimits& limits, MutableBytes workspace)
-    : limits_(limits), workspace_(workspace), per_packet_bytes_(workspace_bytes(limits)) {
+    : limits_(limits), workspace_(workspace) {
   CHECK(limits.nesting_max <= nesting_allowed);
 }
 

@@ -68,8 +68,6 @@ class Peeler {
 
   // Frees the workspace: every part handed out becomes invalid.
   void reset() { used_ = 0; }
-  // True while another datagram is sure to fit.
-  bool room_for_one() const { return workspace_.size() - used_ >= per_packet_bytes_; }
 
  private:
   struct Pass;
@@ -80,7 +78,6 @@ class Peeler {
   EnvelopeLimits limits_;
   MutableBytes workspace_;
   std::size_t used_ = 0;
-  std::size_t per_packet_bytes_;
   LzwDecoder decoder_;
 };
 

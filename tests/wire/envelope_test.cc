@@ -388,21 +388,14 @@ TEST(Peeler, several_datagrams_share_the_workspace_until_it_is_full) {
   Cipher cipher{Keyring()};
   const ByteVector packet = test::deflate(user(9'000));
   std::vector<Bytes> list(10);
-  std::size_t taken = 0;
-  while (peeler.room_for_one()) {
+  for (std::size_t taken = 0; taken < 2; ++taken) {
     const auto result = peeler.peel(packet, {}, cipher, std::span(list).subspan(taken));
     ASSERT_EQ(result.parts, 1u);
-    ++taken;
-    ASSERT_LT(taken, 10u);
   }
-  EXPECT_EQ(taken, 2u);
-  for (std::size_t i = 0; i < taken; ++i) EXPECT_TRUE(equal(list[i], user(9'000)));
-  peeler.reset();
-  EXPECT_TRUE(peeler.room_for_one());
+  for (std::size_t i = 0; i < 2; ++i) EXPECT_TRUE(equal(list[i], user(9'000)));
 
   std::array<std::byte, 100> tiny;
   Peeler cramped(limits, tiny);
-  EXPECT_FALSE(cramped.room_for_one());
   EXPECT_EQ(cramped.peel(packet, {}, cipher, list).fault.fault, WireFault::no_space);
   Cipher keyed(ring_of(1));
   EnvelopePolicy lax;
