@@ -37,7 +37,7 @@ void event_repair_due(Node& node, Instant now) {
   const bool soon = gossips_by_ids(node) && repair.tries <= tries_soon;
   const Duration again = soon ? node.options.swim.gossip_interval : rare;
   node.wheel.arm(timer(FixedTimer::event_repair), now + again);
-  ++node.counters.event_repairs;
+  ++node.counters.repair_syncs;
   if (const std::optional<Slot> peer = draw_peer(node, now, PeerUse::event_repair)) {
     repair_events_from(node, now, node.members.name(*peer), node.members.endpoint(*peer));
   }

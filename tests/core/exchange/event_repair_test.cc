@@ -40,7 +40,7 @@ class EventRepairs : public testing::Test {
     }
     return asked;
   }
-  std::uint64_t repairs() { return node_.stats().counters.event_repairs; }
+  std::uint64_t repairs() { return node_.stats().counters.repair_syncs; }
 
   LoneNode node_;
 };
@@ -103,10 +103,10 @@ TEST_F(EventRepairs, TimesBeforeTheJoinAreNotMissed) {
   node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
   node.receive(user_datagram(event_at(90)));
   node.advance(20s);
-  EXPECT_EQ(node.stats().counters.event_repairs, 0u);
+  EXPECT_EQ(node.stats().counters.repair_syncs, 0u);
   node.receive(user_datagram(event_at(92)));
   node.advance(2s);
-  EXPECT_EQ(node.stats().counters.event_repairs, 1u);
+  EXPECT_EQ(node.stats().counters.repair_syncs, 1u);
 }
 
 TEST_F(EventRepairs, AClockThatLeapsCostsNoMoreThanARing) {
@@ -135,7 +135,7 @@ TEST(EventRepairOfTwo, TheEventIsDeliveredOnce) {
   EXPECT_EQ(times, std::vector<std::uint64_t>{2});
   EXPECT_EQ(asker.stats().counters.user_events_duplicate, 3u);
   asker.advance(10s);
-  EXPECT_EQ(asker.stats().counters.event_repairs, 1u);
+  EXPECT_EQ(asker.stats().counters.repair_syncs, 1u);
 }
 
 }  // namespace
