@@ -17,7 +17,7 @@ struct EventFlags {
     FlagSet set;
     set.text({"order", "order",
               "Deliver it in its place among other events: fifo, causal,\n"
-              "time or total; see below."},
+              "time or total; see above."},
              order);
     set.text({"topic", "name", "Of an ordered event: topics never wait for each other."}, topic);
     set.duration({"timeout", "5s", "In total order: how long to wait for a sequencer."}, timeout);
@@ -27,7 +27,7 @@ struct EventFlags {
                  "sequencer still works on it."},
                 early);
     set.text({"gossip", "rule",
-              "When members stop passing it on; see below. Without it\n"
+              "When members stop passing it on; see above. Without it\n"
               "the agent's event_gossip decides."},
              gossip);
     set.boolean({"coalesce", "true",
