@@ -39,6 +39,7 @@ TEST_P(StreamConformance, CarriesBytesOverIpv6) {
 }
 
 TEST_P(StreamConformance, ReportsARefusedConnect) {
+  OPEN(a);  // first, or the system may give it the port that has just become free
   Endpoint nobody;
   {
     Side gone;
@@ -47,7 +48,6 @@ TEST_P(StreamConformance, ReportsARefusedConnect) {
     gone.turn();
     gone.ports->leave();
   }
-  OPEN(a);
   a.connect(dialled, nobody);
   ASSERT_TRUE(until([&] { return !a.seen.events.empty(); }, [&] { a.turn(); }));
   ASSERT_EQ(a.seen.events.size(), 1U);
