@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Adds up a meson test run: prints "PASSED FAILED SKIPPED", and the ends of failed tests' outputs on standard error.
+"""Adds up a meson test run: prints "PASSED FAILED SKIPPED", and what failed tests have said on standard error.
 
     scripts/checks/count_tests.py BUILD/meson-logs/testlog.json
 
@@ -31,6 +31,16 @@ def count(test):
     return numbers["passed"], failed, numbers["skipped"]
 
 
+def failed_cases(output, lines_max=30):
+    """What the failed cases of a GoogleTest program have said, which the end of its output no longer shows."""
+    said = []
+    for case in re.split(r"^(?=\[ RUN      \] )", output, flags=re.M)[1:]:
+        end = re.search(r"^\[ +(OK|SKIPPED|FAILED) +\] .*", case, re.M)
+        if end and end[1] == "FAILED":
+            said += case[:end.end()].splitlines()[:lines_max]
+    return said
+
+
 def main():
     sums = [0, 0, 0]
     with open(sys.argv[1], encoding="utf-8") as log:
@@ -41,7 +51,7 @@ def main():
             if counts[1]:
                 print(f"---- {test['name']}: {test['result']}", file=sys.stderr)
                 text = (test.get("stdout") or "") + (test.get("stderr") or "")
-                print("\n".join(text.splitlines()[-40:]), file=sys.stderr)
+                print("\n".join(failed_cases(text)[:120] or text.splitlines()[-40:]), file=sys.stderr)
     if sum(sums) == 0:
         sums[1] = 1  # a run without a test proves nothing
     print(*sums)

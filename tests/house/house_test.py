@@ -174,6 +174,14 @@ class CountTests(unittest.TestCase):
             log.flush()
             done = subprocess.run([SCRIPTS / "checks/count_tests.py", log.name], capture_output=True, text=True)
             self.assertEqual(done.stdout.strip(), expected)
+            return done.stderr
+
+    def test_shows_why_a_case_failed_long_before_the_end(self):
+        output = ("[ RUN      ] A.b\na_test.cc:7: Failure\n[  FAILED  ] A.b (1 ms)\n" + "[ RUN      ] A.c\n[       OK ] A.c (1 ms)\n" * 50 +
+                  "[  PASSED  ] 50 tests.\n[  FAILED  ] 1 test, listed below:\n")
+        said = self.check([{"result": "FAIL", "stdout": output}], "50 1 0")
+        self.assertIn("a_test.cc:7", said)
+        self.assertNotIn("A.c", said)
 
     def test_counts(self):
         googletest = "[  PASSED  ] 12 tests.\n[  SKIPPED ] 2 tests, listed below:\n"
