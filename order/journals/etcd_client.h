@@ -37,6 +37,7 @@ class EtcdClient {
     int code = 0;
     std::string text;
   };
+  static constexpr int not_found = 5;
   static constexpr int resource_exhausted = 8;  // no room, or too large
 
   // Servers as "http://HOST:PORT".

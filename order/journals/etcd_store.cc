@@ -59,6 +59,11 @@ std::string name_of_writer(const std::string& value) {
   return std::string(text.substr(std::min(text.size(), std::size_t{17})));
 }
 
+std::string why_not_writer(const Json& answer) {
+  const std::string name = name_of_writer(writer_in(answer));
+  return name.empty() ? "the lease has run out" : name + " has taken over";
+}
+
 bool succeeded(const Json& answer) {
   const Json& member = member_at(answer, "succeeded");
   return member.is_boolean() && member.get<bool>();
@@ -80,9 +85,10 @@ EtcdStore::~EtcdStore() {
 
 void EtcdStore::close() {
   if (lease_.empty()) return;
-  const Json release = {{"request_delete_range", {{"key", writer_key_}}}};
+  // The key goes with its lease, whichever of our values it has.
   for (std::size_t i = 0; i < options_.servers.size(); ++i) {
-    if (if_writer(Json::array({release}), release_at_most)) break;
+    const auto revoked = client_.call("/v3/kv/lease/revoke", {{"ID", lease_}}, release_at_most);
+    if (revoked || revoked.error().code == EtcdClient::not_found) break;
   }
   lease_.clear();  // if nobody has answered, it runs out
 }
@@ -155,6 +161,13 @@ std::expected<std::string, std::string> EtcdStore::take_over() {
   return name.empty() ? "another sequencer" : name;
 }
 
+// An attempt to append may still wait in a server. Once open() has read what is there, it must not
+// count.
+void EtcdStore::end_tenure() {
+  ++options_.nonce;
+  former_value_ = std::exchange(writer_value_, value_of_writer(options_));
+}
+
 Store::Opened EtcdStore::open() {
   Opened opened;
   if (!renew_lease(opened.why)) return opened;
@@ -189,6 +202,9 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
   const std::string end = to_base64(prefix_ + "batch0");  // '0' follows '/'
   std::size_t limit = page_batches_min;
   for (bool more = true; more;) {
+    // A long journal takes longer to read than a lease lasts.
+    const bool renew = lease_ends_ - io::MonotonicClock::now() < Duration(options_.lease) * 3 / 4;
+    if (std::string why; renew && !renew_lease(why)) return std::unexpected(why);
     Json put = put_request(writer_key_, writer_value_);
     put["request_put"]["lease"] = lease_;
     const Json range = {
@@ -196,7 +212,7 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
          {{"key", to_base64(from)}, {"range_end", end}, {"limit", std::to_string(limit)}}}};
     const Answer answer = repeat_if_writer(Json::array({put, range}));
     if (!answer) return std::unexpected(answer.error().text);
-    if (!succeeded(*answer)) return std::unexpected("another sequencer has taken over");
+    if (!succeeded(*answer)) return std::unexpected(why_not_writer(*answer));
     const Json& responses = member_at(*answer, "responses");
     if (!responses.is_array() || responses.size() != 2) {
       return std::unexpected("etcd's answer lacks the batches");
@@ -274,18 +290,13 @@ Store::Appended EtcdStore::append(const Journal::Batch& batch) {
   const Answer answer = repeat_if_writer(then);
   if (!answer) {
     const bool full = answer.error().code == EtcdClient::resource_exhausted;
-    if (!full) {
-      // It may still wait in a server. Once open() has read what is there, it must not count.
-      ++options_.nonce;
-      former_value_ = std::exchange(writer_value_, value_of_writer(options_));
-    }
+    if (!full) end_tenure();
     return {.result = full ? Journal::Result::full : Journal::Result::failed,
             .why = answer.error().text};
   }
   if (!succeeded(*answer)) {
-    const std::string name = name_of_writer(writer_in(*answer));
-    return {.result = Journal::Result::not_writer,
-            .why = name.empty() ? "the lease has run out" : name + " has taken over"};
+    end_tenure();
+    return {.result = Journal::Result::not_writer, .why = why_not_writer(*answer)};
   }
   while (!until.empty() && kept_.front().key != until) {
     kept_bytes_ -= kept_.front().bytes;

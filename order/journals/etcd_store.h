@@ -62,6 +62,7 @@ class EtcdStore final : public Store {
   Answer repeat_if_writer(const Json& then);
   bool renew_lease(std::string& why);
   std::expected<std::string, std::string> take_over();  // the writer's name, if it is another one
+  void end_tenure();
   std::expected<void, std::string> read_all(std::vector<Journal::Content>& kept);
   // Those that are too many, as the end of a range of keys; empty: none.
   std::string drop_until(Mark needed);
@@ -71,7 +72,7 @@ class EtcdStore final : public Store {
   std::string prefix_;      // of all keys
   std::string writer_key_;  // base64, as the following
   std::string writer_value_;
-  std::string former_value_;  // ours before an append that nobody answered
+  std::string former_value_;  // ours before the last append that failed
   EtcdClient client_;
   std::string lease_;  // its number; empty: none
   Instant lease_ends_{};

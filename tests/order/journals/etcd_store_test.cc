@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "tests/order/journals/etcd_cluster.h"
+#include "tests/order/journals/slow_way.h"
 #include "tests/order/journals/some_batches.h"
 
 namespace starling::order {
@@ -68,6 +69,17 @@ class EtcdStores : public testing::Test {
         store, [](const Store::Opened& opened) { return opened.open || !opened.writer.empty(); });
   }
 
+  // A call about the key of this test's writer, until a server answers.
+  nlohmann::json ask_for_writer(const char* path) const {
+    EtcdClient client(cluster->urls());
+    const nlohmann::json key = {{"key", to_base64("/starling/" + options("").group + "/writer")}};
+    for (int tries = 0; tries < 30; ++tries) {
+      if (const auto answer = client.call(path, key)) return *answer;
+    }
+    return {};
+  }
+  nlohmann::json writer() const { return ask_for_writer("/v3/kv/range").at("kvs")[0].at("value"); }
+
   static inline std::unique_ptr<test::EtcdCluster> cluster;
   static inline std::uint64_t lives = 0;
 };
@@ -95,6 +107,24 @@ TEST_F(EtcdStores, KeepBatchesForTheNextWriter) {
   Numbers all;
   for (std::uint64_t i = 1; i <= 40; ++i) all.push_back(i);
   EXPECT_EQ(numbers_of(opened.kept), all);
+}
+
+TEST_F(EtcdStores, KeepTheirLeaseWhileTheyRead) {
+  constexpr std::size_t batches = 400;  // four pages
+  {
+    EtcdStore first(options("n1"));
+    ASSERT_TRUE(open(first).open);
+    for (std::uint64_t i = 1; i <= batches; ++i) {
+      ASSERT_EQ(first.append(batch_number(i)).result, Result::durable);
+    }
+  }
+  const test::SlowWay way(cluster->urls()[0], 1'200ms);
+  EtcdStore::Options far = options("n2", 4s);
+  far.servers = {way.url()};
+  EtcdStore second(far);
+  const Store::Opened opened = open(second);
+  ASSERT_TRUE(opened.open) << opened.why;
+  EXPECT_EQ(opened.kept.size(), batches);
 }
 
 // Its lease would last for a minute, and it goes on keeping it.
@@ -200,20 +230,10 @@ TEST_F(EtcdStores, DropWhatNobodyNeeds) {
   EXPECT_EQ(kept.back() - kept.front() + 1, kept.size());
 }
 
-// etcd's leader is killed under load, and comes back: nothing that was acknowledged is missing.
 // It may wait in a server that stands still, and would be written when nobody expects it any more.
 TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatNobodyAnswered) {
   EtcdStore::Options impatient = options("n1");
   impatient.give_up = 100ms;
-  const auto writer = [&] {
-    EtcdClient client(cluster->urls());
-    const nlohmann::json key = {{"key", to_base64("/starling/" + impatient.group + "/writer")}};
-    for (int tries = 0; tries < 30; ++tries) {
-      if (const auto found = client.call("/v3/kv/range", key))
-        return found->at("kvs")[0].at("value");
-    }
-    return nlohmann::json();
-  };
   EtcdStore store(impatient);
   ASSERT_TRUE(open(store).open);
   const nlohmann::json before = writer();
@@ -225,6 +245,18 @@ TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatNobodyAnswered) {
   EXPECT_NE(writer(), before) << "the condition of that append holds no more";
 }
 
+// The same where a first attempt hangs until the lease has run out, and the next one is refused.
+TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatWasRefusedInTheEnd) {
+  EtcdStore store(options("n1"));
+  ASSERT_TRUE(open(store).open);
+  const nlohmann::json before = writer();
+  ask_for_writer("/v3/kv/deleterange");
+  EXPECT_EQ(store.append(batch_number(1)).result, Result::not_writer);
+  ASSERT_TRUE(open(store).open);
+  EXPECT_NE(writer(), before);
+}
+
+// etcd's leader is killed under load, and comes back: nothing that was acknowledged is missing.
 TEST_F(EtcdStores, OutliveALeader) {
   EtcdStore store(options("n1"));
   ASSERT_TRUE(open(store).open);

@@ -12,4 +12,4 @@ test('journals', journals_test, timeout: 120)
 # Starts three etcd servers, if they are installed.
 order_etcd_test = executable('order_etcd_test', files('etcd_store_test.cc'),
   dependencies: [journals, gtest])
-test('order_etcd', order_etcd_test, timeout: 120)
+test('order_etcd', order_etcd_test, timeout: 300)
