@@ -120,13 +120,14 @@ Inbox::Wait Inbox::wait_of(const Chain& chain, const Stamp& stamp) const {
     wait.surely_sent |= done != Mark{} || !maybe_before_us(chain, mark);
     return true;
   };
-  if (lacks(chain.done, stamp.before)) return wait;
+  lacks(chain.done, stamp.before);
   for (const Dependency& dependency : stamp.dependencies()) {
+    if (wait.surely_sent) break;
     if (dependency.chain == chain.id) continue;
     const auto other = chains_.find(dependency.chain);
-    if (!lacks(other == chains_.end() ? Mark{} : other->second.done, dependency.mark)) continue;
-    wait.other = dependency.chain;
-    return wait;
+    const bool first = !wait.any;
+    const Mark done = other == chains_.end() ? Mark{} : other->second.done;
+    if (lacks(done, dependency.mark) && first) wait.other = dependency.chain;
   }
   return wait;
 }
@@ -275,6 +276,7 @@ void Inbox::deliver(Chain& chain, const OrderedEvent& event) {
   if (believes(stamp.mark)) topic.greatest = std::max(topic.greatest, stamp.mark);
   if (stamp.order == Order::causal) {
     for (const Dependency& named : stamp.dependencies()) {
+      if (!believes(stamp.mark)) break;  // we cannot name it, so it stands for nothing
       const auto known = topic.frontier.find(named.chain);
       if (known != topic.frontier.end() && known->second <= named.mark) topic.frontier.erase(known);
     }

@@ -1,10 +1,9 @@
 // Marks: numbers that grow, by which ordered events name each other, and the chains that they make.
 //
 // A mark is the time in microseconds, made unique, so users can read it as a timestamp and sort by
-// it. Whoever marks an event after having delivered another gives it the greater mark, whatever the
-// clocks say: a hybrid logical clock in one number. Real time decides only how long somebody waits,
-// never what is right: a clock that was set back gives marks one microsecond apart until it has
-// caught up.
+// it. Whoever marks an event after having delivered another gives it the greater mark, unless their
+// clocks differ by more than `mark_lead_max`: a hybrid logical clock in one number. A clock that
+// was set back gives marks one microsecond apart until it has caught up.
 //
 // Values and pure functions, for the owner of an engine.
 #pragma once

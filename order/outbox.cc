@@ -36,7 +36,7 @@ std::expected<Stamp, std::string> Outbox::stamp(Order order, std::string_view to
   if (order == Order::causal) {
     const ChainId own = chain_of(stamp);
     for (const Dependency& seen : inbox.frontier(topic, clock)) {
-      // A mark that lies ahead of all clocks can't be named; it was delivered long ago.
+      // Only lesser marks can be named. A greater one is of a clock that is far ahead of ours.
       if (seen.chain == own || seen.mark >= stamp.mark) continue;
       if (stamp.named_count == dependencies_max) {
         return std::unexpected(

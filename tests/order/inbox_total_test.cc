@@ -355,5 +355,39 @@ TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
   EXPECT_LE(small.topics().size(), 4u);
 }
 
+// The first event of its sender, in causal order.
+Stamp causal_by(std::string_view sender, Mark mark, std::vector<Dependency> seen = {}) {
+  Stamp stamp{.order = Order::causal, .topic = "t", .sender = sender, .mark = mark, .first = mark};
+  std::ranges::sort(seen, {}, &Dependency::chain);
+  for (const Dependency& one : seen) stamp.named[stamp.named_count++] = one;
+  return stamp;
+}
+
+// Nobody can name what a fast clock has marked, so that cannot stand for what it names.
+TEST_F(Reading, AFastClockCutsNoOrderBetweenOthers) {
+  const Stamp question = causal_by("a", clock);
+  send(question, inbox);
+  send(causal_by("fast", Mark{to_number(clock) + 2 * mark_lead_max},
+                 {{chain_of(question), question.mark}}),
+       inbox);
+  ASSERT_EQ(told.size(), 2u);
+  EXPECT_TRUE(std::ranges::any_of(inbox.frontier("t", clock), [&](const Dependency& seen) {
+    return seen.chain == chain_of(question);
+  }));
+}
+
+TEST_F(Reading, WhatIsSurelyMissingCountsWhereverItIsNamed) {
+  inbox.joined(clock);
+  const Mark early{to_number(clock) + 1};  // by another clock this may be before we joined
+  pass(60s);
+  const Mark late{to_number(clock) - 1};
+  send(causal_by("a", clock, {{ChainId{1}, early}, {ChainId{2}, late}}), inbox);
+  pass(InboxLimits{}.settle_time);
+  EXPECT_TRUE(told.empty());
+  pass(InboxLimits{}.gap_time);
+  ASSERT_EQ(told.size(), 2u);
+  EXPECT_TRUE(told[0].starts_with("gap"));
+}
+
 }  // namespace
 }  // namespace starling::order
