@@ -214,7 +214,6 @@ void Agent::start_parts(const EngineOptions& options) {
               },
           .seed = random_seed()},
       options.keyring, std::exchange(files_.map, std::nullopt));
-  finder_->joiner().on_reached([this] { commons_->joined(); });
   const auto add_numbers = [this](Tags& numbers) {
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
     if (doors_ && doors_->http()) {

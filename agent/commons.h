@@ -32,8 +32,6 @@ class Commons {
   };
   Commons(Parts parts, const Keyring& keyring, std::optional<order::MapFile> map);
 
-  // The agent has reached a cluster.
-  void joined() { ordering_.joined(); }
   void on_member(const events::Member& member);
   // False: it has no place among others.
   bool take(const events::User& event) { return !event.stamp.empty() && ordering_.take(event); }
@@ -50,6 +48,7 @@ class Commons {
 
  private:
   void tell(const HandlerEvent& event);
+  bool is_company(const events::Member& member) const;
 
   const Parts parts_;
   Rng seeds_;
@@ -57,6 +56,7 @@ class Commons {
   Ordering ordering_;
   TotalOrder total_order_;
   MapHost map_;
+  bool had_company_ = false;
 };
 
 }  // namespace starling::agent

@@ -96,7 +96,6 @@ void Joiner::try_endpoint() {
     Attempt& current = attempts_.current();
     if (answer.result == CommandResult::ok) {
       ++current.reached;
-      if (on_reached_) on_reached_();
     } else if (answer.result == CommandResult::not_alive) {
       current.refused = true;
       current.endpoints.clear();

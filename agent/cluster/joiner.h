@@ -26,8 +26,6 @@ class Joiner {
   Joiner(const Joiner&) = delete;
   Joiner& operator=(const Joiner&) = delete;
 
-  // Called whenever a member was reached.
-  void on_reached(std::function<void()> on_reached) { on_reached_ = std::move(on_reached); }
   // `done` is called later, never from within this call, except for an empty list. It may join.
   void join(std::vector<std::string> targets, bool replay, Done done);
 
@@ -52,7 +50,6 @@ class Joiner {
   Resolver& resolver_;
   Log& log_;
   std::uint16_t default_port_;
-  std::function<void()> on_reached_;
   OneByOne<Attempt> attempts_{[this](Attempt&) { advance(); }};
 };
 

@@ -46,10 +46,14 @@ void Ordering::joined() {
 
 std::string Ordering::too_large(const PublishRequest& request) const {
   const auto limit = static_cast<std::size_t>(parts_.config.user_event_size_limit);
-  const std::size_t bytes = request.name.size() + request.payload.value_or("").size();
-  if (bytes <= limit) return "";
-  return "user event exceeds configured limit of " + std::to_string(limit) +
-         " bytes before encoding";
+  // Whoever gossips it gives it a time, which may be as long as any.
+  const auto problem = check_size({.name_bytes = request.name.size(),
+                                   .payload_bytes = request.payload.value_or("").size(),
+                                   .time = LamportTime{UINT64_MAX}},
+                                  limit);
+  if (!problem) return "";
+  const LimitText text = to_text(*problem, limit);
+  return std::string(text.before) + std::to_string(text.limit) + std::string(text.after);
 }
 
 void Ordering::publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done) {
@@ -66,7 +70,23 @@ void Ordering::publish(const PublishRequest& request, StopRule gossip, Backend::
   }
   const auto stamp = outbox_.stamp(*order, request.topic, wall_clock(), inbox_);
   if (!stamp) return done({}, stamp.error());
+  if (*order == Order::causal) warn_of_clocks(*stamp);
   send(*stamp, *order, request, gossip, std::move(done));
+}
+
+void Ordering::warn_of_clocks(const Stamp& stamp) const {
+  Mark ahead = stamp.mark;
+  for (const Dependency& seen : inbox_.frontier(stamp.topic, stamp.mark)) {
+    ahead = std::max(ahead, seen.mark);
+  }
+  if (ahead == stamp.mark) return;
+  parts_.log.refused("order-clocks")
+      .warn(
+          "agent: event {} of topic {} is {} s ahead of this machine's clock, so others may be "
+          "told {} before it: causal order needs clocks that differ by less than {} s",
+          to_number(ahead), go_quote(stamp.topic),
+          (to_number(ahead) - to_number(stamp.mark)) / 1'000'000, to_number(stamp.mark),
+          order::mark_lead_max / 1'000'000);
 }
 
 void Ordering::publish_unordered(Mark mark, const PublishRequest& request, StopRule gossip,

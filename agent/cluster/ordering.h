@@ -37,7 +37,7 @@ class Ordering : private order::Inbox::Reader {
   Ordering(Parts parts, std::uint16_t salt);
   ~Ordering() override;
 
-  // The agent has reached a cluster: what was sent before is not expected.
+  // The agent has company for the first time: what was sent before is not expected.
   void joined();
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
   // A user event with a stamp. False: nobody can read that, so it is an ordinary event.
@@ -90,6 +90,8 @@ class Ordering : private order::Inbox::Reader {
   // `chain`: the order under which the outbox keeps its chain.
   void send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
             Backend::PublishDone done);
+  // Of a causal event that could not name all that was seen.
+  void warn_of_clocks(const Stamp& stamp) const;
   bool acceptable(const Stamp& stamp, const events::User& event);
 
   void on_event(const order::OrderedEvent& event) override;

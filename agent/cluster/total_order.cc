@@ -260,12 +260,14 @@ void TotalOrder::open_soon(Duration time) {
   opening_ = loop.after(time, [this] { open_journal(); });
 }
 
+void TotalOrder::on_company() {
+  in_company_ = true;
+  if (sequencer_ && since_ != 0) asks_left_ = asks_alone;
+  if (opening_ != 0 || asks_left_ > 0) open_soon(company_time);
+}
+
 void TotalOrder::on_member(const events::Member& member, std::size_t living) {
   const bool ourselves = member.name == parts_.config.node_name;
-  if (member.status == MemberStatus::alive && !ourselves && !std::exchange(in_company_, true)) {
-    if (sequencer_ && since_ != 0) asks_left_ = asks_alone;
-    if (opening_ != 0 || asks_left_ > 0) open_soon(company_time);
-  }
   const Sequencers::Change change = sequencers_.learn(member, EventLoop::now());
   if (change.came) doubt_topics_of(member.name, living);
   if (!ourselves && !parts_.config.sequencer.empty()) {

@@ -46,6 +46,8 @@ class TotalOrder : private order::Publisher::Owner,
   ~TotalOrder() override;
 
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
+  // The agent sees another one for the first time. Before on_member() for it.
+  void on_company();
   // `living`: how many members live.
   void on_member(const events::Member& member, std::size_t living);
   // This agent has to say by its tags that it orders its topics, since when (microseconds since

@@ -1,5 +1,7 @@
 #include "agent/cluster/ordering.h"
 
+#include <thread>
+
 #include "tests/agent/service_fixture.h"
 
 namespace starling::agent {
@@ -67,6 +69,11 @@ TEST(Ordering, RefusesWithASentence) {
   large.payload = std::string(600, 'x');
   EXPECT_EQ(f.publish(large).second,
             "user event exceeds configured limit of 512 bytes before encoding");
+  // A sequencer would order it, and no engine gossip it.
+  large.order = "total";
+  large.payload = std::string(490, 'x');
+  EXPECT_EQ(f.publish(large).second,
+            "encoded user event exceeds configured limit of 512 bytes after encoding");
   std::string error;
   f.service.topics({.skip = "web"}, [&](const Stats&, const std::string& why) { error = why; });
   EXPECT_EQ(error, "nothing waits for a sequencer in topic \"web\"");
@@ -88,6 +95,51 @@ TEST(Ordering, ATopicThatWantsProofTakesNothingElse) {
   EXPECT_TRUE(f.commons.take(events::User{.name = "deploy", .stamp = out.written()}));
   EXPECT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
   EXPECT_EQ(f.ordered[0].place->topic, "db");
+}
+
+// The first event of a topic that comes names one that was sent at `before`. Whether the agent then
+// asks the sequencer for that, instead of beginning with what has come.
+bool misses(OrderingFixture& f, Mark before, Mark mark) {
+  std::array<std::byte, stamp_bytes_max> room;
+  Writer out(room);
+  encode_stamp({.order = Order::total,
+                .topic = "bill",
+                .sender = "b",
+                .mark = mark,
+                .before = before,
+                .submitted = mark},
+               out);
+  EXPECT_TRUE(f.commons.take(events::User{.name = "charge", .stamp = out.written()}));
+  EXPECT_TRUE(
+      f.run_until([&] { return !f.ordered.empty() || !f.commons.ordering().missing().empty(); }));
+  return f.ordered.empty();
+}
+
+// A moment of the wall clock, with others before and after it.
+Mark a_moment_between() {
+  std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  const Mark moment = wall_clock();
+  std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  return moment;
+}
+
+TEST(Ordering, WantsWhatWasSentSinceItFirstHadCompany) {
+  OrderingFixture f;
+  f.commons.on_member({.status = MemberStatus::alive, .name = "b"});
+  const Mark sent = a_moment_between();
+  f.commons.on_member({.status = MemberStatus::failed, .name = "b"});
+  f.commons.on_member({.status = MemberStatus::alive, .name = "b"});
+  EXPECT_TRUE(misses(f, sent, wall_clock()));
+}
+
+TEST(Ordering, ItsOwnGuestsAreNoCompany) {
+  OrderingFixture f;
+  f.commons.on_member(
+      {.status = MemberStatus::alive, .endpoint = f.members.find("a")->endpoint, .name = "guest"});
+  const Mark sent = a_moment_between();
+  f.commons.on_member({.status = MemberStatus::alive, .name = "b"});
+  // Marked a little ahead, so that a pause of this test does not look like a slow clock.
+  EXPECT_FALSE(misses(f, sent, Mark{to_number(wall_clock()) + 5'000'000}));
 }
 
 TEST(Ordering, TheTopicOfASender) {
