@@ -20,6 +20,9 @@
 namespace starling::agent::swarm {
 namespace {
 
+// The probes of fewer members fit into a second on any machine.
+constexpr std::uint32_t rehearsed_above = 20'000;
+
 // The longest that the acts may take by their own bounds, and as much again for the build-up.
 Duration whole_run(const SwarmPlan& plan) {
   const SwarmOptions& options = plan.options;
@@ -63,7 +66,7 @@ void play(Stage& stage, RunResult& result, const SwarmPlan& plan) {
 
 }  // namespace
 
-SwarmPlan make_plan(const SwarmOptions& options, unsigned cores) {
+SwarmPlan make_plan(const SwarmOptions& options, unsigned cores, Duration rehearsed) {
   SwarmPlan plan{.options = options};
   plan.threads = options.threads > 0 ? options.threads : std::max(1u, cores);
   plan.threads = std::min(plan.threads, options.engines);
@@ -71,7 +74,7 @@ SwarmPlan make_plan(const SwarmOptions& options, unsigned cores) {
   plan.period = options.period > Duration::zero()
                     ? PeriodChoice{options.period, "as asked for"}
                     : choose_period(options.profile, options.members, busy,
-                                    probe_cost(options.members, options.encrypt));
+                                    probe_cost(options.members, options.encrypt, rehearsed));
   plan.swim = swim_options(options.profile, plan.period.period, options.size());
   plan.serf = serf_options(options.profile, plan.period.period);
   plan.bounds = Bounds(plan.swim, plan.serf, options.size());
@@ -79,6 +82,39 @@ SwarmPlan make_plan(const SwarmOptions& options, unsigned cores) {
   plan.timeout = options.timeout > Duration::zero() ? options.timeout : whole_run(plan);
   plan.port_name = to_text(options.port);
   return plan;
+}
+
+Duration rehearse(const SwarmOptions& options, unsigned cores) {
+  constexpr std::uint32_t probes_a_second = 10'000;  // of a thread: what a slow one does with ease
+  SwarmOptions small{
+      .members = 1'000,
+      .engines = std::min(options.engines, 64u),
+      .threads = std::min({options.threads > 0 ? options.threads : cores, cores, 8u}),
+      .encrypt = options.encrypt,
+      .compress = options.compress,
+      .timeout = std::chrono::seconds(10)};
+  small.threads = std::clamp(small.threads, 1u, small.engines);
+  small.period =
+      Duration(std::chrono::seconds(1)) * small.members / (probes_a_second * small.threads);
+  const SwarmPlan plan = make_plan(small, cores);
+  Population population(small.members, small.engines);
+  auto pool = EnginePool::create(small, plan.swim, plan.serf, plan.threads, population);
+  if (!pool || (*pool)->start()) return {};
+  RunResult result;
+  Stage stage(plan, population, **pool, result, [](const Picture&) { return true; });
+  if (!build_up(stage).converged) return {};
+  const auto probes = [&] {
+    std::int64_t sum = 0;
+    for (const Snapshot& engine : stage.engines()) {
+      sum += static_cast<std::int64_t>(engine.stats.counters.probes_sent);
+    }
+    return sum;
+  };
+  const std::int64_t probes_before = probes();
+  const Duration before = process_usage().processor;
+  stage.wait({"rehearsal", std::chrono::seconds(1)}, [] { return false; });
+  const std::int64_t sent = probes() - probes_before;
+  return sent > 0 ? (process_usage().processor - before) / sent : Duration{};
 }
 
 std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmConsole& console) {
@@ -94,8 +130,9 @@ std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmCon
   }
   std::ostream nowhere(nullptr);
   std::ostream& text = console.json ? nowhere : console.out;
-  SwarmPlan plan =
-      make_plan(options, worth_of(std::thread::hardware_concurrency(), container_limits()));
+  const unsigned cores = worth_of(std::thread::hardware_concurrency(), container_limits());
+  const bool rehearses = options.period == Duration::zero() && options.members > rehearsed_above;
+  SwarmPlan plan = make_plan(options, cores, rehearses ? rehearse(options, cores) : Duration{});
   introduce(plan, text);
   Population population(options.members, options.engines);
   auto pool = EnginePool::create(options, plan.swim, plan.serf, plan.threads, population);

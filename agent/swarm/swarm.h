@@ -12,8 +12,13 @@
 
 namespace starling::agent::swarm {
 
-// Everything that follows from the options; `cores` are those of this machine.
-SwarmPlan make_plan(const SwarmOptions& options, unsigned cores);
+// Everything that follows from the options; `cores` are those of this machine, and `rehearsed` is
+// what rehearse() has said, or zero.
+SwarmPlan make_plan(const SwarmOptions& options, unsigned cores, Duration rehearsed = {});
+
+// The processor time of a probe on this machine, in a small swarm of the same kind. Takes two
+// seconds or so. Zero where that swarm does not form.
+Duration rehearse(const SwarmOptions& options, unsigned cores);
 
 struct SwarmConsole {
   std::ostream& out;

@@ -38,10 +38,12 @@ double stretch(Profile profile, Duration period) {
 
 }  // namespace
 
-Duration probe_cost(std::uint32_t members, bool encrypted) {
+Duration probe_cost(std::uint32_t members, bool encrypted, Duration rehearsed) {
   // Above some ten thousand members the rows no longer fit into the caches.
   const Duration plain = std::chrono::microseconds(members > 50'000 ? 12 : 10);
-  return encrypted ? plain + std::chrono::microseconds(4) : plain;
+  const Duration fast = encrypted ? plain + std::chrono::microseconds(4) : plain;
+  // Those of a rehearsal do, and it has no tables to fill meanwhile.
+  return std::max<Duration>(fast, std::chrono::ceil<std::chrono::microseconds>(2 * rehearsed));
 }
 
 PeriodChoice choose_period(Profile profile, std::uint32_t members, unsigned threads,

@@ -24,8 +24,9 @@ struct PeriodChoice {
 // than the profile's own. `cost` is the processor time of a probe, see probe_cost.
 PeriodChoice choose_period(Profile profile, std::uint32_t members, unsigned threads, Duration cost);
 
-// What a probe costs, ping and ack, on both sides: measured, see choose_period.
-Duration probe_cost(std::uint32_t members, bool encrypted);
+// What a probe costs, ping and ack, on both sides: what it does on a fast machine, unless a probe
+// of a small swarm has shown this one to be slower (`rehearsed`).
+Duration probe_cost(std::uint32_t members, bool encrypted, Duration rehearsed = {});
 
 // The profile with all its times stretched or shortened so that the probe interval is `period`, and
 // with no more repetitions of a statement than it takes to reach so few engines.

@@ -47,6 +47,16 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
   EXPECT_EQ(json["counters"]["packets_dropped"], 0) << "all engines have the key";
 }
 
+TEST(Swarm, MeasuresWhatAProbeCosts) {
+  SwarmOptions options;
+  options.members = 1'000'000;
+  options.engines = 2;
+  Duration cost{};
+  for (int tries = 0; tries < 5 && cost == Duration{}; ++tries) cost = rehearse(options, 1);
+  EXPECT_GT(cost, std::chrono::nanoseconds(100));
+  EXPECT_GE(make_plan(options, 2, cost).period.period, cost * options.members);
+}
+
 TEST(Swarm, FailsWhenTimeIsUp) {
   SwarmOptions options = small_options("wait 1m");
   options.timeout = std::chrono::milliseconds(300);

@@ -38,6 +38,8 @@ TEST(Timing, LargeOnesKeepTheMachineAtSixtyPercent) {
 }
 
 TEST(Timing, EncryptionAndSizeCost) {
+  EXPECT_EQ(probe_cost(1'000, false, microseconds(1)), probe_cost(1'000, false));
+  EXPECT_EQ(probe_cost(1'000, false, microseconds(15)), microseconds(30)) << "a slow machine";
   EXPECT_GT(probe_cost(1'000, true), probe_cost(1'000, false));
   EXPECT_GE(probe_cost(1'000'000, false), probe_cost(1'000, false));
 }
