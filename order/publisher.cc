@@ -12,7 +12,8 @@ namespace {
 // Members may name each other as the sequencer; so often it is believed at once.
 constexpr std::uint32_t redirections_max = 3;
 
-constexpr std::string_view nobody = "no sequencer is known for this topic";
+constexpr std::string_view nobody =
+    "no sequencer is known for this topic: start an agent with -sequencer all -journal FOLDER";
 constexpr std::string_view silence = "the sequencer has not answered in time";
 
 }  // namespace

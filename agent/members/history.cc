@@ -176,8 +176,11 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     case TraceKind::fell_with_host:
       return note(touch(trace.name), at, "nobody answers any more where it lives");
     case TraceKind::silence_failed:
-      return note(touch(trace.name), at,
-                  fmt::format("does not answer, and none of {} others reaches it", trace.number));
+      return note(
+          touch(trace.name), at,
+          trace.number == 1
+              ? "does not answer, and the one other does not reach it either"
+              : fmt::format("does not answer, and none of {} others reaches it", trace.number));
     case TraceKind::process_ended:
       return note(touch(trace.name), at, "its process has ended");
     case TraceKind::refuted: {

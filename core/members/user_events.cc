@@ -58,8 +58,10 @@ bool apply_user_event(Node& node, Instant now, const UserEvent& event, EventSour
     case EventBuffer::Verdict::duplicate:
       ++node.counters.user_events_duplicate;
       return false;
+    case EventBuffer::Verdict::before_minimum:  // of before we joined, which is no news
+      ++node.counters.user_events_old;
+      return false;
     case EventBuffer::Verdict::too_old:
-    case EventBuffer::Verdict::before_minimum:
     case EventBuffer::Verdict::no_space:
     case EventBuffer::Verdict::not_believed:
       ++node.counters.user_events_old;

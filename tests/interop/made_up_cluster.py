@@ -201,7 +201,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif url.path in ("/v1/history", "/v1/suspicions"):
             self.answer(getattr(cluster, url.path.removeprefix("/v1/"))())
         elif url.path == "/v1/agent":
-            self.answer({"name": cluster.name(0), "version": "0.2.0", "io": "io_uring", "encrypted": True, "keys": 2})
+            self.answer({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2})
         else:
             self.answer({"error": "no such page"}, status=404)
 

@@ -175,7 +175,7 @@ TEST_F(Publishers, SayWhetherAnEventMayStillCome) {
   publish(7, "p", begin_at + 10s);
   for (Instant now = begin_at + 10s; now <= begin_at + 15s; now += 100ms) publisher.turn(now);
   EXPECT_EQ(desk.refused, (Marks{7}));
-  EXPECT_EQ(desk.reason, "no sequencer is known for this topic");
+  EXPECT_TRUE(desk.reason.starts_with("no sequencer is known for this topic")) << desk.reason;
   EXPECT_EQ(publisher.next_due(), Instant::max());
 }
 
