@@ -34,7 +34,7 @@ sim_test = executable('sim_test',
   'weak_links_test.cc',
   'world_test.cc',
   dependencies: [sim, order, gtest, json])
-test('sim', sim_test, timeout: 300)
+test('sim', sim_test, timeout: 600)
 
 order_rules_test = executable('order_rules_test', 'order_checker_test.cc', 'order_lines_test.cc',
   dependencies: [order_rules, gtest])

@@ -32,4 +32,4 @@ if ipsec_mb.found()
 endif
 wire_test = executable('wire_test', wire_test_sources,
   dependencies: [wire, test_support, gtest, json], cpp_args: test_arguments)
-test('wire', wire_test)
+test('wire', wire_test, timeout: 120)

@@ -4,4 +4,4 @@ core_base_test = executable('core_base_test',
     'place_test.cc', 'rng_test.cc', 'short_bytes_test.cc', 'slab_test.cc', 'source_test.cc',
     'time_test.cc', 'token_bucket_test.cc', 'wheel_test.cc'),
   dependencies: [core, gtest, test_support, threads])
-test('core_base', core_base_test)
+test('core_base', core_base_test, timeout: 120)

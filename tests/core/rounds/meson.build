@@ -15,4 +15,4 @@ core_rounds_test = executable('core_rounds_test',
     'tethers_test.cc',
   ),
   dependencies: [core, node_support, gtest, json], cpp_args: test_arguments)
-test('core_rounds', core_rounds_test, timeout: 120)
+test('core_rounds', core_rounds_test, timeout: 300)

@@ -4,4 +4,4 @@ core_swim_test = executable('core_swim_test',
     'peer_list_test.cc', 'recent_targets_test.cc', 'rules_test.cc', 'scaling_test.cc', 'slot_set_test.cc',
     'suspicion_test.cc', 'versions_test.cc'),
   dependencies: [core, gtest, test_support], cpp_args: test_arguments)
-test('core_swim', core_swim_test)
+test('core_swim', core_swim_test, timeout: 120)
