@@ -9,7 +9,7 @@
 namespace starling::sim {
 namespace {
 
-const Instant start{std::chrono::hours(1)};
+const Instant trace_start{std::chrono::hours(1)};
 
 Event dead(std::uint64_t incarnation) {
   return {
@@ -20,14 +20,16 @@ Event dead(std::uint64_t incarnation) {
 TEST(Trace, LinesSayWhoWhenAndWhat) {
   std::vector<std::string> lines;
   Trace trace(
-      start, [&](std::string_view line) { lines.emplace_back(line); }, EngineOptions{});
+      trace_start, [&](std::string_view line) { lines.emplace_back(line); }, EngineOptions{});
   std::array<std::byte, 64> room;
   Writer ack(room);
   encode(Ack{.sequence = SequenceNumber{9}, .payload = {}}, ack);
-  trace.sent(start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(), Fate::sent);
-  trace.sent(start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(), Fate::lost);
-  trace.event(start + std::chrono::seconds(2), a, dead(3));
-  trace.note(start + std::chrono::seconds(3), "calm");
+  trace.sent(trace_start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(),
+             Fate::sent);
+  trace.sent(trace_start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(),
+             Fate::lost);
+  trace.event(trace_start + std::chrono::seconds(2), a, dead(3));
+  trace.note(trace_start + std::chrono::seconds(3), "calm");
   ASSERT_EQ(lines.size(), 4U);
   EXPECT_EQ(lines[0], "    1.500000 n000 > n001  ack seq=9");
   EXPECT_EQ(lines[1], "    1.500000 n000 x n001  lost: ack seq=9");
@@ -37,9 +39,9 @@ TEST(Trace, LinesSayWhoWhenAndWhat) {
 
 TEST(Trace, TheHashDependsOnEverythingButTheSink) {
   const auto hash = [](TraceSink sink, std::uint64_t incarnation, Duration when, NodeId who) {
-    Trace trace(start, std::move(sink), EngineOptions{});
-    trace.event(start + when, who, dead(incarnation));
-    trace.note(start + when, "x");
+    Trace trace(trace_start, std::move(sink), EngineOptions{});
+    trace.event(trace_start + when, who, dead(incarnation));
+    trace.note(trace_start + when, "x");
     return trace.hash();
   };
   const std::uint64_t base = hash({}, 3, std::chrono::seconds(1), a);

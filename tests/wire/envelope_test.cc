@@ -69,7 +69,7 @@ AesKey short_key(std::uint8_t fill) {
   return *AesKey::from(ByteVector(16, std::byte{fill}));
 }
 
-Keyring ring_of(std::uint8_t fill) {
+Keyring ring_filled_with(std::uint8_t fill) {
   Keyring ring;
   EXPECT_TRUE(ring.add(short_key(fill)));
   return ring;
@@ -178,7 +178,7 @@ TEST(Wrapper, compresses_datagrams_only_when_smaller_and_streams_always) {
 
 TEST(Wrapper, sends_plain_when_told_to) {
   const auto wrapper = std::make_unique<Wrapper>();
-  Cipher cipher(ring_of(1));
+  Cipher cipher(ring_filled_with(1));
   EnvelopePolicy policy;
   policy.verify_outgoing = false;
   policy.compress = false;
@@ -198,7 +198,7 @@ TEST(Envelope, every_combination_of_layers_round_trips) {
     if (bits & 1) policy.label.label = "blue";
     policy.compress = bits & 2;
     policy.encryption_version = bits & 4 ? 1 : 0;
-    const Keyring keyring = bits & 8 ? ring_of(3) : Keyring();
+    const Keyring keyring = bits & 8 ? ring_filled_with(3) : Keyring();
     Cipher cipher(keyring);
     for (std::size_t size = 1; size < 1400; size = size * 3 / 2 + 1) {
       const ByteVector message = user(size);
@@ -216,22 +216,22 @@ TEST(Peeler, with_keys_plaintext_is_refused_unless_verifying_is_off) {
   Opened opened;
   EnvelopePolicy policy;
   const ByteVector plain = user(60);
-  opened.peel(plain, policy, ring_of(1));
+  opened.peel(plain, policy, ring_filled_with(1));
   EXPECT_TRUE(opened.result.faulty);
   EXPECT_EQ(opened.result.parts, 0u);
 
   policy.verify_incoming = false;
-  opened.peel(plain, policy, ring_of(1));
+  opened.peel(plain, policy, ring_filled_with(1));
   EXPECT_FALSE(opened.result.faulty);
   ASSERT_EQ(opened.result.parts, 1u);
   EXPECT_TRUE(equal(opened.parts()[0], plain));
 
   // Encrypted input still works then.
   const auto wrapper = std::make_unique<Wrapper>();
-  Cipher cipher(ring_of(1));
+  Cipher cipher(ring_filled_with(1));
   ByteVector out(200);
   const std::size_t size = wrapper->datagram(plain, true, policy, cipher, Nonce{}, out);
-  opened.peel(Bytes(out).first(size), policy, ring_of(1));
+  opened.peel(Bytes(out).first(size), policy, ring_filled_with(1));
   ASSERT_EQ(opened.result.parts, 1u);
   EXPECT_TRUE(equal(opened.parts()[0], plain));
 }
@@ -397,7 +397,7 @@ TEST(Peeler, several_datagrams_share_the_workspace_until_it_is_full) {
   std::array<std::byte, 100> tiny;
   Peeler cramped(limits, tiny);
   EXPECT_EQ(cramped.peel(packet, {}, cipher, list).fault.fault, WireFault::no_space);
-  Cipher keyed(ring_of(1));
+  Cipher keyed(ring_filled_with(1));
   EnvelopePolicy lax;
   lax.verify_incoming = false;
   EXPECT_EQ(cramped.peel(ByteVector(200), lax, keyed, list).fault.fault, WireFault::no_space)
@@ -425,7 +425,7 @@ TEST(Peeler, hostile_compress_bodies_are_faults) {
 
 TEST(Peeler, allocates_nothing) {
   Opened opened;
-  Cipher cipher(ring_of(1));
+  Cipher cipher(ring_filled_with(1));
   const auto wrapper = std::make_unique<Wrapper>();
   ByteVector out(2000);
   const ByteVector message = compound_of({user(300), user(400)});

@@ -22,7 +22,7 @@ std::vector<std::uint8_t> order(const Keyring& ring) {
   return fills;
 }
 
-using Order = std::vector<std::uint8_t>;
+using KeyOrder = std::vector<std::uint8_t>;
 
 TEST(AesKey, has_16_24_or_32_bytes) {
   for (std::size_t size = 0; size <= 40; ++size) {
@@ -56,7 +56,7 @@ TEST(Keyring, first_key_becomes_primary_and_others_queue_up) {
   ASSERT_TRUE(ring.add(key_of(2)));
   ASSERT_TRUE(ring.add(key_of(3)));
   EXPECT_EQ(ring.primary(), key_of(1));
-  EXPECT_EQ(order(ring), (Order{1, 2, 3}));
+  EXPECT_EQ(order(ring), (KeyOrder{1, 2, 3}));
 }
 
 TEST(Keyring, adding_twice_changes_nothing) {
@@ -64,18 +64,18 @@ TEST(Keyring, adding_twice_changes_nothing) {
   ASSERT_TRUE(ring.add(key_of(1)));
   ASSERT_TRUE(ring.add(key_of(2)));
   ASSERT_TRUE(ring.add(key_of(1)));
-  EXPECT_EQ(order(ring), (Order{1, 2}));
+  EXPECT_EQ(order(ring), (KeyOrder{1, 2}));
 }
 
 TEST(Keyring, use_moves_to_the_front_and_keeps_the_rest_in_order) {
   Keyring ring;
   for (std::uint8_t i = 1; i <= 4; ++i) ASSERT_TRUE(ring.add(key_of(i)));
   ASSERT_TRUE(ring.use(key_of(3)));
-  EXPECT_EQ(order(ring), (Order{3, 1, 2, 4}));
+  EXPECT_EQ(order(ring), (KeyOrder{3, 1, 2, 4}));
   ASSERT_TRUE(ring.use(key_of(3)));
-  EXPECT_EQ(order(ring), (Order{3, 1, 2, 4}));
+  EXPECT_EQ(order(ring), (KeyOrder{3, 1, 2, 4}));
   EXPECT_EQ(ring.use(key_of(9)).error(), KeyringError::not_found);
-  EXPECT_EQ(order(ring), (Order{3, 1, 2, 4}));
+  EXPECT_EQ(order(ring), (KeyOrder{3, 1, 2, 4}));
 }
 
 TEST(Keyring, remove_refuses_the_primary_and_shrugs_at_strangers) {
@@ -83,9 +83,9 @@ TEST(Keyring, remove_refuses_the_primary_and_shrugs_at_strangers) {
   for (std::uint8_t i = 1; i <= 4; ++i) ASSERT_TRUE(ring.add(key_of(i)));
   EXPECT_EQ(ring.remove(key_of(1)).error(), KeyringError::is_primary);
   ASSERT_TRUE(ring.remove(key_of(9)));
-  EXPECT_EQ(order(ring), (Order{1, 2, 3, 4}));
+  EXPECT_EQ(order(ring), (KeyOrder{1, 2, 3, 4}));
   ASSERT_TRUE(ring.remove(key_of(2)));
-  EXPECT_EQ(order(ring), (Order{1, 3, 4}));
+  EXPECT_EQ(order(ring), (KeyOrder{1, 3, 4}));
   EXPECT_FALSE(ring.contains(key_of(2)));
 }
 

@@ -14,7 +14,7 @@ using test::ByteVector;
 constexpr LabelPolicy no_label{};
 constexpr LabelPolicy blue{.label = "blue"};
 constexpr LabelPolicy skipping{.label = "blue", .skip_inbound_check = true};
-constexpr std::string_view header = "f404626c7565";
+constexpr std::string_view label_header = "f404626c7565";
 
 std::optional<std::string> stripped(std::string_view digits, const LabelPolicy& policy) {
   const ByteVector packet = test::from_hex(digits);
@@ -23,13 +23,13 @@ std::optional<std::string> stripped(std::string_view digits, const LabelPolicy& 
   return test::to_hex(*rest);
 }
 
-std::optional<WireFault> fault(std::string_view digits, const LabelPolicy& policy) {
+std::optional<WireFault> label_fault(std::string_view digits, const LabelPolicy& policy) {
   const auto rest = strip_label(test::from_hex(digits), policy);
   return rest ? std::nullopt : std::optional(rest.error().fault);
 }
 
 TEST(Label, IsNamedWhateverWeWant) {
-  EXPECT_EQ(label_of(test::from_hex(std::string(header) + "00")), "blue");
+  EXPECT_EQ(label_of(test::from_hex(std::string(label_header) + "00")), "blue");
   EXPECT_EQ(label_of(test::from_hex("00")), "");
   EXPECT_EQ(label_of(test::from_hex("f404626c")), "");
   EXPECT_EQ(label_of({}), "");
@@ -41,7 +41,7 @@ TEST(Label, HeaderAndBack) {
   encode_label("", out);
   EXPECT_EQ(out.size(), 0u);
   encode_label("blue", out);
-  EXPECT_EQ(test::to_hex(out.written()), header);
+  EXPECT_EQ(test::to_hex(out.written()), label_header);
   EXPECT_EQ(label_overhead("blue"), out.size());
   EXPECT_EQ(label_overhead(""), 0u);
   const std::string longest(label_bytes_max, 'L');
@@ -56,29 +56,29 @@ TEST(Label, HeaderAndBack) {
 TEST(Label, DatagramsNeedTheConfiguredLabel) {
   EXPECT_EQ(stripped("0801", no_label), "0801");
   EXPECT_EQ(stripped("", no_label), "");
-  EXPECT_EQ(stripped(std::string(header) + "0801", blue), "0801");
-  EXPECT_EQ(stripped(std::string(header), blue), "");
-  EXPECT_EQ(fault("0801", blue), WireFault::mismatch);
-  EXPECT_EQ(fault(std::string(header) + "0801", no_label), WireFault::mismatch);
-  EXPECT_EQ(fault("f403626c750801", blue), WireFault::mismatch);
+  EXPECT_EQ(stripped(std::string(label_header) + "0801", blue), "0801");
+  EXPECT_EQ(stripped(std::string(label_header), blue), "");
+  EXPECT_EQ(label_fault("0801", blue), WireFault::mismatch);
+  EXPECT_EQ(label_fault(std::string(label_header) + "0801", no_label), WireFault::mismatch);
+  EXPECT_EQ(label_fault("f403626c750801", blue), WireFault::mismatch);
   // Only one header is stripped.
-  EXPECT_EQ(stripped(std::string(header) + "f4016108", blue), "f4016108");
+  EXPECT_EQ(stripped(std::string(label_header) + "f4016108", blue), "f4016108");
 }
 
 TEST(Label, BrokenHeadersAreRefused) {
-  EXPECT_EQ(fault("f4", blue), WireFault::truncated);
-  EXPECT_EQ(fault("f400", blue), WireFault::malformed);
-  EXPECT_EQ(fault("f4000801", no_label), WireFault::malformed);
-  EXPECT_EQ(fault("f409626c", blue), WireFault::truncated);
+  EXPECT_EQ(label_fault("f4", blue), WireFault::truncated);
+  EXPECT_EQ(label_fault("f400", blue), WireFault::malformed);
+  EXPECT_EQ(label_fault("f4000801", no_label), WireFault::malformed);
+  EXPECT_EQ(label_fault("f409626c", blue), WireFault::truncated);
 }
 
 TEST(Label, SkippingWantsNoHeader) {
   EXPECT_EQ(stripped("0801", skipping), "0801");
-  EXPECT_EQ(fault(std::string(header) + "0801", skipping), WireFault::mismatch);
+  EXPECT_EQ(label_fault(std::string(label_header) + "0801", skipping), WireFault::mismatch);
 }
 
 TEST(Label, StreamsAreInspectedAsTheyCome) {
-  const ByteVector stream = test::from_hex(std::string(header) + "06");
+  const ByteVector stream = test::from_hex(std::string(label_header) + "06");
   for (std::size_t bytes = 0; bytes <= stream.size(); ++bytes) {
     const auto label = inspect_stream_label(Bytes(stream).first(bytes), blue);
     ASSERT_TRUE(label) << bytes;
@@ -100,8 +100,8 @@ TEST(Label, StreamFaults) {
   EXPECT_EQ(stream_fault("06", blue), WireFault::mismatch);
   EXPECT_EQ(stream_fault("f400", blue), WireFault::malformed);
   EXPECT_EQ(stream_fault("f40161", blue), WireFault::mismatch);
-  EXPECT_EQ(stream_fault(header, no_label), WireFault::mismatch);
-  EXPECT_EQ(stream_fault(header, skipping), WireFault::mismatch);
+  EXPECT_EQ(stream_fault(label_header, no_label), WireFault::mismatch);
+  EXPECT_EQ(stream_fault(label_header, skipping), WireFault::mismatch);
 }
 
 }  // namespace

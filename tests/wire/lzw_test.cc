@@ -19,13 +19,13 @@ using test::ByteVector;
 const std::unique_ptr<LzwEncoder> encoder = std::make_unique<LzwEncoder>();
 const std::unique_ptr<LzwDecoder> decoder = std::make_unique<LzwDecoder>();
 
-ByteVector encoded(Bytes input) {
+ByteVector lzw_encoded(Bytes input) {
   ByteVector output(LzwEncoder::bound(input.size()));
   output.resize(lzw_encode(*encoder, input, output));
   return output;
 }
 
-ByteVector decoded(Bytes input, std::size_t room) {
+ByteVector lzw_decoded(Bytes input, std::size_t room) {
   ByteVector output(room);
   const auto size = lzw_decode(*decoder, input, output);
   EXPECT_TRUE(size.has_value());
@@ -98,8 +98,8 @@ TEST(Lzw, KnownAnswers) {
     SCOPED_TRACE(vector.at("id"));
     const ByteVector input = test::from_hex(vector.at("input_hex").get<std::string>());
     const ByteVector output = test::from_hex(vector.at("output_hex").get<std::string>());
-    EXPECT_EQ(encoded(input), output);
-    EXPECT_EQ(decoded(output, input.size()), input);
+    EXPECT_EQ(lzw_encoded(input), output);
+    EXPECT_EQ(lzw_decoded(output, input.size()), input);
   }
 }
 
@@ -112,10 +112,10 @@ TEST(Lzw, LongKnownAnswersCrossEveryWidthAndTheClearCode) {
     const unsigned mask = id.ends_with("-m3") ? 0x03 : id.ends_with("-m15") ? 0x0f : 0xff;
     const ByteVector input = recorded_stream(vector.at("input_len").get<std::size_t>(), mask);
     ASSERT_EQ(sha256(input), vector.at("input_sha256").get<std::string>());
-    const ByteVector output = encoded(input);
+    const ByteVector output = lzw_encoded(input);
     EXPECT_EQ(output.size(), vector.at("output_len").get<std::size_t>());
     EXPECT_EQ(sha256(output), vector.at("output_sha256").get<std::string>());
-    EXPECT_EQ(decoded(output, input.size()), input);
+    EXPECT_EQ(lzw_decoded(output, input.size()), input);
     ++checked;
   }
   EXPECT_EQ(checked, 3u);
@@ -128,7 +128,7 @@ TEST(Lzw, EveryPieceSizeGivesTheSame) {
                                noise(5000, 0x01, 3),
                                ByteVector(9000, std::byte{'a'})};
   for (const ByteVector& input : inputs) {
-    const ByteVector output = encoded(input);
+    const ByteVector output = lzw_encoded(input);
     for (const std::size_t in_bytes : {1U, 2U, 3U, 7U, 64U, 100'000U}) {
       for (const std::size_t out_bytes : {1U, 2U, 5U, 9U, 17U, 1000U, 100'000U}) {
         SCOPED_TRACE(std::to_string(input.size()) + " in " + std::to_string(in_bytes) + " out " +
@@ -144,12 +144,12 @@ TEST(Lzw, LongRunsOfOneByteComeBack) {
   // Runs make the longest expansions, each the previous and one byte more.
   for (const std::size_t bytes : {7U, 8U, 9U, 63U, 64U, 65U, 1'000'000U}) {
     const ByteVector input(bytes, std::byte{0});
-    EXPECT_EQ(decoded(encoded(input), bytes), input);
+    EXPECT_EQ(lzw_decoded(lzw_encoded(input), bytes), input);
   }
 }
 
 TEST(Lzw, BytesBehindTheEndAreNotTaken) {
-  ByteVector input = encoded(test::to_vector("testing"));
+  ByteVector input = lzw_encoded(test::to_vector("testing"));
   const std::size_t size = input.size();
   input.resize(size + 5, std::byte{0xff});
   decoder->reset();
@@ -167,7 +167,7 @@ TEST(Lzw, BytesBehindTheEndAreNotTaken) {
 
 TEST(Lzw, ErrorsNameWhatIsWrong) {
   ByteVector room(100);
-  const ByteVector good = encoded(test::to_vector("aaaaaaaaaaaaaaaaaaaa"));
+  const ByteVector good = lzw_encoded(test::to_vector("aaaaaaaaaaaaaaaaaaaa"));
   const auto fault = [&](Bytes input, std::size_t room_bytes) {
     const auto size = lzw_decode(*decoder, input, MutableBytes(room).first(room_bytes));
     EXPECT_FALSE(size.has_value());

@@ -12,7 +12,7 @@ namespace {
 using test::ByteVector;
 
 template <class Message>
-std::string encoded(const Message& message) {
+std::string encoded_as_hex(const Message& message) {
   std::array<std::byte, 2048> room;
   Writer out(room);
   encode(message, out);
@@ -22,15 +22,15 @@ std::string encoded(const Message& message) {
 
 TEST(Messages, OptionalSourceFieldsAreLeftOutOneByOne) {
   const ByteVector address = test::from_hex("0a000001");
-  EXPECT_EQ(encoded(Ping{.sequence = SequenceNumber{1}, .node = "b", .source = {}}),
+  EXPECT_EQ(encoded_as_hex(Ping{.sequence = SequenceNumber{1}, .node = "b", .source = {}}),
             "0082a44e6f6465a162a55365714e6f01");
-  EXPECT_EQ(encoded(Ping{.sequence = SequenceNumber{1},
-                         .node = "b",
-                         .source = {.address = address, .port = 0, .node = {}}}),
+  EXPECT_EQ(encoded_as_hex(Ping{.sequence = SequenceNumber{1},
+                                .node = "b",
+                                .source = {.address = address, .port = 0, .node = {}}}),
             "0083a44e6f6465a162a55365714e6f01aa536f7572636541646472a40a000001");
-  EXPECT_EQ(encoded(Ping{.sequence = SequenceNumber{1},
-                         .node = "b",
-                         .source = {.address = {}, .port = 7, .node = "x"}}),
+  EXPECT_EQ(encoded_as_hex(Ping{.sequence = SequenceNumber{1},
+                                .node = "b",
+                                .source = {.address = {}, .port = 7, .node = "x"}}),
             "0084a44e6f6465a162a55365714e6f01aa536f757263654e6f6465a178aa536f75726365506f727407");
 }
 

@@ -13,7 +13,7 @@ namespace {
 const Standing somewhere{.root = 0x0102'0304'0506'0708, .count = 1'000'000, .events = 0xdead'beef};
 
 template <class Message>
-test::ByteVector encoded(const Message& message) {
+test::ByteVector bytes_of_message(const Message& message) {
   std::array<std::byte, 1024> room;
   Writer out(room);
   encode(message, out);
@@ -36,14 +36,14 @@ TEST(Standing, CostsTwentyBytesOfAPingAndAnAck) {
   const Bytes value = write_standing(somewhere, room);
   const std::array<std::byte, 4> address{};
   Ping ping{.sequence = SequenceNumber{7}, .node = "b", .source = {address, 7946, "a"}};
-  const test::ByteVector bare_ping = encoded(ping);
+  const test::ByteVector bare_ping = bytes_of_message(ping);
   ping.standing = value;
-  const test::ByteVector full_ping = encoded(ping);
+  const test::ByteVector full_ping = bytes_of_message(ping);
   EXPECT_EQ(full_ping.size() - bare_ping.size(), 20u);
   Ack ack{.sequence = SequenceNumber{7}, .payload = {}};
-  const test::ByteVector bare_ack = encoded(ack);
+  const test::ByteVector bare_ack = bytes_of_message(ack);
   ack.standing = value;
-  const test::ByteVector full_ack = encoded(ack);
+  const test::ByteVector full_ack = bytes_of_message(ack);
   EXPECT_EQ(full_ack.size() - bare_ack.size(), 20u);
 
   Scratch scratch;
@@ -76,7 +76,7 @@ TEST(Standing, IsFoundByTheLenientReaderToo) {
   Ping ping{.sequence = SequenceNumber{9}, .node = "b", .source = {}};
   ping.standing = write_standing(somewhere, room);
   Scratch scratch;
-  const test::ByteVector bytes = encoded(ping);
+  const test::ByteVector bytes = bytes_of_message(ping);
   const auto back = decode_ping(Bytes(bytes).subspan(1), scratch);
   ASSERT_TRUE(back);
   EXPECT_EQ(read_standing(back->standing), somewhere);

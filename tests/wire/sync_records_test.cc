@@ -54,7 +54,7 @@ std::vector<Row> unpack(Bytes bytes) {
   return rows;
 }
 
-void expect_same(const std::vector<Row>& rows) {
+void expect_same_rows(const std::vector<Row>& rows) {
   EXPECT_EQ(unpack(pack(rows)), rows);
 }
 
@@ -66,18 +66,18 @@ IpAddress v6(std::uint8_t last) {
 }
 
 TEST(SyncRecords, EveryField) {
-  expect_same({});
-  expect_same({{.name = "a"}});
-  expect_same({{.name = std::string(255, 'x'),
-                .incarnation = UINT32_MAX,
-                .state = MemberState::left,
-                .endpoint = {v6(1), 65535},
-                .versions = {9, 8, 7, 6, 5, 4},
-                .meta = std::string(512, 'm'),
-                .status_time = UINT64_MAX}});
+  expect_same_rows({});
+  expect_same_rows({{.name = "a"}});
+  expect_same_rows({{.name = std::string(255, 'x'),
+                     .incarnation = UINT32_MAX,
+                     .state = MemberState::left,
+                     .endpoint = {v6(1), 65535},
+                     .versions = {9, 8, 7, 6, 5, 4},
+                     .meta = std::string(512, 'm'),
+                     .status_time = UINT64_MAX}});
   for (const MemberState state :
        {MemberState::alive, MemberState::suspect, MemberState::dead, MemberState::left}) {
-    expect_same({{.name = "n", .state = state}, {.name = "m", .state = state}});
+    expect_same_rows({{.name = "n", .state = state}, {.name = "m", .state = state}});
   }
 }
 
@@ -97,7 +97,7 @@ TEST(SyncRecords, NamesShareWhatTheyCan) {
   for (const std::string& first : names) {
     for (const std::string& second : names) {
       for (const std::string& third : names) {
-        expect_same({{.name = first}, {.name = second}, {.name = third}});
+        expect_same_rows({{.name = first}, {.name = second}, {.name = third}});
       }
     }
   }
@@ -119,7 +119,7 @@ TEST(SyncRecords, IndexesAreUsedInTurn) {
            .status_time = i});
       rows.back().versions.delegate_current = static_cast<std::uint8_t>(which % 4);
     }
-    expect_same(rows);
+    expect_same_rows(rows);
   }
 }
 
@@ -136,7 +136,7 @@ TEST(SyncRecords, CostsNoMoreThanThirtyBytes) {
   }
   const std::size_t first_two = pack(std::span(rows).first(2)).size();
   EXPECT_EQ(pack(rows).size() - first_two, 48U * 27);
-  expect_same(rows);
+  expect_same_rows(rows);
 }
 
 TEST(SyncRecords, WhatDoesNotFitIsNotWritten) {

@@ -11,7 +11,7 @@ using ByteVector = std::vector<std::byte>;
 constexpr SyncHeader header{.exchange = ExchangeId{0xdeadbeef}, .from_responder = true};
 
 template <class Message>
-ByteVector written(const Message& message, const SyncHeader& head = header) {
+ByteVector sync_bytes(const Message& message, const SyncHeader& head = header) {
   ByteVector room(sync_message_bytes_max);
   Writer out(room);
   encode(head, message, out);
@@ -48,9 +48,9 @@ ByteVector cell_bytes(std::size_t cells) {
 
 TEST(Sync, TheHeader) {
   for (const bool from_responder : {false, true}) {
-    const ByteVector bytes = written(SyncFinished{}, {.exchange = ExchangeId{7},
-                                                      .from_responder = from_responder,
-                                                      .cookie = SyncCookie{0x01020304}});
+    const ByteVector bytes = sync_bytes(SyncFinished{}, {.exchange = ExchangeId{7},
+                                                         .from_responder = from_responder,
+                                                         .cookie = SyncCookie{0x01020304}});
     EXPECT_EQ(bytes.size(), sync_finished_bytes);
     const SyncMessage message = read(bytes);
     EXPECT_EQ(message.header.exchange, ExchangeId{7});
@@ -62,13 +62,13 @@ TEST(Sync, TheHeader) {
 TEST(Sync, Digest) {
   const ByteVector sums(100, std::byte{0x5a});
   const ByteVector cells = cell_bytes(3);
-  const ByteVector bytes = written(SyncDigest{.root = 1ULL << 63,
-                                              .count = 1'000'000,
-                                              .byte = 7,
-                                              .fold_log2 = 9,
-                                              .first_bucket = 412,
-                                              .sums = sums,
-                                              .cells = SyncCells(cells)});
+  const ByteVector bytes = sync_bytes(SyncDigest{.root = 1ULL << 63,
+                                                 .count = 1'000'000,
+                                                 .byte = 7,
+                                                 .fold_log2 = 9,
+                                                 .first_bucket = 412,
+                                                 .sums = sums,
+                                                 .cells = SyncCells(cells)});
   const auto message = read_as<SyncDigest>(bytes);
   EXPECT_EQ(message.root, 1ULL << 63);
   EXPECT_EQ(message.count, 1'000'000U);
@@ -83,13 +83,13 @@ TEST(Sync, Digest) {
 
 TEST(Sync, Differing) {
   const ByteVector bitmap{std::byte{0b1000'0001}, std::byte{0b0100'0000}};
-  const ByteVector bytes = written(SyncDiffering{.root = 5,
-                                                 .count = 6,
-                                                 .cells_held = 4096,
-                                                 .fold_log2 = 12,
-                                                 .first_bucket = 4086,
-                                                 .buckets = 10,
-                                                 .bitmap = bitmap});
+  const ByteVector bytes = sync_bytes(SyncDiffering{.root = 5,
+                                                    .count = 6,
+                                                    .cells_held = 4096,
+                                                    .fold_log2 = 12,
+                                                    .first_bucket = 4086,
+                                                    .buckets = 10,
+                                                    .bitmap = bitmap});
   const auto message = read_as<SyncDiffering>(bytes);
   EXPECT_EQ(message.cells_held, 4096U);
   EXPECT_EQ(message.first_bucket, 4086);
@@ -99,13 +99,14 @@ TEST(Sync, Differing) {
 }
 
 TEST(Sync, TheSmallOnes) {
-  const auto wanted = read_as<SyncCellsWanted>(written(SyncCellsWanted{.first = 17, .count = 848}));
+  const auto wanted =
+      read_as<SyncCellsWanted>(sync_bytes(SyncCellsWanted{.first = 17, .count = 848}));
   EXPECT_EQ(wanted.first, 17U);
   EXPECT_EQ(wanted.count, 848U);
 
   const ByteVector cells = cell_bytes(1);
   const ByteVector part_bytes =
-      written(SyncCellsPart{.root = 9, .first = 100, .cells = SyncCells(cells)});
+      sync_bytes(SyncCellsPart{.root = 9, .first = 100, .cells = SyncCells(cells)});
   const auto part = read_as<SyncCellsPart>(part_bytes);
   EXPECT_EQ(part.root, 9U);
   EXPECT_EQ(part.first, 100U);
@@ -113,7 +114,7 @@ TEST(Sync, TheSmallOnes) {
 
   const ByteVector symbols(16, std::byte{0x11});
   for (const bool last : {false, true}) {
-    const ByteVector bytes = written(SyncWant{.last = last, .symbols = SyncSymbols(symbols)});
+    const ByteVector bytes = sync_bytes(SyncWant{.last = last, .symbols = SyncSymbols(symbols)});
     const auto want = read_as<SyncWant>(bytes);
     EXPECT_EQ(want.last, last);
     ASSERT_EQ(want.symbols.size(), 2U);
@@ -121,14 +122,14 @@ TEST(Sync, TheSmallOnes) {
   }
 
   const auto range = read_as<SyncRangeWanted>(
-      written(SyncRangeWanted{.first_bucket = 4000, .buckets = 96, .page = 3, .sum = 77}));
+      sync_bytes(SyncRangeWanted{.first_bucket = 4000, .buckets = 96, .page = 3, .sum = 77}));
   EXPECT_EQ(range.first_bucket, 4000);
   EXPECT_EQ(range.buckets, 96);
   EXPECT_EQ(range.page, 3);
   EXPECT_EQ(range.sum, 77U);
 
   const auto finished =
-      read_as<SyncFinished>(written(SyncFinished{.serial = 200, .root = 12, .count = 13}));
+      read_as<SyncFinished>(sync_bytes(SyncFinished{.serial = 200, .root = 12, .count = 13}));
   EXPECT_EQ(finished.serial, 200);
   EXPECT_EQ(finished.root, 12U);
   EXPECT_EQ(finished.count, 13U);
@@ -141,7 +142,7 @@ TEST(Sync, Records) {
         .flags = flags,
         .range = {.first_bucket = 1, .buckets = 2, .page = 3, .last_page = 4, .sum = 5},
         .records = inside};
-    const ByteVector bytes = written(sent);
+    const ByteVector bytes = sync_bytes(sent);
     const auto message = read_as<SyncRecords>(bytes);
     EXPECT_EQ(message.flags, flags);
     EXPECT_EQ(message.of_range(), (flags & 4) != 0);
@@ -156,8 +157,8 @@ TEST(Sync, Records) {
 }
 
 TEST(Sync, OffsetsForWhatIsKnownLater) {
-  ByteVector bytes = written(SyncRecords{.flags = SyncRecords::flag_range,
-                                         .range = {.buckets = 1, .page = 1, .last_page = 1}});
+  ByteVector bytes = sync_bytes(SyncRecords{.flags = SyncRecords::flag_range,
+                                            .range = {.buckets = 1, .page = 1, .last_page = 1}});
   Writer patch(bytes);
   patch.patch_u16(sync_last_page_offset, 0x0102);
   bytes[sync_flags_offset] |= std::byte{SyncRecords::flag_last};
@@ -169,13 +170,13 @@ TEST(Sync, OffsetsForWhatIsKnownLater) {
 TEST(Sync, CutShortIsAFault) {
   const ByteVector some(13, std::byte{0});
   const std::vector<ByteVector> messages{
-      written(SyncDigest{.fold_log2 = 12, .sums = some, .cells = SyncCells(some)}),
-      written(
+      sync_bytes(SyncDigest{.fold_log2 = 12, .sums = some, .cells = SyncCells(some)}),
+      sync_bytes(
           SyncDiffering{.fold_log2 = 12, .buckets = 104, .bitmap = some, .cells = SyncCells(some)}),
-      written(SyncCellsWanted{}),
-      written(SyncCellsPart{.cells = SyncCells(some)}),
-      written(SyncRangeWanted{.buckets = 1}),
-      written(SyncFinished{}),
+      sync_bytes(SyncCellsWanted{}),
+      sync_bytes(SyncCellsPart{.cells = SyncCells(some)}),
+      sync_bytes(SyncRangeWanted{.buckets = 1}),
+      sync_bytes(SyncFinished{}),
   };
   for (const ByteVector& message : messages) {
     const Bytes body = Bytes(message).subspan(1);
@@ -194,8 +195,8 @@ TEST(Sync, CutShortIsAFault) {
 }
 
 template <class Message>
-WireError fault_of(const Message& message) {
-  const ByteVector bytes = written(message);
+WireError sync_fault_of(const Message& message) {
+  const ByteVector bytes = sync_bytes(message);
   const auto decoded = decode_sync(Bytes(bytes).subspan(1));
   EXPECT_FALSE(decoded.has_value());
   return decoded.has_value() ? WireError{} : decoded.error();
@@ -203,32 +204,33 @@ WireError fault_of(const Message& message) {
 
 TEST(Sync, Faults) {
   const ByteVector sums(5, std::byte{0});
-  EXPECT_EQ(fault_of(SyncDigest{.byte = 8}).fault, WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncDigest{.fold_log2 = 13}).fault, WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncDigest{.fold_log2 = 2, .sums = sums}).fault, WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncDigest{.fold_log2 = 12, .first_bucket = 4092, .sums = sums}).fault,
+  EXPECT_EQ(sync_fault_of(SyncDigest{.byte = 8}).fault, WireFault::out_of_range);
+  EXPECT_EQ(sync_fault_of(SyncDigest{.fold_log2 = 13}).fault, WireFault::out_of_range);
+  EXPECT_EQ(sync_fault_of(SyncDigest{.fold_log2 = 2, .sums = sums}).fault, WireFault::out_of_range);
+  EXPECT_EQ(sync_fault_of(SyncDigest{.fold_log2 = 12, .first_bucket = 4092, .sums = sums}).fault,
             WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncDiffering{.fold_log2 = 12, .first_bucket = 1, .buckets = 4096}).fault,
+  EXPECT_EQ(sync_fault_of(SyncDiffering{.fold_log2 = 12, .first_bucket = 1, .buckets = 4096}).fault,
             WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncRangeWanted{.first_bucket = 0, .buckets = 0}).fault,
+  EXPECT_EQ(sync_fault_of(SyncRangeWanted{.first_bucket = 0, .buckets = 0}).fault,
             WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncRangeWanted{.first_bucket = 4095, .buckets = 2}).fault,
+  EXPECT_EQ(sync_fault_of(SyncRangeWanted{.first_bucket = 4095, .buckets = 2}).fault,
             WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncRecords{.flags = SyncRecords::flag_range, .range = {.buckets = 0}}).fault,
-            WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncRecords{.flags = SyncRecords::flag_range,
-                                 .range = {.buckets = 1, .page = 2, .last_page = 1}})
+  EXPECT_EQ(
+      sync_fault_of(SyncRecords{.flags = SyncRecords::flag_range, .range = {.buckets = 0}}).fault,
+      WireFault::out_of_range);
+  EXPECT_EQ(sync_fault_of(SyncRecords{.flags = SyncRecords::flag_range,
+                                      .range = {.buckets = 1, .page = 2, .last_page = 1}})
                 .fault,
             WireFault::out_of_range);
-  EXPECT_EQ(fault_of(SyncRecords{.flags = 8}).fault, WireFault::unsupported);
+  EXPECT_EQ(sync_fault_of(SyncRecords{.flags = 8}).fault, WireFault::unsupported);
   const ByteVector too_many((sync_want_symbols_max + 1) * sync_symbol_bytes);
-  EXPECT_EQ(fault_of(SyncWant{.symbols = SyncSymbols(too_many)}).fault, WireFault::too_large);
+  EXPECT_EQ(sync_fault_of(SyncWant{.symbols = SyncSymbols(too_many)}).fault, WireFault::too_large);
 
-  ByteVector want = written(SyncWant{});
+  ByteVector want = sync_bytes(SyncWant{});
   want[sync_flags_offset] = std::byte{2};
   EXPECT_EQ(decode_sync(Bytes(want).subspan(1)).error().fault, WireFault::unsupported);
   for (std::uint8_t kind = 0;; ++kind) {
-    ByteVector bytes = written(SyncRecords{});
+    ByteVector bytes = sync_bytes(SyncRecords{});
     bytes[1] = std::byte{kind};
     const auto decoded = decode_sync(Bytes(bytes).subspan(1));
     if ((kind & 0x7f) > 7) {

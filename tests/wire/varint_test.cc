@@ -36,7 +36,7 @@ TEST(Varint, TakesABytePerSevenBits) {
   EXPECT_EQ(varint_of(UINT64_MAX).size(), 10U);
 }
 
-WireFault fault_of(std::initializer_list<std::uint8_t> bytes) {
+WireFault varint_fault_of(std::initializer_list<std::uint8_t> bytes) {
   std::vector<std::byte> input;
   for (const std::uint8_t byte : bytes) input.push_back(std::byte{byte});
   Reader in(input);
@@ -46,13 +46,13 @@ WireFault fault_of(std::initializer_list<std::uint8_t> bytes) {
 }
 
 TEST(Varint, Faults) {
-  EXPECT_EQ(fault_of({}), WireFault::truncated);
-  EXPECT_EQ(fault_of({0x80}), WireFault::truncated);
-  EXPECT_EQ(fault_of({0x80, 0x00}), WireFault::malformed);
-  EXPECT_EQ(fault_of({0xff, 0xff, 0x00}), WireFault::malformed);
-  EXPECT_EQ(fault_of({0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x02}),
+  EXPECT_EQ(varint_fault_of({}), WireFault::truncated);
+  EXPECT_EQ(varint_fault_of({0x80}), WireFault::truncated);
+  EXPECT_EQ(varint_fault_of({0x80, 0x00}), WireFault::malformed);
+  EXPECT_EQ(varint_fault_of({0xff, 0xff, 0x00}), WireFault::malformed);
+  EXPECT_EQ(varint_fault_of({0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x02}),
             WireFault::out_of_range);
-  EXPECT_EQ(fault_of({0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x81, 0x00}),
+  EXPECT_EQ(varint_fault_of({0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x81, 0x00}),
             WireFault::out_of_range);
 }
 

@@ -82,7 +82,7 @@ class Gateway {
   Tested& node_;
 };
 
-EngineOptions quiet() {
+EngineOptions roomy_without_streams() {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = Duration::zero();
   options.swim.stream_pings = false;
@@ -91,7 +91,7 @@ EngineOptions quiet() {
 }
 
 TEST(Fallen, GuestsFailWithTheirHost) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   gateway.run(1500ms, {});
   EXPECT_EQ(gateway.failed.size(), 31U);
@@ -100,7 +100,7 @@ TEST(Fallen, GuestsFailWithTheirHost) {
 
 // The one whom the jury is about fails by himself meanwhile.
 TEST(Fallen, AnotherWitnessTakesThePlaceOfOneWhoFails) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   std::array<std::byte, 64> room;
   Writer out(room);
@@ -113,21 +113,21 @@ TEST(Fallen, AnotherWitnessTakesThePlaceOfOneWhoFails) {
 }
 
 TEST(Fallen, NotWhileAnybodyAnswersThere) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   gateway.run(1500ms, {""});
   EXPECT_EQ(gateway.failed, std::set<std::string>{"gateway"});
 }
 
 TEST(Fallen, OfAllLanes) {
-  LanedNode node(quiet(), 2);
+  LanedNode node(roomy_without_streams(), 2);
   Gateway gateway(node, 30);
   gateway.run(1600ms, {});
   EXPECT_EQ(gateway.failed.size(), 31U);
 }
 
 TEST(Fallen, FollowersHearOfEachOfAThousand) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
   gateway.told_to_p0.clear();
@@ -137,7 +137,7 @@ TEST(Fallen, FollowersHearOfEachOfAThousand) {
 }
 
 TEST(Fallen, AJuryThatWasBusyIsNotTheLast) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   while (gateway.failed.empty()) gateway.run(1ms, {});
   gateway.others_answer = false;
@@ -148,7 +148,7 @@ TEST(Fallen, AJuryThatWasBusyIsNotTheLast) {
 }
 
 TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
-  LanedNode node(quiet(), 2);
+  LanedNode node(roomy_without_streams(), 2);
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
   for (const std::string name : {"p1", "p2", "p3", "p4"}) {
@@ -161,7 +161,7 @@ TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
 }
 
 TEST(Fallen, NobodyMoreOnceTheHostIsBack) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 1'000);
   while (gateway.failed.size() < 100) gateway.run(1ms, {});
   node.receive_message(Peer{.name = "gateway", .host = 9}.alive(2));
@@ -170,7 +170,7 @@ TEST(Fallen, NobodyMoreOnceTheHostIsBack) {
 }
 
 TEST(Urgent, WhatLoneFollowersAreToldReachesGatewaysAsWell) {
-  LoneNode node(quiet());
+  LoneNode node(roomy_without_streams());
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
   gateway.told_to_gateway.clear();

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "tests/core/rounds/hearing.h"
 #include "tests/support/laned_node.h"
 #include "tests/support/node_talk.h"
 
@@ -97,17 +98,6 @@ class Court {
   std::size_t together_;
   std::vector<std::string> names_;
 };
-
-EngineOptions without_probes() {
-  EngineOptions options = LoneNode::options_named("me");
-  options.swim.probe_interval = 1s;
-  options.swim.push_pull_interval = Duration::zero();
-  options.swim.stream_pings = false;
-  return options;
-}
-const auto everybody = [](std::size_t) { return true; };
-const auto nobody = [](std::size_t) { return false; };
-const auto all_but_the_first = [](std::size_t peer) { return peer != 0; };
 
 TEST(Jury, WhoIsGoneIsDeclaredDeadWhenTheSuspicionEnds) {
   LoneNode node(without_probes());

@@ -37,7 +37,7 @@ std::vector<Endpoint> told_of(const std::vector<SentPacket>& packets, std::strin
   return told;
 }
 
-EngineOptions quiet() {
+EngineOptions without_push_pulls() {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = 1s;
   options.swim.push_pull_interval = Duration::zero();
@@ -45,7 +45,7 @@ EngineOptions quiet() {
 }
 
 TEST(Urgent, ADeathIsPassedOnInTheSameTurnAndNoMoreOftenThanEver) {
-  EngineOptions options = quiet();
+  EngineOptions options = without_push_pulls();
   options.swim.stream_pings = false;
   LoneNode node(options);
   const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
@@ -62,7 +62,7 @@ TEST(Urgent, ADeathIsPassedOnInTheSameTurnAndNoMoreOftenThanEver) {
 }
 
 TEST(Urgent, AReturnIsAsWell) {
-  LoneNode node(quiet());
+  LoneNode node(without_push_pulls());
   const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
   settle(node, 10, tell);
   node.receive_message(dead("p0", 1, "p1"));
@@ -78,7 +78,7 @@ TEST(Urgent, AReturnIsAsWell) {
 }
 
 TEST(Urgent, ManyGoInFullPackets) {
-  LoneNode node(quiet());
+  LoneNode node(without_push_pulls());
   const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
   settle(node, 40, tell);
   for (int i = 0; i < 30; ++i) {
@@ -102,7 +102,7 @@ TEST(Urgent, ManyGoInFullPackets) {
 
 // The lane gives up in the middle of telling its followers; what comes later begins anew.
 TEST(Urgent, WhatAnOverrunLaneLeavesDoesNotReachIntoTheNextNews) {
-  EngineOptions options = quiet();
+  EngineOptions options = without_push_pulls();
   options.swim.stream_pings = false;
   options.capacity.members_max = 400;
   LoneNode node(options);
@@ -133,7 +133,7 @@ TEST(Urgent, WhatAnOverrunLaneLeavesDoesNotReachIntoTheNextNews) {
 }
 
 TEST(Urgent, TheFollowersOfAllLanesAreTold) {
-  LanedNode node(quiet(), 2);
+  LanedNode node(without_push_pulls(), 2);
   const auto tell = [&](const Alive& alive) { node.receive_message(0, alive); };
   settle(node, 20, tell);
   node.receive_message(0, dead("p0", 1, "p1"));

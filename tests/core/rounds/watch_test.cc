@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 
+#include "tests/core/rounds/hearing.h"
 #include "tests/support/laned_node.h"
 #include "tests/support/node_talk.h"
 #include "wire/tags.h"
@@ -21,14 +22,6 @@ ByteVector meta_with(std::string_view detect) {
   const Tag tag{detect_tag, detect};
   encode_meta({&tag, 1}, out);
   return to_vector(out.written());
-}
-
-EngineOptions without_probes() {
-  EngineOptions options = LoneNode::options_named("me");
-  options.swim.probe_interval = 1s;
-  options.swim.push_pull_interval = Duration::zero();
-  options.swim.stream_pings = false;
-  return options;
 }
 
 // A node among peers p0, p1, ... that answer pings, and pass indirect ones on, as `hears` says.
@@ -103,10 +96,6 @@ class Ward {
   Tested& node_;
   std::vector<std::pair<std::size_t, SequenceNumber>> waiting_;
 };
-
-const auto everybody = [](std::size_t) { return true; };
-const auto nobody = [](std::size_t) { return false; };
-const auto all_but_the_first = [](std::size_t peer) { return peer != 0; };
 
 TEST(Watch, TheFailureOfWhoIsSilentIsKnownWithinItsTime) {
   for (const auto& [text, time] : {std::pair("1s", 1000ms), {"200ms", 200ms}, {"50ms", 50ms}}) {

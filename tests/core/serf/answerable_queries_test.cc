@@ -7,15 +7,15 @@
 namespace starling {
 namespace {
 
-struct Table {
-  explicit Table(AnswerableQueryLimits limits)
+struct AnswerableTable {
+  explicit AnswerableTable(AnswerableQueryLimits limits)
       : memory(AnswerableQueries::footprint(limits)), queries(memory.arena(), limits) {}
   test::ArenaMemory memory;
   AnswerableQueries queries;
 };
 
 TEST(AnswerableQueries, AreFoundByTheirNumberOnly) {
-  Table table({.queries_max = 4, .name_bytes_max = 8});
+  AnswerableTable table({.queries_max = 4, .name_bytes_max = 8});
   EXPECT_EQ(table.queries.find(0), nullptr);
   EXPECT_EQ(table.queries.find(1), nullptr);
   const std::uint64_t first =
@@ -33,7 +33,7 @@ TEST(AnswerableQueries, AreFoundByTheirNumberOnly) {
 }
 
 TEST(AnswerableQueries, NewerOnesTakeThePlaceOfTheOldest) {
-  Table table({.queries_max = 2, .name_bytes_max = 8});
+  AnswerableTable table({.queries_max = 2, .name_bytes_max = 8});
   const std::uint64_t first = table.queries.add({.id = 1}, "a").number;
   const std::uint64_t second = table.queries.add({.id = 2}, "b").number;
   const std::uint64_t third = table.queries.add({.id = 3}, "c").number;

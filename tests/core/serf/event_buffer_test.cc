@@ -17,8 +17,8 @@ namespace {
 
 using EventVerdict = EventBuffer::Verdict;
 
-struct Buffer {
-  explicit Buffer(EventBufferLimits limits)
+struct SeenEvents {
+  explicit SeenEvents(EventBufferLimits limits)
       : memory(EventBuffer::footprint(limits)), events(memory.arena(), limits, PlaceKey(1)) {}
   EventVerdict accept(std::uint64_t time, std::string_view name, std::string_view payload = "") {
     return events.accept(LamportTime{time}, name, as_bytes(payload));
@@ -47,7 +47,7 @@ struct Buffer {
   EventBuffer events;
 };
 
-void replay(Buffer& buffer, const nlohmann::json& steps) {
+void replay(SeenEvents& buffer, const nlohmann::json& steps) {
   for (const auto& step : steps) {
     SCOPED_TRACE(step.dump());
     buffer.events.raise_minimum(LamportTime{step["min_time"].get<std::uint64_t>()});
@@ -60,14 +60,15 @@ void replay(Buffer& buffer, const nlohmann::json& steps) {
 
 TEST(EventBuffer, FollowsTheRecordedRuns) {
   const auto& vectors = test::load_vectors("serf.json");
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   replay(buffer, vectors["user_event_dedup_buffer8"]);
-  Buffer with_minimum({.slots = 8});
+  SeenEvents with_minimum({.slots = 8});
   replay(with_minimum, vectors["user_event_min_time"]);
 }
 
 // "time" of each event told up to `last`.
-std::vector<std::uint64_t> tell(Buffer& buffer, std::uint64_t last, std::size_t events_max = 100) {
+std::vector<std::uint64_t> tell(SeenEvents& buffer, std::uint64_t last,
+                                std::size_t events_max = 100) {
   std::vector<std::uint64_t> times;
   buffer.events.tell(LamportTime{last}, [&](const EventBuffer::Held& event) {
     if (times.size() == events_max) return false;
@@ -79,7 +80,7 @@ std::vector<std::uint64_t> tell(Buffer& buffer, std::uint64_t last, std::size_t 
 }
 
 TEST(EventBuffer, TellsEachEventOnceByTime) {
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   for (const std::uint64_t time : {9u, 6u, 7u, 4u}) {
     buffer.events.accept(LamportTime{time}, "a", {}, time % 2 == 1);
   }
@@ -91,7 +92,7 @@ TEST(EventBuffer, TellsEachEventOnceByTime) {
 }
 
 TEST(EventBuffer, SaysBeforeUntoldEventsAreDropped) {
-  Buffer buffer({.slots = 8, .storage_bytes = 16});
+  SeenEvents buffer({.slots = 8, .storage_bytes = 16});
   EXPECT_FALSE(buffer.events.displaces(LamportTime{100}, 1)) << "nobody waits";
   buffer.accept(4, "a", "0123456789");
   EXPECT_FALSE(buffer.events.displaces(LamportTime{11}, 5));
@@ -102,7 +103,7 @@ TEST(EventBuffer, SaysBeforeUntoldEventsAreDropped) {
 }
 
 TEST(EventBuffer, NamesTheReasonOfEachRefusal) {
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(20, "a", "p"), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(20, "a", "p"), EventVerdict::duplicate);
   EXPECT_EQ(buffer.accept(12, "a", "p"), EventVerdict::too_old);
@@ -113,7 +114,7 @@ TEST(EventBuffer, NamesTheReasonOfEachRefusal) {
 }
 
 TEST(EventBuffer, NameAndPayloadAreComparedSeparately) {
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(1, "ab", "c"), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(1, "a", "bc"), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(1, "abc", ""), EventVerdict::fresh);
@@ -125,7 +126,7 @@ TEST(EventBuffer, NameAndPayloadAreComparedSeparately) {
 }
 
 TEST(EventBuffer, ShowsEverySlotByPositionForPushPull) {
-  Buffer buffer({.slots = 4});
+  SeenEvents buffer({.slots = 4});
   buffer.accept(2, "b");
   buffer.accept(5, "e", "1");
   buffer.accept(5, "e", "2");
@@ -136,7 +137,7 @@ TEST(EventBuffer, ShowsEverySlotByPositionForPushPull) {
 }
 
 TEST(EventBuffer, FullStorageEvictsTheLowestTimesAndNeverTakesThemBack) {
-  Buffer buffer({.slots = 64, .events_max = 1000, .storage_bytes = 1000});
+  SeenEvents buffer({.slots = 64, .events_max = 1000, .storage_bytes = 1000});
   const std::string payload(90, 'x');
   for (std::uint64_t time = 1; time <= 30; ++time) {
     ASSERT_EQ(buffer.accept(time, "n", payload), EventVerdict::fresh);
@@ -153,7 +154,7 @@ TEST(EventBuffer, FullStorageEvictsTheLowestTimesAndNeverTakesThemBack) {
 
 // A heartbeat has the same words every time, and so may what a stranger sends by the thousand.
 TEST(EventBuffer, TheSameWordsAtManyTimesDoNotLieTogether) {
-  Buffer buffer({.slots = 512, .events_max = 8192, .storage_bytes = 1 << 20});
+  SeenEvents buffer({.slots = 512, .events_max = 8192, .storage_bytes = 1 << 20});
   for (std::uint64_t time = 1; time <= 8000; ++time) {
     ASSERT_EQ(buffer.accept(time, "tick", "same"), EventVerdict::fresh);
   }
@@ -167,7 +168,7 @@ TEST(EventBuffer, TheSameWordsAtManyTimesDoNotLieTogether) {
 }
 
 TEST(EventBuffer, OneTimeMayNotPushItselfOut) {
-  Buffer buffer({.slots = 8, .events_max = 100, .storage_bytes = 100});
+  SeenEvents buffer({.slots = 8, .events_max = 100, .storage_bytes = 100});
   EXPECT_EQ(buffer.accept(5, "a", std::string(49, 'x')), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(5, "b", std::string(49, 'x')), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(5, "c", "1"), EventVerdict::no_space);
@@ -180,7 +181,7 @@ TEST(EventBuffer, OneTimeMayNotPushItselfOut) {
 }
 
 TEST(EventBuffer, TooManyEventsEvictToo) {
-  Buffer buffer({.slots = 16, .events_max = 8, .storage_bytes = 1000});
+  SeenEvents buffer({.slots = 16, .events_max = 8, .storage_bytes = 1000});
   for (std::uint64_t time = 1; time <= 40; ++time) {
     ASSERT_EQ(buffer.accept(time, "n"), EventVerdict::fresh);
     ASSERT_LE(buffer.events.events(), 8u);
@@ -188,7 +189,7 @@ TEST(EventBuffer, TooManyEventsEvictToo) {
 }
 
 TEST(EventBuffer, ATimeThatCannotBeTrueChangesNothing) {
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(5, "a"), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(UINT64_MAX, "a"), EventVerdict::not_believed);
   buffer.events.raise_minimum(LamportTime{UINT64_MAX});
@@ -201,7 +202,7 @@ TEST(EventBuffer, ATimeThatCannotBeTrueChangesNothing) {
 // small buffer refuses beyond the rules of the ring is only what it evicted.
 TEST(EventBuffer, RandomEventsAgainstAMap) {
   constexpr std::uint64_t slots = 32;
-  Buffer buffer({.slots = slots, .events_max = 128, .storage_bytes = 3000});
+  SeenEvents buffer({.slots = slots, .events_max = 128, .storage_bytes = 3000});
   Rng rng(5);
   std::map<std::uint64_t, std::set<std::string>> seen;
   std::uint64_t newest = 0, fresh = 0, refused = 0;
@@ -236,7 +237,7 @@ TEST(EventBuffer, RandomEventsAgainstAMap) {
 
 // Pings carry the digest: it is at hand, whatever came and went.
 TEST(EventBuffer, TheDigestIsOfWhatIsHeld) {
-  Buffer buffer({.slots = 32, .events_max = 128, .storage_bytes = 3000});
+  SeenEvents buffer({.slots = 32, .events_max = 128, .storage_bytes = 3000});
   EXPECT_EQ(buffer.events.digest(), 0u);
   Rng rng(6);
   for (std::uint64_t step = 0; step < 5000; ++step) {
@@ -248,7 +249,7 @@ TEST(EventBuffer, TheDigestIsOfWhatIsHeld) {
       if (line == "-") continue;
       held[std::stoull(line)].push_back(line.substr(line.find('/') + 1));
     }
-    Buffer same({.slots = 32, .events_max = 1000, .storage_bytes = 1 << 20});
+    SeenEvents same({.slots = 32, .events_max = 1000, .storage_bytes = 1 << 20});
     for (const auto& [time, payloads] : held) {
       for (const std::string& each : payloads) same.accept(time, "n", each);
     }
@@ -258,7 +259,7 @@ TEST(EventBuffer, TheDigestIsOfWhatIsHeld) {
 }
 
 TEST(EventBuffer, AllocatesNothingAfterConstruction) {
-  Buffer buffer({.slots = 16, .events_max = 64, .storage_bytes = 2000});
+  SeenEvents buffer({.slots = 16, .events_max = 64, .storage_bytes = 2000});
   const std::string payload(50, 'x');
   const test::AllocationCounter allocations;
   for (std::uint64_t time = 1; time < 1000; ++time) buffer.accept(time / 3, "name", payload);
@@ -266,7 +267,7 @@ TEST(EventBuffer, AllocatesNothingAfterConstruction) {
 }
 
 TEST(EventBuffer, KnowsWhichTimesItMisses) {
-  Buffer buffer({.slots = 8, .events_max = 64, .storage_bytes = 1024});
+  SeenEvents buffer({.slots = 8, .events_max = 64, .storage_bytes = 1024});
   const auto misses = [&](std::uint64_t from, std::uint64_t to) {
     return buffer.events.misses(LamportTime{from}, LamportTime{to});
   };
@@ -299,7 +300,7 @@ TEST(EventBuffer, IdsOfShortNamesDiffer) {
 
 // Two members may send the same words at the same time, each in its own order.
 TEST(EventBuffer, EqualWordsWithOtherStampsAreOtherEvents) {
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   std::array<std::byte, 16> room;
   const auto stamped = [&](std::string_view stamp) {
     Writer out(room);
@@ -336,7 +337,7 @@ TEST(EventBuffer, EqualWordsWithOtherStampsAreOtherEvents) {
 
 // Whoever may send events could otherwise make each of them cost thousands of comparisons.
 TEST(EventBuffer, TheSameWordsWithManyStampsDoNotLieTogether) {
-  Buffer buffer({.slots = 8, .events_max = 8192, .storage_bytes = 1 << 20});
+  SeenEvents buffer({.slots = 8, .events_max = 8192, .storage_bytes = 1 << 20});
   const std::string payload = "same";
   const EventBuffer::Event words{"tick", as_bytes(payload)};
   std::array<std::byte, 32> room;
@@ -359,7 +360,7 @@ TEST(EventBuffer, TheSameWordsWithManyStampsDoNotLieTogether) {
 
 // A push/pull brings an event without its stamp.
 TEST(EventBuffer, UncertainEventsWaitForTheirOwnWords) {
-  Buffer buffer({.slots = 8});
+  SeenEvents buffer({.slots = 8});
   const auto take = [&](std::uint64_t time, bool uncertain, std::string_view parts = "") {
     return buffer.events.accept(LamportTime{time}, "a", {},
                                 {.parts = as_bytes(parts), .uncertain = uncertain});
@@ -414,7 +415,7 @@ TEST(EventBuffer, OfTwoWithOneShortIdTheLaterGoesByItsWholeId) {
   while (!early.contains(short_id(id_of(later)))) later += 2;
   const int first = early[short_id(id_of(later))];
 
-  Buffer buffer({.slots = 4, .events_max = 16, .storage_bytes = 1'024});
+  SeenEvents buffer({.slots = 4, .events_max = 16, .storage_bytes = 1'024});
   EventBuffer& events = buffer.events;
   buffer.accept(1, std::to_string(first));
   EXPECT_FALSE(events.find(id_of(later)));

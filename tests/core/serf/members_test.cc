@@ -18,17 +18,17 @@ namespace {
 using std::chrono::hours;
 using std::chrono::seconds;
 
-constexpr Instant start{};
+constexpr Instant first_join{};
 constexpr std::uint32_t members_max = 64;
 
-struct Members {
+struct MembersAndIntents {
   test::ArenaMemory memory{SerfMembers::footprint(members_max) + RecentIntents::footprint(16)};
   SerfMembers members{memory.arena(), members_max};
   RecentIntents intents{memory.arena(), 16, PlaceKey(1)};
 };
 
 // A node's Serf layer as the shard will compose it: names to slots, the member clock, the reports.
-class Node : public Members {
+class Node : public MembersAndIntents {
  public:
   // One recorded input; whether it is to be re-broadcast.
   bool apply(const nlohmann::json& op) {
@@ -88,7 +88,7 @@ class Node : public Members {
                      std::string(to_text(members.status(slots_[node]))));
   }
 
-  Instant now_ = start;
+  Instant now_ = first_join;
   std::map<std::string, Slot> slots_;
   std::uint32_t next_ = 0;
 };
@@ -131,9 +131,9 @@ TEST(SerfMembers, FollowTheRecordedSequences) {
 }
 
 TEST(SerfMembers, RefutesALeaveIntentAboutALivingSelf) {
-  Members all;
+  MembersAndIntents all;
   const Slot self{0};
-  all.members.joined(self, start);
+  all.members.joined(self, first_join);
   const Outcome refuted =
       all.members.leave_intent(self, LamportTime{4}, {.is_self = true, .self_alive = true});
   EXPECT_EQ(refuted, (Outcome{.event = std::nullopt, .refute = true}));
@@ -147,8 +147,8 @@ TEST(SerfMembers, RefutesALeaveIntentAboutALivingSelf) {
 }
 
 TEST(SerfMembers, AStaleLeaveIntentIsNotEvenRefuted) {
-  Members all;
-  all.members.joined(Slot{0}, start);
+  MembersAndIntents all;
+  all.members.joined(Slot{0}, first_join);
   all.members.join_intent(Slot{0}, LamportTime{5});
   EXPECT_EQ(
       all.members.leave_intent(Slot{0}, LamportTime{5}, {.is_self = true, .self_alive = true}),
@@ -156,15 +156,15 @@ TEST(SerfMembers, AStaleLeaveIntentIsNotEvenRefuted) {
 }
 
 TEST(SerfMembers, PruneOfALeavingMemberWaits) {
-  Members all;
+  MembersAndIntents all;
   const Slot slot{3};
-  all.members.joined(slot, start);
+  all.members.joined(slot, first_join);
   const Outcome outcome = all.members.leave_intent(slot, LamportTime{2}, {.prune = true});
   EXPECT_EQ(outcome,
             (Outcome{.event = std::nullopt, .rebroadcast = true, .erase_after_delay = true}));
   EXPECT_TRUE(all.members.prune_due(slot));
   // It leaves memberlist meanwhile, as it should.
-  EXPECT_EQ(all.members.gone(slot, start).event, MemberEventKind::leave);
+  EXPECT_EQ(all.members.gone(slot, first_join).event, MemberEventKind::leave);
   EXPECT_TRUE(all.members.prune_due(slot));
   all.members.erase(slot);
   EXPECT_FALSE(all.members.prune_due(slot));
@@ -172,55 +172,55 @@ TEST(SerfMembers, PruneOfALeavingMemberWaits) {
 }
 
 TEST(SerfMembers, PruneIsOffWhenTheMemberComesBack) {
-  Members all;
-  all.members.joined(Slot{1}, start);
+  MembersAndIntents all;
+  all.members.joined(Slot{1}, first_join);
   all.members.leave_intent(Slot{1}, LamportTime{2}, {.prune = true});
   all.members.join_intent(Slot{1}, LamportTime{3});
   EXPECT_FALSE(all.members.prune_due(Slot{1}));
 
   all.members.leave_intent(Slot{1}, LamportTime{4}, {.prune = true});
-  all.members.joined(Slot{1}, start);
+  all.members.joined(Slot{1}, first_join);
   EXPECT_FALSE(all.members.prune_due(Slot{1}));
 }
 
 TEST(SerfMembers, PruneOfAFailedMemberReportsThatItLeft) {
-  Members all;
-  all.members.joined(Slot{1}, start);
-  all.members.gone(Slot{1}, start);
+  MembersAndIntents all;
+  all.members.joined(Slot{1}, first_join);
+  all.members.gone(Slot{1}, first_join);
   EXPECT_EQ(all.members.leave_intent(Slot{1}, LamportTime{2}, {.prune = true}),
             (Outcome{.event = MemberEventKind::leave, .rebroadcast = true, .erase = true}));
 }
 
 TEST(SerfMembers, AFailedMemberThatLeftKeepsTheInstantItWasLost) {
-  Members all;
-  all.members.joined(Slot{1}, start);
-  all.members.gone(Slot{1}, start + seconds(7));
+  MembersAndIntents all;
+  all.members.joined(Slot{1}, first_join);
+  all.members.gone(Slot{1}, first_join + seconds(7));
   all.members.leave_intent(Slot{1}, LamportTime{2}, {});
   EXPECT_EQ(all.members.status(Slot{1}), MemberStatus::left);
-  EXPECT_EQ(all.members.gone_since(Slot{1}), start + seconds(7));
+  EXPECT_EQ(all.members.gone_since(Slot{1}), first_join + seconds(7));
 }
 
 TEST(SerfMembers, FlapMeansBackWithinTheTimeout) {
-  Members all;
+  MembersAndIntents all;
   const Slot slot{2};
-  EXPECT_FALSE(all.members.joined(slot, start).flap);
-  all.members.gone(slot, start);
-  EXPECT_TRUE(all.members.joined(slot, start + seconds(59)).flap);
-  all.members.gone(slot, start + seconds(100));
-  EXPECT_FALSE(all.members.joined(slot, start + seconds(160)).flap);
+  EXPECT_FALSE(all.members.joined(slot, first_join).flap);
+  all.members.gone(slot, first_join);
+  EXPECT_TRUE(all.members.joined(slot, first_join + seconds(59)).flap);
+  all.members.gone(slot, first_join + seconds(100));
+  EXPECT_FALSE(all.members.joined(slot, first_join + seconds(160)).flap);
   // A member that left on purpose does not flap.
   all.members.leave_intent(slot, LamportTime{1}, {});
-  all.members.gone(slot, start + seconds(200));
-  EXPECT_FALSE(all.members.joined(slot, start + seconds(201)).flap);
+  all.members.gone(slot, first_join + seconds(200));
+  EXPECT_FALSE(all.members.joined(slot, first_join + seconds(201)).flap);
 }
 
 TEST(SerfMembers, ReapErasesTheLongGoneAndNoOthers) {
-  Members all;
-  for (std::uint32_t i = 0; i < 6; ++i) all.members.joined(Slot{i}, start);
-  for (std::uint32_t i = 0; i < 3; ++i) all.members.gone(Slot{i}, start + hours(i));
+  MembersAndIntents all;
+  for (std::uint32_t i = 0; i < 6; ++i) all.members.joined(Slot{i}, first_join);
+  for (std::uint32_t i = 0; i < 3; ++i) all.members.gone(Slot{i}, first_join + hours(i));
   for (std::uint32_t i = 3; i < 5; ++i) {
     all.members.leave_intent(Slot{i}, LamportTime{1}, {});
-    all.members.gone(Slot{i}, start + hours(i));
+    all.members.gone(Slot{i}, first_join + hours(i));
   }
   std::set<std::uint32_t> reaped;
   const auto on_reap = [&](Slot slot) {
@@ -229,27 +229,28 @@ TEST(SerfMembers, ReapErasesTheLongGoneAndNoOthers) {
   };
   const SerfMembers::ReapTimeouts timeouts{.reconnect = hours(2), .tombstone = hours(1)};
   // Exactly at the timeout nothing happens yet.
-  EXPECT_TRUE(all.members.reap(start + hours(2), timeouts, 100, on_reap));
+  EXPECT_TRUE(all.members.reap(first_join + hours(2), timeouts, 100, on_reap));
   EXPECT_TRUE(reaped.empty());
-  EXPECT_TRUE(all.members.reap(start + hours(4) + seconds(1), timeouts, 100, on_reap));
+  EXPECT_TRUE(all.members.reap(first_join + hours(4) + seconds(1), timeouts, 100, on_reap));
   EXPECT_EQ(reaped, (std::set<std::uint32_t>{0, 1, 2, 3}));
-  EXPECT_TRUE(all.members.reap(start + hours(5) + seconds(1), timeouts, 100, on_reap));
+  EXPECT_TRUE(all.members.reap(first_join + hours(5) + seconds(1), timeouts, 100, on_reap));
   EXPECT_EQ(reaped, (std::set<std::uint32_t>{0, 1, 2, 3, 4}));
   EXPECT_EQ(all.members.counts().total, 1u);
 }
 
 TEST(SerfMembers, ReapKeepsToItsBudgetAndGoesOn) {
-  Members all;
+  MembersAndIntents all;
   for (std::uint32_t i = 0; i < 20; ++i) {
-    all.members.joined(Slot{i}, start);
-    all.members.gone(Slot{i}, i % 2 == 0 ? start : start + hours(50));
+    all.members.joined(Slot{i}, first_join);
+    all.members.gone(Slot{i}, i % 2 == 0 ? first_join : first_join + hours(50));
   }
   std::uint32_t reaped = 0, calls = 0;
   bool done = false;
   while (!done) {
     ASSERT_LT(++calls, 30u);
     const std::uint32_t before = reaped;
-    done = all.members.reap(start + hours(51), {hours(24), hours(24)}, 3, [&](Slot) { ++reaped; });
+    done = all.members.reap(first_join + hours(51), {hours(24), hours(24)}, 3,
+                            [&](Slot) { ++reaped; });
     EXPECT_LE(reaped - before, 3u);
   }
   EXPECT_GE(calls, 7u);
@@ -258,22 +259,22 @@ TEST(SerfMembers, ReapKeepsToItsBudgetAndGoesOn) {
 }
 
 TEST(SerfMembers, ReapAllowsTheCallbackToErase) {
-  Members all;
+  MembersAndIntents all;
   for (std::uint32_t i = 0; i < 3; ++i) {
-    all.members.joined(Slot{i}, start);
-    all.members.gone(Slot{i}, start);
+    all.members.joined(Slot{i}, first_join);
+    all.members.gone(Slot{i}, first_join);
   }
-  EXPECT_TRUE(all.members.reap(start + hours(9), {hours(1), hours(1)}, 10,
+  EXPECT_TRUE(all.members.reap(first_join + hours(9), {hours(1), hours(1)}, 10,
                                [&](Slot slot) { all.members.erase(slot); }));
   EXPECT_EQ(all.members.counts().total, 0u);
 }
 
 TEST(SerfMembers, ReconnectAsOftenAsTheShareOfFailedMembersSays) {
-  Members all;
+  MembersAndIntents all;
   Rng rng(11);
   EXPECT_EQ(all.members.reconnect_candidate(rng), std::nullopt);
-  for (std::uint32_t i = 0; i < 50; ++i) all.members.joined(Slot{i}, start);
-  for (std::uint32_t i = 0; i < 10; ++i) all.members.gone(Slot{i}, start);
+  for (std::uint32_t i = 0; i < 50; ++i) all.members.joined(Slot{i}, first_join);
+  for (std::uint32_t i = 0; i < 10; ++i) all.members.gone(Slot{i}, first_join);
 
   std::map<Slot, int> chosen;
   int tries = 0;
@@ -290,19 +291,19 @@ TEST(SerfMembers, ReconnectAsOftenAsTheShareOfFailedMembersSays) {
     EXPECT_NEAR(count, 1000, 200);
   }
   // More failed than others: always.
-  for (std::uint32_t i = 10; i < 40; ++i) all.members.gone(Slot{i}, start);
+  for (std::uint32_t i = 10; i < 40; ++i) all.members.gone(Slot{i}, first_join);
   for (int round = 0; round < 100; ++round) EXPECT_TRUE(all.members.reconnect_candidate(rng));
 }
 
 // Any sequence of calls keeps the lists, the counters and the columns in step.
 TEST(SerfMembers, RandomSequencesKeepTheBooks) {
-  Members all;
+  MembersAndIntents all;
   Rng rng(3);
   const test::AllocationCounter allocations;
   std::size_t wrong = 0;
   for (std::uint64_t step = 0; step < 30000; ++step) {
     const Slot slot{rng.below(members_max)};
-    const Instant now = start + seconds(step);
+    const Instant now = first_join + seconds(step);
     const LamportTime time{rng.below(std::uint64_t{40}) + step / 200};
     const std::uint32_t choice = rng.below(7u);
     const bool known = all.members.contains(slot);

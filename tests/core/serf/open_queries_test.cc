@@ -14,8 +14,8 @@ namespace {
 
 using OpenVerdict = OpenQueries::Verdict;
 
-struct Table {
-  explicit Table(OpenQueryLimits limits)
+struct OpenTable {
+  explicit OpenTable(OpenQueryLimits limits)
       : memory(OpenQueries::footprint(limits)), queries(memory.arena(), limits, PlaceKey(1)) {}
   OpenQuery* open(std::uint64_t time) { return queries.open({.time = LamportTime{time}}); }
   OpenVerdict note(OpenQuery* query, AnswerKind kind, std::string_view from) {
@@ -26,7 +26,7 @@ struct Table {
 };
 
 TEST(OpenQueries, AreFoundByTimeUntilTheyAreClosed) {
-  Table table({.queries_max = 2, .answers_max = 4});
+  OpenTable table({.queries_max = 2, .answers_max = 4});
   EXPECT_EQ(table.queries.find(LamportTime{0}), nullptr);
   OpenQuery* const one = table.open(5);
   OpenQuery* const two = table.open(6);
@@ -40,7 +40,7 @@ TEST(OpenQueries, AreFoundByTimeUntilTheyAreClosed) {
 }
 
 TEST(OpenQueries, EachMemberAcksOnceAndAnswersOnce) {
-  Table table({.queries_max = 2, .answers_max = 8});
+  OpenTable table({.queries_max = 2, .answers_max = 8});
   OpenQuery* const one = table.open(5);
   OpenQuery* const two = table.open(6);
   EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
@@ -52,7 +52,7 @@ TEST(OpenQueries, EachMemberAcksOnceAndAnswersOnce) {
 }
 
 TEST(OpenQueries, AnswersBeyondTheBoundAreRefusedUntilAQueryEnds) {
-  Table table({.queries_max = 2, .answers_max = 2});
+  OpenTable table({.queries_max = 2, .answers_max = 2});
   OpenQuery* const one = table.open(5);
   EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
   EXPECT_EQ(table.note(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
@@ -66,7 +66,7 @@ TEST(OpenQueries, AnswersBeyondTheBoundAreRefusedUntilAQueryEnds) {
 }
 
 TEST(OpenQueries, WhatHasEndedGivesWay) {
-  Table table({.queries_max = 2, .answers_max = 2});
+  OpenTable table({.queries_max = 2, .answers_max = 2});
   OpenQuery* const one = table.open(5);
   EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
   EXPECT_EQ(table.note(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
@@ -87,7 +87,7 @@ TEST(OpenQueries, WhatHasEndedGivesWay) {
 // Against plain sets, with a table that is always nearly full.
 TEST(OpenQueries, KeepTheBooksOverManyQueries) {
   constexpr std::size_t answers_max = 32;
-  Table table({.queries_max = 4, .answers_max = answers_max});
+  OpenTable table({.queries_max = 4, .answers_max = answers_max});
   std::mt19937 random(5);
   std::vector<std::pair<OpenQuery*, std::set<std::string>>> open;
   std::uint64_t time = 0;

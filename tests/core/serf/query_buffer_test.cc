@@ -11,8 +11,8 @@ namespace {
 
 using QueryVerdict = QueryBuffer::Verdict;
 
-struct Buffer {
-  explicit Buffer(QueryBufferLimits limits)
+struct SeenQueries {
+  explicit SeenQueries(QueryBufferLimits limits)
       : memory(QueryBuffer::footprint(limits)), queries(memory.arena(), limits) {}
   QueryVerdict accept(std::uint64_t time, std::uint32_t id) {
     return queries.accept(LamportTime{time}, id);
@@ -22,7 +22,7 @@ struct Buffer {
 };
 
 TEST(QueryBuffer, FollowsTheRecordedRun) {
-  Buffer buffer({.slots = 8});
+  SeenQueries buffer({.slots = 8});
   for (const auto& step : test::load_vectors("serf.json")["query_dedup_buffer8"]) {
     SCOPED_TRACE(step.dump());
     const QueryVerdict verdict = buffer.accept(step["ltime"].get<std::uint64_t>(), step["id"]);
@@ -37,7 +37,7 @@ TEST(QueryBuffer, FollowsTheRecordedRun) {
 }
 
 TEST(QueryBuffer, NamesTheReasonOfEachRefusal) {
-  Buffer buffer({.slots = 8, .ids_per_slot_max = 2});
+  SeenQueries buffer({.slots = 8, .ids_per_slot_max = 2});
   EXPECT_EQ(buffer.accept(20, 1), QueryVerdict::fresh);
   EXPECT_EQ(buffer.accept(20, 1), QueryVerdict::duplicate);
   EXPECT_EQ(buffer.accept(20, 2), QueryVerdict::fresh);
@@ -51,14 +51,14 @@ TEST(QueryBuffer, NamesTheReasonOfEachRefusal) {
 }
 
 TEST(QueryBuffer, TimeZeroWorksInAFreshRing) {
-  Buffer buffer({.slots = 8});
+  SeenQueries buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(0, 0), QueryVerdict::fresh);
   EXPECT_EQ(buffer.accept(0, 0), QueryVerdict::duplicate);
   EXPECT_EQ(to_number(buffer.queries.time()), 1u);
 }
 
 TEST(QueryBuffer, ATimeThatCannotBeTrueChangesNothing) {
-  Buffer buffer({.slots = 8});
+  SeenQueries buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(5, 1), QueryVerdict::fresh);
   EXPECT_EQ(buffer.accept(UINT64_MAX, 1), QueryVerdict::not_believed);
   buffer.queries.raise_minimum(LamportTime{UINT64_MAX});
@@ -68,7 +68,7 @@ TEST(QueryBuffer, ATimeThatCannotBeTrueChangesNothing) {
 }
 
 TEST(QueryBuffer, AllocatesNothingAfterConstruction) {
-  Buffer buffer({.slots = 8});
+  SeenQueries buffer({.slots = 8});
   const test::AllocationCounter allocations;
   for (std::uint32_t step = 0; step < 1000; ++step) buffer.accept(step / 7, step);
   EXPECT_EQ(allocations.count(), 0u);

@@ -10,7 +10,7 @@ namespace {
 
 using Packet = std::vector<std::byte>;
 
-IpAddress v6(std::uint8_t last) {
+IpAddress v6_of_node(std::uint8_t last) {
   std::array<std::byte, 16> raw{};
   raw[0] = std::byte{0xfd};
   raw[13] = std::byte{0xab};
@@ -19,7 +19,7 @@ IpAddress v6(std::uint8_t last) {
 }
 
 Neighbour node(bool six, std::uint8_t number) {
-  return {six ? v6(number) : IpAddress::v4(10, 0, 0, number),
+  return {six ? v6_of_node(number) : IpAddress::v4(10, 0, 0, number),
           {{std::byte{2}, {}, {}, {}, {}, std::byte{number}}}};
 }
 
@@ -75,7 +75,7 @@ TEST(Discovery, AnArpRequestAsBytes) {
 }
 
 TEST(Discovery, ASolicitationGoesToTheSolicitedNodesGroup) {
-  const Packet asked = request(node(true, 1), v6(2));
+  const Packet asked = request(node(true, 1), v6_of_node(2));
   const std::array<std::uint8_t, 6> mac{0x33, 0x33, 0xff, 0xab, 0, 2};
   EXPECT_TRUE(equal(Bytes(asked).first(6), std::as_bytes(std::span(mac))));
   const std::array<std::uint8_t, 16> group{0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0xab, 0, 2};
@@ -96,13 +96,13 @@ TEST(Discovery, EveryTruncationIsRefused) {
 }
 
 TEST(Discovery, WhatARouterMayHaveForwardedIsRefused) {
-  Packet asked = request(node(true, 1), v6(2));
+  Packet asked = request(node(true, 1), v6_of_node(2));
   asked[21] = std::byte{254};
   EXPECT_FALSE(read_discovery(asked, node(true, 2)));
 }
 
 TEST(Discovery, ADamagedMessageIsRefused) {
-  const Packet asked = request(node(true, 1), v6(2));
+  const Packet asked = request(node(true, 1), v6_of_node(2));
   for (std::size_t at = 54; at < asked.size(); ++at) {
     Packet damaged = asked;
     damaged[at] ^= std::byte{4};

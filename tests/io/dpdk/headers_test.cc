@@ -11,7 +11,7 @@ namespace {
 
 using Packet = std::vector<std::byte>;
 
-MacAddress mac_of(std::uint8_t last) {
+MacAddress mac_ending_in(std::uint8_t last) {
   return {{std::byte{2}, {}, {}, {}, {}, std::byte{last}}};
 }
 
@@ -25,8 +25,8 @@ IpAddress v6(std::uint8_t last) {
 const IpAddress a4 = IpAddress::v4(10, 0, 0, 1), b4 = IpAddress::v4(10, 0, 0, 2);
 
 DatagramRoute route(const IpAddress& from, const IpAddress& to) {
-  return {.source_mac = mac_of(1),
-          .destination_mac = mac_of(2),
+  return {.source_mac = mac_ending_in(1),
+          .destination_mac = mac_ending_in(2),
           .source = from,
           .destination = to,
           .source_port = 7946,
@@ -42,7 +42,7 @@ Packet built(const DatagramRoute& way, std::string_view text,
 }
 
 LocalAddress local(const IpAddress& address) {
-  return LocalAddress::from(mac_of(2), {address, 8000});
+  return LocalAddress::from(mac_ending_in(2), {address, 8000});
 }
 
 // The sum of words as RFC 1071 defines it, without any cleverness.
@@ -163,10 +163,10 @@ TEST(Headers, PaddingBehindAShortDatagramIsNotPayload) {
 TEST(Headers, ADatagramForSomebodyElseIsNotOurs) {
   const Packet packet = built(route(a4, b4), "x");
   const auto kind = [&](const LocalAddress& who) { return parse_frame(packet, who).kind; };
-  EXPECT_EQ(kind(LocalAddress::from(mac_of(2), {a4, 8000})), FrameKind::other);
-  EXPECT_EQ(kind(LocalAddress::from(mac_of(2), {b4, 8001})), FrameKind::other);
-  EXPECT_EQ(kind(LocalAddress::from(mac_of(3), {b4, 8000})), FrameKind::other);
-  EXPECT_EQ(kind(LocalAddress::from(mac_of(2), {v6(2), 8000})), FrameKind::other);
+  EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {a4, 8000})), FrameKind::other);
+  EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {b4, 8001})), FrameKind::other);
+  EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(3), {b4, 8000})), FrameKind::other);
+  EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {v6(2), 8000})), FrameKind::other);
   const Packet six = built(route(v6(1), v6(2)), "x");
   EXPECT_EQ(parse_frame(six, local(IpAddress::v4(0, 0, 0, 0))).kind, FrameKind::other);
 }

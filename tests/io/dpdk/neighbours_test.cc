@@ -13,14 +13,14 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using Answer = Neighbours::Answer;
 
-const IpAddress own = IpAddress::v4(10, 0, 0, 1), peer = IpAddress::v4(10, 0, 0, 2);
+const IpAddress own_address = IpAddress::v4(10, 0, 0, 1), peer = IpAddress::v4(10, 0, 0, 2);
 constexpr MacAddress own_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{1}}};
 constexpr MacAddress peer_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{2}}};
 
 class OwnSearch : public testing::Test {
  protected:
   Neighbours neighbours = std::move(*Neighbours::create(
-      {.local = LocalAddress::from(own_mac, {own, 7946}), .destinations_max = 16}));
+      {.local = LocalAddress::from(own_mac, {own_address, 7946}), .destinations_max = 16}));
   Instant now = Instant(seconds(1));
   std::array<std::byte, discovery_bytes_max> room;
 
@@ -31,7 +31,7 @@ class OwnSearch : public testing::Test {
   }
   std::size_t hear_answer(const IpAddress& from, const MacAddress& mac) {
     std::array<std::byte, discovery_bytes_max> frame, reply;
-    const std::size_t bytes = write_answer(frame, {from, mac}, {own, own_mac});
+    const std::size_t bytes = write_answer(frame, {from, mac}, {own_address, own_mac});
     return neighbours.on_discovery(now, Bytes(frame).first(bytes), reply);
   }
 };
@@ -46,7 +46,7 @@ TEST_F(OwnSearch, AsksAndLearns) {
   const Neighbours::Found found = neighbours.find(now, peer);
   ASSERT_EQ(found.answer, Answer::known);
   EXPECT_EQ(found.hop.mac, peer_mac);
-  EXPECT_EQ(found.hop.source, own);
+  EXPECT_EQ(found.hop.source, own_address);
 }
 
 TEST_F(OwnSearch, AsksAgainFourTimesASecondAndThenGivesUpForAWhile) {
@@ -82,14 +82,14 @@ TEST_F(OwnSearch, AnAnswerThatNobodyAskedForIsIgnored) {
 
 TEST_F(OwnSearch, WhoAsksForUsIsKnown) {
   std::array<std::byte, discovery_bytes_max> frame, reply;
-  const std::size_t bytes = write_request(frame, {peer, peer_mac}, own);
+  const std::size_t bytes = write_request(frame, {peer, peer_mac}, own_address);
   EXPECT_GT(neighbours.on_discovery(now, Bytes(frame).first(bytes), reply), 0U);
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::known);
 }
 
 TEST_F(OwnSearch, AnswersRequestsForItsAddressOnly) {
   std::array<std::byte, discovery_bytes_max> frame, reply;
-  std::size_t bytes = write_request(frame, {peer, peer_mac}, own);
+  std::size_t bytes = write_request(frame, {peer, peer_mac}, own_address);
   const std::size_t answered = neighbours.on_discovery(now, Bytes(frame).first(bytes), reply);
   const auto answer = read_discovery(Bytes(reply).first(answered), {peer, peer_mac});
   ASSERT_TRUE(answer && answer->sender);
@@ -119,7 +119,7 @@ TEST_F(OwnSearch, ManyDestinationsPushOutTheOldest) {
 // The loopback interface leads nowhere by Ethernet; its addresses are this machine's own.
 TEST(KernelSearch, OwnAddressesAndOtherInterfacesAreNowhere) {
   auto neighbours = Neighbours::create(
-      {.local = LocalAddress::from(own_mac, {own, 7946}), .interface = InterfaceIndex{1}});
+      {.local = LocalAddress::from(own_mac, {own_address, 7946}), .interface = InterfaceIndex{1}});
   ASSERT_TRUE(neighbours) << neighbours.error();
   EXPECT_TRUE(neighbours->asks_kernel());
   const Instant now(seconds(1));

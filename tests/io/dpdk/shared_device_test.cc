@@ -10,7 +10,7 @@ namespace starling::io {
 
 namespace {
 
-constexpr MacAddress peer_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{9}}};
+constexpr MacAddress outsider_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{9}}};
 
 // Two lanes on one device, with the test as everything else on its wire.
 class TwoLanes {
@@ -44,7 +44,7 @@ class TwoLanes {
     return got;
   }
   std::vector<std::byte> datagram() const {
-    const DatagramRoute route{.source_mac = peer_mac,
+    const DatagramRoute route{.source_mac = outsider_mac,
                               .source = peer,
                               .destination = own,
                               .source_port = 8000,
@@ -55,13 +55,13 @@ class TwoLanes {
   }
   void answer_discovery(std::size_t queue) {
     std::array<std::byte, discovery_bytes_max> room;
-    const std::size_t bytes = write_answer(room, {peer, peer_mac}, {own, MacAddress{}});
+    const std::size_t bytes = write_answer(room, {peer, outsider_mac}, {own, MacAddress{}});
     wire.arrive(Bytes(room).first(bytes), queue);
   }
   std::size_t datagrams_sent(std::size_t queue) {
     std::size_t count = 0;
     for (const auto& frame : wire.sent(queue)) {
-      const LocalAddress there = LocalAddress::from(peer_mac, {peer, 8000});
+      const LocalAddress there = LocalAddress::from(outsider_mac, {peer, 8000});
       count += parse_frame(frame, there).kind == FrameKind::datagram ? 1 : 0;
     }
     return count;
