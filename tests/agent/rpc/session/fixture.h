@@ -46,17 +46,22 @@ struct RpcSessionFixture {
   std::vector<QueryCallbacks>& queries = backend.queries;
   std::shared_ptr<RpcSession> session =
       std::make_shared<RpcSession>(backend, access, "peer", [] {});
-  bool to_the_end = true;  // ask() gives the session as many turns as it wants
+  bool to_the_end = true;  // take() gives the session as many turns as it wants
 
+  // On a busy machine a few requests take more than their turn: those that have just come, and
+  // those that have waited for an answer or for room.
+  void give_turns() {
+    while (to_the_end && session->unfinished()) session->go_on();
+  }
   std::string take() {
+    give_turns();
     std::string out(session->output());
     session->sent(out.size());
+    give_turns();
     return out;
   }
   std::string ask(std::string_view bytes) {
     session->receive(bytes);
-    // On a busy machine a few requests take more than their turn.
-    while (to_the_end && session->unfinished()) session->go_on();
     return take();
   }
   void greet() {
