@@ -9,14 +9,14 @@ TEST(BuildUp, EverybodyKnowsEverybody) {
   for (const std::uint32_t engines : {2u, 3u, 5u, 8u}) {
     SwarmOptions options = small_options();
     options.engines = engines;
-    SmallSwarm swarm(options);
-    const BuildUp built = build_up(swarm.stage());
+    std::optional<SmallSwarm> swarm;
+    const BuildUp built = build_up_undisturbed(swarm, options);
     EXPECT_TRUE(built.converged) << engines << ": " << built.problem;
     EXPECT_GE(built.exchanges, engines - 1);
     EXPECT_LE(built.populated, built.joined);
     EXPECT_LE(built.joined, built.took);
     EXPECT_LE(built.took, built.bound);
-    for (const Snapshot& engine : swarm.stage().engines()) {
+    for (const Snapshot& engine : swarm->stage().engines()) {
       EXPECT_EQ(engine.stats.members_alive, 60u);
       EXPECT_EQ(engine.sightings.strangers, 0u);
     }

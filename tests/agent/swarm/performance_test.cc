@@ -10,8 +10,8 @@ class Performing : public testing::Test {
  protected:
   Performing() { form(); }
   void form() {
-    swarm_.emplace(small_options());
-    EXPECT_TRUE(build_up(swarm_->stage()).converged);
+    const BuildUp built = build_up_undisturbed(swarm_, small_options());
+    EXPECT_TRUE(built.converged) << built.problem;
   }
   // In a new swarm if the machine was so busy that the result says nothing.
   ActResult perform_one(std::string_view text) {

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/swarm/build_up.h"
 #include "agent/swarm/stage.h"
 #include "agent/swarm/swarm.h"
 #include "core/swim/scaling.h"
@@ -90,5 +91,16 @@ class SmallSwarm {
   bool stood_still_ = false;
   std::optional<Stage> stage_;
 };
+
+// Makes `swarm` and builds it up; anew if the machine was so busy that the result says nothing.
+inline BuildUp build_up_undisturbed(std::optional<SmallSwarm>& swarm, const SwarmOptions& options) {
+  BuildUp built;
+  for (int tries = 0; tries < 5; ++tries) {
+    swarm.emplace(options);
+    built = build_up(swarm->stage());
+    if (!swarm->stood_still()) break;
+  }
+  return built;
+}
 
 }  // namespace starling::agent::swarm
