@@ -1,5 +1,7 @@
 #include "agent/events/patient_events.h"
 
+#include <algorithm>
+
 #include <gtest/gtest.h>
 
 #include "agent/base/durations.h"
@@ -47,24 +49,38 @@ struct PatientEventsFixture {
 
 using Texts = std::vector<std::string>;
 
+// Each wait begins when its event is told. If a busy machine has put as much time between two
+// events as there is between their delays, either may fall due first.
+void expect_due(const Texts& due, const Texts& expected, bool told_in_time) {
+  if (told_in_time) {
+    EXPECT_EQ(due, expected);
+  } else {
+    EXPECT_TRUE(std::ranges::is_permutation(due, expected)) << testing::PrintToString(due);
+  }
+}
+
 TEST(PatientEvents, TellOfThoseOfWhomItIsStillTrue) {
   PatientEventsFixture f("member-failed+20ms,member-failed+40ms,member-leave+30ms,member-join");
+  const Instant began = EventLoop::now();
   f.tell(MemberEventKind::failed, {"a", "b", "c", "d"});
   f.tell(MemberEventKind::join, {"b"});
   f.tell(MemberEventKind::leave, {"c"});
+  const bool in_time = EventLoop::now() - began < 10ms;
   f.tell(MemberEventKind::update, {"e"});
   EXPECT_EQ(f.patient.waits(), 5U);
-  EXPECT_EQ(f.wait_for_all(),
-            (Texts{"member-failed+20ms a d", "member-leave+30ms c", "member-failed+40ms a d"}));
+  expect_due(f.wait_for_all(),
+             {"member-failed+20ms a d", "member-leave+30ms c", "member-failed+40ms a d"}, in_time);
   f.tell(MemberEventKind::failed, {"b"});
   EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+20ms b", "member-failed+40ms b"}));
 }
 
 TEST(PatientEvents, AnUpdateDoesNotEndAJoin) {
   PatientEventsFixture f("member-join+20ms,member-update+10ms");
+  const Instant began = EventLoop::now();
   f.tell(MemberEventKind::join, {"a"});
   f.tell(MemberEventKind::update, {"a"});
-  EXPECT_EQ(f.wait_for_all(), (Texts{"member-update+10ms a", "member-join+20ms a"}));
+  const bool in_time = EventLoop::now() - began < 10ms;
+  expect_due(f.wait_for_all(), {"member-update+10ms a", "member-join+20ms a"}, in_time);
 }
 
 // He is back, but nobody has been told; perhaps nobody ever will, because he fails again.

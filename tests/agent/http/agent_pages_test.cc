@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "agent/base/durations.h"
 #include "tests/agent/http/pages_fixture.h"
 
 namespace starling::agent {
@@ -30,11 +31,16 @@ TEST(AgentPages, TellRatesSinceTheReadingBefore) {
                           .accusations = f.accusations,
                           .readings = f.readings});
   starling::Stats stats;
-  f.readings.add(EventLoop::now() - 10s, stats);
+  const Instant before = EventLoop::now() - 10s;
+  f.readings.add(before, stats);
   f.readings.add(EventLoop::now(), stats);
-  pages.stats([](const std::string& text) {
-    EXPECT_NEAR(Json::parse(text)["per_second"]["probes"].get<double>(), 10, 1);
+  double rate = 0;
+  pages.stats([&](const std::string& text) {
+    rate = Json::parse(text)["per_second"]["probes"].get<double>();
   });
+  // The time that the test itself takes counts as well.
+  EXPECT_LE(rate, 10);
+  EXPECT_GE(rate, 100 / in_seconds(EventLoop::now() - before) - 1);
 }
 
 TEST(AgentPages, TellTheHistory) {
