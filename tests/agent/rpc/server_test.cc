@@ -10,6 +10,7 @@
 #include "agent/dns/addresses.h"
 #include "tests/agent/cli/replay.h"
 #include "tests/agent/member_event.h"
+#include "tests/agent/patience.h"
 #include "tests/agent/small_backend.h"
 
 namespace starling::agent {
@@ -73,6 +74,9 @@ struct RpcServerFixture {
     const auto found = std::make_shared<std::promise<std::size_t>>();
     on_loop([&] { return loop.after(time, [look, found] { found->set_value(look()); }); });
     return found->get_future();
+  }
+  bool comes_to_clients(std::size_t count) {
+    return comes_true([&] { return on_loop([&] { return server->clients(); }) == count; });
   }
   void count_wrong_tokens() {
     on_loop([&] {
@@ -229,10 +233,7 @@ TEST(RpcServer, RefusesTooManyClients) {
   EXPECT_EQ(recv(sockets.back(), &byte, 1, 0), 0);
   EXPECT_EQ(f.on_loop([&] { return f.server->clients(); }), RpcOptions{}.clients_max);
   for (const int socket : sockets) close(socket);
-  for (int i = 0; i < 200 && f.on_loop([&] { return f.server->clients(); }) > 0; ++i) {
-    std::this_thread::sleep_for(5ms);
-  }
-  EXPECT_EQ(f.on_loop([&] { return f.server->clients(); }), 0U);
+  EXPECT_TRUE(f.comes_to_clients(0));
 }
 
 // Whether the server closes the connection within this time.
@@ -442,7 +443,7 @@ TEST(RpcServer, ASteadyClientIsNeverInTheMiddleForLong) {
 }
 
 TEST(RpcServer, CutsOffWhoTakesNothing) {
-  RpcServerFixture f({.handshake_timeout = {}, .stall_timeout = 500ms});
+  RpcServerFixture f({.handshake_timeout = {}, .request_timeout = {}, .stall_timeout = 500ms});
   f.on_loop([&] {
     for (std::size_t i = 0; i < 100'000; ++i) {
       f.members.apply(joined("member-" + std::to_string(i)));
@@ -450,18 +451,11 @@ TEST(RpcServer, CutsOffWhoTakesNothing) {
     return true;
   });
   const int stalled = dial(f);
-  const auto comes_to = [&](std::size_t clients) {
-    for (int i = 0; i < 500; ++i) {
-      if (f.on_loop([&] { return f.server->clients(); }) == clients) return true;
-      std::this_thread::sleep_for(10ms);
-    }
-    return false;
-  };
-  EXPECT_TRUE(comes_to(1));
+  EXPECT_TRUE(f.comes_to_clients(1));
   std::string bytes = greeting();
   append(bytes, RequestHeader{.command = "members", .sequence = 2});
   send_text(stalled, bytes);
-  EXPECT_TRUE(comes_to(0));
+  EXPECT_TRUE(f.comes_to_clients(0));
   close(stalled);
 }
 
