@@ -27,7 +27,7 @@ TEST(QueryCommand, WrongArguments) {
 }
 
 // An agent that answers the recorded query with these records instead.
-std::string answers(const std::vector<QueryRecord>& records) {
+std::string query_answers(const std::vector<QueryRecord>& records) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
   append(bytes, ResponseHeader{.error = "", .sequence = 2});
@@ -38,27 +38,28 @@ std::string answers(const std::vector<QueryRecord>& records) {
   return bytes;
 }
 
-Outcome run_with(const std::vector<QueryRecord>& records, std::vector<std::string> arguments) {
-  OneShotServer server(answers(records), SIZE_MAX);
+Outcome run_with_records(const std::vector<QueryRecord>& records,
+                         std::vector<std::string> arguments) {
+  OneShotServer server(query_answers(records), SIZE_MAX);
   arguments.insert(arguments.begin(), "-rpc-addr=" + server.address());
   return run_command(query_command(), arguments);
 }
 
 TEST(QueryCommand, ShowsAnswersWithoutTheirLastNewline) {
-  const Outcome outcome = run_with(
+  const Outcome outcome = run_with_records(
       {{"a", "", "ack"}, {"a", "one\ntwo\n", "response"}, {"b", "", "response"}, {"", "", "done"}},
       {"load"});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out,
             "Query 'load' dispatched\nAck from 'a'\nResponse from 'a': one\ntwo\n"
             "Response from 'b': \nTotal Acks: 1\nTotal Responses: 2\n");
-  EXPECT_EQ(run_with({{"b", "x", "response"}, {"", "", "done"}}, {"-no-ack", "load"}).out,
+  EXPECT_EQ(run_with_records({{"b", "x", "response"}, {"", "", "done"}}, {"-no-ack", "load"}).out,
             "Query 'load' dispatched\nResponse from 'b': x\nTotal Responses: 1\n");
 }
 
 TEST(QueryCommand, JsonKeepsTheNewline) {
-  EXPECT_EQ(run_with({{"b", "x\n", "response"}, {"a", "<1>", "response"}, {"", "", "done"}},
-                     {"-format=json", "load"})
+  EXPECT_EQ(run_with_records({{"b", "x\n", "response"}, {"a", "<1>", "response"}, {"", "", "done"}},
+                             {"-format=json", "load"})
                 .out,
             "{\n  \"Acks\": null,\n  \"Responses\": {\n    \"a\": \"\\u003c1\\u003e\",\n"
             "    \"b\": \"x\\n\"\n  }\n}\n");
@@ -67,20 +68,20 @@ TEST(QueryCommand, JsonKeepsTheNewline) {
 TEST(QueryCommand, NobodysAcksAndAnswersAreNotShown) {
   const std::vector<QueryRecord> records{
       {"a", "", "ack"}, {"", "", "ack"}, {"", "", "response"}, {"", "", "ack"}, {"", "", "done"}};
-  EXPECT_EQ(run_with(records, {"load"}).out,
+  EXPECT_EQ(run_with_records(records, {"load"}).out,
             "Query 'load' dispatched\nAck from 'a'\nTotal Acks: 1\nTotal Responses: 0\n");
-  EXPECT_EQ(run_with(records, {"-format=json", "load"}).out,
+  EXPECT_EQ(run_with_records(records, {"-format=json", "load"}).out,
             "{\n  \"Acks\": [\n    \"a\"\n  ],\n  \"Responses\": {}\n}\n");
 }
 
 TEST(QueryCommand, AnAgentThatGoesAwayIsAFailure) {
-  OneShotServer server(answers({{"a", "", "ack"}}), 1);
+  OneShotServer server(query_answers({{"a", "", "ack"}}), 1);
   EXPECT_EQ(run_command(query_command(), {"-rpc-addr=" + server.address(), "load"}).status, 1);
 }
 
 TEST(QueryCommand, StrictlyItSaysThatTheAgentHasGone) {
   const auto lost = [](const std::vector<std::string>& flags) {
-    OneShotServer server(answers({{"a", "", "ack"}}), 1);
+    OneShotServer server(query_answers({{"a", "", "ack"}}), 1);
     std::vector<std::string> arguments{"-rpc-addr=" + server.address()};
     arguments.insert(arguments.end(), flags.begin(), flags.end());
     arguments.push_back("load");
@@ -95,7 +96,7 @@ TEST(QueryCommand, StrictlyItSaysThatTheAgentHasGone) {
 }
 
 TEST(QueryCommand, AWrongFormatIsNoticedBeforeTheQuery) {
-  OneShotServer server(answers({}), SIZE_MAX);
+  OneShotServer server(query_answers({}), SIZE_MAX);
   const Outcome outcome =
       run_command(query_command(), {"-rpc-addr=" + server.address(), "-format=z", "load"});
   EXPECT_EQ(outcome.status, 1);

@@ -25,7 +25,7 @@ TEST(ReachabilityCommand, AsRecorded) {
 }
 
 // Members a, b alive and c failed; acks come from these.
-Outcome run_with(const std::vector<std::string>& acks) {
+Outcome run_with_acks(const std::vector<std::string>& acks) {
   MembersMirror members;
   members.apply(joined("a"));
   members.apply(joined("b"));
@@ -49,7 +49,7 @@ Outcome run_with(const std::vector<std::string>& acks) {
 }
 
 TEST(ReachabilityCommand, NamesWhoIsMissing) {
-  const Outcome outcome = run_with({"a"});
+  const Outcome outcome = run_with_acks({"a"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_TRUE(
       outcome.out.starts_with("Total members: 3, live members: 2\nStarting reachability test...\n"
@@ -58,7 +58,7 @@ TEST(ReachabilityCommand, NamesWhoIsMissing) {
 }
 
 TEST(ReachabilityCommand, NamesWhoIsTooMany) {
-  const Outcome outcome = run_with({"a", "b", "c"});
+  const Outcome outcome = run_with_acks({"a", "b", "c"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_NE(
       outcome.out.find("Received more acks than live nodes! Acks from non-live nodes:\n\tc\n"),
@@ -66,7 +66,7 @@ TEST(ReachabilityCommand, NamesWhoIsTooMany) {
 }
 
 TEST(ReachabilityCommand, NoticesWhoAnswersTwice) {
-  const Outcome outcome = run_with({"a", "a"});
+  const Outcome outcome = run_with_acks({"a", "a"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_NE(outcome.out.find("Duplicate response from 'a'\n"), std::string::npos);
   EXPECT_NE(outcome.out.find("Successfully contacted all live nodes\n"), std::string::npos);

@@ -13,7 +13,7 @@ nlohmann::json vectors() {
   std::ifstream file(STARLING_SOURCE_DIR "/tests/vectors/serf.json");
   return nlohmann::json::parse(file)["mdns"];
 }
-std::vector<std::byte> from_hex(const std::string& hex) {
+std::vector<std::byte> packet_from_hex(const std::string& hex) {
   std::vector<std::byte> out;
   for (std::size_t i = 0; i + 1 < hex.size(); i += 2) {
     out.push_back(static_cast<std::byte>(std::stoi(hex.substr(i, 2), nullptr, 16)));
@@ -31,12 +31,13 @@ MdnsInstance node_a() {
 
 // The bytes that the real library makes.
 TEST(MdnsMessage, WrittenAsRecorded) {
-  EXPECT_EQ(encode_mdns_query(0x1234, mdns_service("prod")), from_hex(vectors()["query_hex"]));
-  EXPECT_EQ(encode_mdns_answer(node_a()), from_hex(vectors()["response_hex"]));
+  EXPECT_EQ(encode_mdns_query(0x1234, mdns_service("prod")),
+            packet_from_hex(vectors()["query_hex"]));
+  EXPECT_EQ(encode_mdns_answer(node_a()), packet_from_hex(vectors()["response_hex"]));
 }
 
 TEST(MdnsMessage, ReadAsRecorded) {
-  const auto query = decode_mdns(from_hex(vectors()["query_hex"]));
+  const auto query = decode_mdns(packet_from_hex(vectors()["query_hex"]));
   ASSERT_TRUE(query);
   EXPECT_EQ(query->id, 0x1234);
   EXPECT_FALSE(query->response);
@@ -44,7 +45,7 @@ TEST(MdnsMessage, ReadAsRecorded) {
   EXPECT_EQ(query->questions[0].name, "_serf_prod._tcp.local");
   EXPECT_EQ(query->questions[0].type, DnsType::ptr);
 
-  const auto answer = decode_mdns(from_hex(vectors()["response_hex"]));
+  const auto answer = decode_mdns(packet_from_hex(vectors()["response_hex"]));
   ASSERT_TRUE(answer);
   EXPECT_TRUE(answer->response);
   ASSERT_EQ(answer->records.size(), 4U);
@@ -60,7 +61,7 @@ TEST(MdnsMessage, ReadAsRecorded) {
 TEST(MdnsMessage, Ipv6AndNamesWithDots) {
   MdnsInstance instance = node_a();
   instance.instance = "a.b.c";
-  instance.address = IpAddress(from_hex("fe800000000000000000000000000001"));
+  instance.address = IpAddress(packet_from_hex("fe800000000000000000000000000001"));
   const auto answer = decode_mdns(encode_mdns_answer(instance));
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->records[0].target, "a.b.c._serf_prod._tcp.local");
@@ -90,24 +91,25 @@ TEST(MdnsMessage, CutPacketsAreRefused) {
 
 TEST(MdnsMessage, PointersLeadBackwardsOnly) {
   // A question whose name points at itself, and one that points forwards.
-  EXPECT_FALSE(decode_mdns(from_hex("000000000001000000000000c00c000c0001")));
-  EXPECT_FALSE(decode_mdns(from_hex("000000000001000000000000c010000c000100")));
+  EXPECT_FALSE(decode_mdns(packet_from_hex("000000000001000000000000c00c000c0001")));
+  EXPECT_FALSE(decode_mdns(packet_from_hex("000000000001000000000000c010000c000100")));
   // Two that point at each other.
   EXPECT_FALSE(
-      decode_mdns(from_hex("000000000002000000000000"
-                           "c012000c0001"
-                           "c00c000c0001")));
+      decode_mdns(packet_from_hex("000000000002000000000000"
+                                  "c012000c0001"
+                                  "c00c000c0001")));
 }
 
 TEST(MdnsMessage, OtherRecordsAreSkipped) {
   // One answer of type 47 (NSEC) for the root.
-  const auto message = decode_mdns(from_hex("00008400000000010000000000002f00010000007800020102"));
+  const auto message =
+      decode_mdns(packet_from_hex("00008400000000010000000000002f00010000007800020102"));
   ASSERT_TRUE(message);
   EXPECT_TRUE(message->records.empty());
 }
 
 TEST(MdnsMessage, TooManyRecordsAreRefused) {
-  EXPECT_FALSE(decode_mdns(from_hex("00008400000001010000ffff")));
+  EXPECT_FALSE(decode_mdns(packet_from_hex("00008400000001010000ffff")));
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ events::Trace trace_of(TraceKind kind) {
   return event;
 }
 
-events::Member member_event(std::optional<MemberEventKind> change) {
+events::Member event_of_change(std::optional<MemberEventKind> change) {
   events::Member event;
   event.change = change;
   event.name = "b";
@@ -82,13 +82,13 @@ TEST(TraceLog, ConflictAboutUsIsAnError) {
 }
 
 TEST(TraceLog, MemberLines) {
-  EXPECT_EQ(member_line(member_event(MemberEventKind::join), false)->text,
+  EXPECT_EQ(member_line(event_of_change(MemberEventKind::join), false)->text,
             "serf: EventMemberJoin: b 127.66.0.2");
-  EXPECT_EQ(member_line(member_event(MemberEventKind::leave), true)->text,
+  EXPECT_EQ(member_line(event_of_change(MemberEventKind::leave), true)->text,
             "serf: EventMemberLeave (forced): b 127.66.0.2");
-  EXPECT_EQ(member_line(member_event(MemberEventKind::update), false)->text,
+  EXPECT_EQ(member_line(event_of_change(MemberEventKind::update), false)->text,
             "serf: EventMemberUpdate: b");
-  EXPECT_FALSE(member_line(member_event(std::nullopt), false));
+  EXPECT_FALSE(member_line(event_of_change(std::nullopt), false));
 }
 
 TEST(TraceLog, WhatWasRefusedGetsFewLines) {

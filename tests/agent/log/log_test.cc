@@ -7,7 +7,7 @@
 namespace starling::agent {
 namespace {
 
-struct Printed {
+struct PrintedLog {
   std::vector<std::string> lines;
   Log::Sink sink() {
     return [this](std::string_view line) { lines.emplace_back(line); };
@@ -15,7 +15,7 @@ struct Printed {
 };
 
 TEST(Log, Format) {
-  Printed printed;
+  PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
   log.open_gate();
   log.info("agent: {} and {}", 1, "two");
@@ -29,7 +29,7 @@ TEST(Log, Format) {
 }
 
 TEST(Log, OneNewlineAtTheEndIsTheLinesOwn) {
-  Printed printed;
+  PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
   log.open_gate();
   log.info("a\n\n");
@@ -37,7 +37,7 @@ TEST(Log, OneNewlineAtTheEndIsTheLinesOwn) {
 }
 
 TEST(Log, NamesCannotForgeLines) {
-  Printed printed;
+  PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
   std::string heard;
   log.listen([&](const LogLine& line) { heard = line.text; });
@@ -51,7 +51,7 @@ TEST(Log, NamesCannotForgeLines) {
 }
 
 TEST(Log, GateHoldsLinesBack) {
-  Printed printed;
+  PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
   log.info("first");
   log.debug("below the threshold");

@@ -9,7 +9,7 @@ namespace {
 
 const std::string web = encode_tags({{"role", "web"}});
 
-MemberView member(std::string_view name) {
+MemberView view_named(std::string_view name) {
   return {.name = name, .endpoint = {}, .status = MemberStatus::alive, .versions = {}, .tags = web};
 }
 
@@ -20,22 +20,23 @@ bool matches(const MembersFilteredRequest& request, const MemberView& view) {
 }
 
 TEST(MemberFilter, AnchoredWithoutAGroup) {
-  EXPECT_TRUE(matches({.name = "a", .status = "", .tags = {}}, member("a")));
-  EXPECT_FALSE(matches({.name = "a", .status = "", .tags = {}}, member("ab")));
+  EXPECT_TRUE(matches({.name = "a", .status = "", .tags = {}}, view_named("a")));
+  EXPECT_FALSE(matches({.name = "a", .status = "", .tags = {}}, view_named("ab")));
   // ^a|b$
-  EXPECT_TRUE(matches({.name = "a|b", .status = "", .tags = {}}, member("ax")));
-  EXPECT_TRUE(matches({.name = "a|b", .status = "", .tags = {}}, member("xb")));
+  EXPECT_TRUE(matches({.name = "a|b", .status = "", .tags = {}}, view_named("ax")));
+  EXPECT_TRUE(matches({.name = "a|b", .status = "", .tags = {}}, view_named("xb")));
 }
 
 TEST(MemberFilter, EverythingMustMatch) {
-  EXPECT_TRUE(matches({.name = "", .status = "alive", .tags = {{"role", "w.*"}}}, member("a")));
-  EXPECT_FALSE(matches({.name = "", .status = "failed", .tags = {{"role", "w.*"}}}, member("a")));
-  EXPECT_FALSE(matches({.name = "", .status = "", .tags = {{"role", "w"}}}, member("a")));
+  EXPECT_TRUE(matches({.name = "", .status = "alive", .tags = {{"role", "w.*"}}}, view_named("a")));
+  EXPECT_FALSE(
+      matches({.name = "", .status = "failed", .tags = {{"role", "w.*"}}}, view_named("a")));
+  EXPECT_FALSE(matches({.name = "", .status = "", .tags = {{"role", "w"}}}, view_named("a")));
 }
 
 TEST(MemberFilter, EmptyTagExpressionWantsNoTag) {
-  EXPECT_FALSE(matches({.name = "", .status = "", .tags = {{"role", ""}}}, member("a")));
-  EXPECT_TRUE(matches({.name = "", .status = "", .tags = {{"dc", ""}}}, member("a")));
+  EXPECT_FALSE(matches({.name = "", .status = "", .tags = {{"role", ""}}}, view_named("a")));
+  EXPECT_TRUE(matches({.name = "", .status = "", .tags = {{"dc", ""}}}, view_named("a")));
 }
 
 // Tags that are looked at again are not decoded again, and none is taken for another.
@@ -46,7 +47,7 @@ TEST(MemberFilter, ManyTagsOneAfterTheOther) {
   ASSERT_TRUE(filter);
   for (int round = 0; round < 3; ++round) {
     for (std::size_t i = 0; i < tags.size(); ++i) {
-      MemberView view = member("a");
+      MemberView view = view_named("a");
       view.tags = tags[i];
       EXPECT_EQ(filter->matches(view), i % 10 == 7) << i;
     }

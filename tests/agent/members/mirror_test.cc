@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::string_view_literals;
 
-std::string names(MembersMirror::Listing listing) {
+std::string names_listed(MembersMirror::Listing listing) {
   std::string text;
   while (listing.left() > 0) text += (text.empty() ? "" : " ") + std::string(listing.next().name);
   return text;
@@ -153,8 +153,9 @@ TEST(MembersMirror, AgreesWithAMap) {
 TEST(MembersMirror, ListsWhatIsWanted) {
   MembersMirror mirror;
   for (const char* name : {"c", "a", "d", "b"}) mirror.apply(joined(name));
-  EXPECT_EQ(names(mirror.list()), "a b c d");
-  EXPECT_EQ(names(mirror.list([](const MemberView& member) { return member.name > "b"; })), "c d");
+  EXPECT_EQ(names_listed(mirror.list()), "a b c d");
+  EXPECT_EQ(names_listed(mirror.list([](const MemberView& member) { return member.name > "b"; })),
+            "c d");
 }
 
 // Each member of the moment comes once, with its name and status of then and its newest tags.
@@ -177,7 +178,7 @@ TEST(MembersMirrorListing, IsOfOneMoment) {
   EXPECT_EQ(decode_tags(c.tags), (Tags{{"role", "db"}}));
   EXPECT_EQ(listing.next().name, "d");
   EXPECT_EQ(listing.left(), 0U);
-  EXPECT_EQ(names(mirror.list()), "b c d e");
+  EXPECT_EQ(names_listed(mirror.list()), "b c d e");
 }
 
 TEST(MembersMirrorListing, IsSelectedInPortions) {
@@ -240,7 +241,7 @@ TEST(MembersMirrorListing, IsLostWhenTooMuchHasGone) {
   EXPECT_FALSE(fresh.lost());
   mirror.apply(reaped("stays"));
   stale = mirror.list();  // the lost one ends: the fresh one still has its row
-  EXPECT_EQ(names(std::move(fresh)), "stays");
+  EXPECT_EQ(names_listed(std::move(fresh)), "stays");
 }
 
 }  // namespace

@@ -299,7 +299,7 @@ std::string answers_to_token(std::string_view error) {
   append(bytes, ResponseHeader{.error = std::string(error), .sequence = 2});
   return bytes;
 }
-const std::string refused = answers_to_token("Invalid authentication token");
+const std::string token_refused = answers_to_token("Invalid authentication token");
 const std::string let_in = answers_to_token("");
 
 TEST(RpcServer, WithATokenAHandshakeIsNotEnough) {
@@ -336,7 +336,7 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
     const int socket = show(f, "guess");
     f.settle();
     auto compared = f.look_after(wait, [&] { return f.wrong_tokens; });
-    EXPECT_EQ(read_some(socket, refused.size()), refused);
+    EXPECT_EQ(read_some(socket, token_refused.size()), token_refused);
     EXPECT_TRUE(waited(start, wait));
     EXPECT_EQ(compared.get(), ++guesses) << "it waits no longer either";
     close(socket);
@@ -349,7 +349,7 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
     EXPECT_EQ(read_some(good, let_in.size()), let_in);
     std::array<char, 256> room;
     const ssize_t heard = recv(guess, room.data(), room.size(), MSG_DONTWAIT);
-    at_once = heard < std::ssize(refused);
+    at_once = heard < std::ssize(token_refused);
     close(guess);
     close(good);
   }

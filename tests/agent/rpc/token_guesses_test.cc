@@ -17,7 +17,7 @@ IpAddress v6(std::uint8_t network, std::uint8_t host) {
 }
 
 // The last source before this one came is the oldest of the table.
-IpAddress numbered(std::size_t number) {
+IpAddress numbered_address(std::size_t number) {
   return IpAddress::v4(10, static_cast<std::uint8_t>(number >> 16),
                        static_cast<std::uint8_t>(number >> 8), static_cast<std::uint8_t>(number));
 }
@@ -97,12 +97,12 @@ TEST(TokenGuesses, TheTableIsBounded) {
   guesses.came(guesser, now);
   for (std::size_t i = 0; i < 2 * TokenGuesses::sources_max; ++i) {
     now += 1ms;
-    guesses.came(numbered(i), now);
+    guesses.came(numbered_address(i), now);
     EXPECT_EQ(guesses.came(other, now) == 0ms, i == 0) << "who goes on is not forgotten";
   }
   EXPECT_EQ(guesses.sources(), TokenGuesses::sources_max);
   EXPECT_EQ(guesses.came(guesser, now), 0ms) << "the one that was quiet for longest is";
-  guesses.came(numbered(1'000'000), now + 10min);
+  guesses.came(numbered_address(1'000'000), now + 10min);
   EXPECT_EQ(guesses.sources(), 1u) << "all others are forgotten by time";
 }
 
