@@ -23,6 +23,15 @@ QUEUED_MAX = 16384
 VERSIONS = raw(bytes([1, 5, 2, 2, 5, 4]))
 # What an honest request may take, of a busy machine as well. Who waits for a stream that never ends waits for ten seconds.
 HONEST_SECONDS = 6.0
+# Lines of one kind in a second (agent/log/limiter.h): of what peers may say, and of what is refused.
+TOLD_LINES_MAX, REFUSED_LINES_MAX = 1000, 10
+
+
+def log_rate_max(told_kinds, seconds):
+    """Lines a second that the limiter lets through. A second that has only begun may have all its lines already."""
+    # A dozen kinds of refusals; each kind has a line more, which says how many were left out.
+    each_second = told_kinds * (TOLD_LINES_MAX + 1) + 12 * (REFUSED_LINES_MAX + 1)
+    return round(each_second * (seconds + 1) / seconds)
 
 
 def fields(**items):
@@ -164,20 +173,22 @@ class Target:
             expect(answered, "an honest push/pull was not answered")
         return time.monotonic() - start
 
-    def end(self, what, held, memory_bound):
-        """held: {what: (seen, bound)}, of seconds "s ..."; memory_bound: bytes that the flood may cost at any time."""
+    def end(self, what, held, memory_bound, told_kinds=1):
+        """held: {what: (seen, bound)}, of seconds "s ..."; memory_bound: bytes that the flood may cost at any time.
+
+        told_kinds: how many kinds of log lines it causes without end, refusals aside.
+        """
         self.stopped.set()
         self.thread.join(timeout=90)
         if self.error:
             raise self.error
         expect(self.agent.process.poll() is None, f"the agent ended: {self.agent.log_tail()}")
         self.stage.wait("the agent answers a ping", lambda: (self.ping(0) is not None, None), 10)
-        seconds = time.monotonic() - self.started
         lines = self.agent.log().count("\n")
+        seconds = time.monotonic() - self.started
         grown = max(self.peak, self.rss()) - self.rss_before
         held = held | {"MB more": (round(grown / MEBIBYTE, 1), round(memory_bound / MEBIBYTE, 1)),
-                       # A dozen kinds of refusals at ten lines a second each, and what peers may say.
-                       "log lines a second": (round(lines / seconds), 1500),
+                       "log lines a second": (round(lines / seconds), log_rate_max(told_kinds, seconds)),
                        "s slowest ping": (round(self.slowest_ping, 3), 1.0), "s slowest RPC": (round(self.slowest_rpc, 3), HONEST_SECONDS)}
         print(f"     flood of {what}: " + ", ".join(f"{seen} {name} (at most {bound})" for name, (seen, bound) in held.items()) +
               f"; pings answered {self.pings[1]} of {self.pings[0]}, CPU {self.cpu() - self.cpu_before:.1f} s in {seconds:.1f} s", flush=True)

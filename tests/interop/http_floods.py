@@ -107,4 +107,5 @@ def flood_of_streams_that_do_not_read(stage):
         peer.close()
     stage.wait("their places are free again", lambda: ((seen := target.counters()["http_clients"]) == 0, seen), 40)
     # A mebibyte for each of sixteen, what the kernel and the library hold, and the members.
-    target.end("streams that nobody reads", {"clients": (target.most["http_clients"], 32)}, 64 * MEBIBYTE)
+    target.end("streams that nobody reads", {"clients": (target.most["http_clients"], 32)}, 64 * MEBIBYTE,
+               told_kinds=2)  # members that join, and events
