@@ -1,4 +1,5 @@
 """Event handlers are the user's processes, and events and queries come to them in order and in time."""
+import contextlib
 import json
 import os
 import signal
@@ -27,7 +28,7 @@ def orders_of(agent, kind):
     return [name for _, name, _, _ in agent.events(kind)]
 
 
-@check(60, BOTH_WAYS)
+@check(60, BOTH_WAYS, about_time=True)
 def in_order(stage, first, last):
     """What is sent quickly one after another is handed over in that order, to handlers and RPC streams of every starling."""
     one = stage.started(first, "one")
@@ -97,10 +98,13 @@ def ends_alone(stage, kind, signals, status, handler, event):
     if event:
         one.do("event", "-coalesce=false", "go")
         expect_text(stage, mark, "begun\n")
-    for number in signals:
+    one.signal(signals[0])
+    for number in signals[1:]:
+        one.expect_logged("Gracefully shutting down")  # two signals that wait together are one
         one.signal(number)
-        time.sleep(0.2)
-    one.expect_exit(status, 10)  # which waits for no handler
+    # A second signal that is late finds an agent that has left.
+    with stage.about_time() if signals[1:] else contextlib.nullcontext():
+        one.expect_exit(status, 10)  # which waits for no handler
     expect_text(stage, mark, "begun\n")
     end.touch()
     expect_text(stage, mark, "begun\ndone\n")

@@ -82,6 +82,10 @@ class Machine:
         expect(done.returncode == 0, f"{command} ended with {done.returncode}: {(done.stdout + done.stderr)[-500:]}")
         return done.stdout.strip()
 
+    def journal(self, options=""):
+        """The unit's lines, also those that journald has yet to write, where it can be told to."""
+        return self.do(f"journalctl --sync >/dev/null 2>&1; journalctl -u starling {options}")
+
     def fetch(self, path):
         """By HTTP, with a program from outside."""
         return self.stage.run(["nsenter", f"--target={self.pid}", "--net", "curl", "-s", f"http://127.0.0.1:7380{path}"]).stdout
@@ -133,8 +137,8 @@ def packages(stage):
                  "the unit after the installation")
     expect_equal(machine.do("stat -c '%a %U %G' /etc/starling /etc/starling/agent.json /var/lib/starling").splitlines(),
                  ["750 root starling", "640 root starling", "750 starling starling"], "whose the files are")
-    expect("keyring.json: no such file" in machine.run("systemctl start starling; journalctl -u starling").stdout,
-           "without a key it starts, or does not say what is missing")
+    machine.run("systemctl start starling")
+    expect("keyring.json: no such file" in machine.journal(), "without a key it starts, or does not say what is missing")
     machine.do("systemctl stop starling")
 
     machine.do("""echo '{"bind": "127.0.0.1", "event_handlers": ["user:who=id -un > /run/starling/who"]}' >/etc/starling/test.json
@@ -153,12 +157,12 @@ def packages(stage):
     expect("<html" in machine.fetch("/"), "there is no page")
     machine.do("starling event -coalesce=false who")
     stage.wait("a handler runs as its user", lambda: (machine.run("cat /run/starling/who").stdout == "starling\n", "no"), 10)
-    log = machine.do("journalctl -u starling")
+    log = machine.journal()
     carrier = re.search(r"IO: '(\w+)", log)
     expect(carrier, f"the log does not say how packets go: {log[-500:]}")
 
     machine.do("systemctl reload starling")
-    stage.wait("it has reloaded", lambda: ("Configuration is as it was" in machine.do("journalctl -u starling"), "no"), 5)
+    stage.wait("it has reloaded", lambda: ("Configuration is as it was" in machine.journal(), "no"), 5)
     expect_equal(machine.show("ActiveState"), "active", "the unit after the reload")
     pid = machine.show("MainPID")
     machine.do(f"kill -STOP {pid}")
@@ -177,7 +181,7 @@ def packages(stage):
 
     machine.do("systemctl stop starling")
     expect_equal(machine.show("Result"), "success", "how it ended")
-    expect("Gracefully shutting down agent" in machine.do("journalctl -u starling -n 20"), "it did not leave")
+    expect("Gracefully shutting down agent" in machine.journal("-n 20"), "it did not leave")
     # The package's own words on machines with users, and on handlers that need more.
     def words_after(text):
         return (root / "usr/share/doc/starling/README.Debian").read_text().split(text)[1].split("\n\n")[1]

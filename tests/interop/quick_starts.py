@@ -235,8 +235,11 @@ def kubernetes_statefulset(stage):
     for agent in agents:
         for probe in ("livenessProbe", "readinessProbe"):
             url = f"http://{agent.address}:{ports['http']}{container[probe]['httpGet']['path']}"
-            done = stage.run([*names.prefix, "curl", "-s", "--fail", url])
-            expect_equal(done.returncode, 0, f"curl {url}: {done.stdout}")
+            curl = [*names.prefix, "curl", "-s", "--fail", url]
+            if probe == "readinessProbe":  # others may list it before its own join has ended
+                stage.wait(f"{url} says yes", lambda: ((done := stage.run(curl)).returncode == 0, f"curl ended with {done.returncode}"), 15)
+            else:
+                expect_equal(stage.run(curl).returncode, 0, f"curl {url}")
 
 
 @check(90, about_time=True)

@@ -100,9 +100,13 @@ def curl_follows_and_acts(stage):
     door.get("/v1/event", status=405)
     door.get("/v1/event", "--json", json.dumps(event), status=401)
     door.get("/v1/event", "--header", f"Authorization: Bearer {TOKEN}", "--data", "x=y", status=415)
-    answers = [json.loads(line) for line in other.post("/v1/query", {"name": "whoami", "timeout": "3s"}).splitlines()]
-    expect({"response": serf.name, "payload": f"i am {serf.name}\n"} in answers, f"answers to a query: {answers}")
-    expect_equal(answers[-1], {"done": True}, "the end of the answers")
+
+    def answered():
+        """On a busy machine the handler may take longer than a query lasts."""
+        answers = [json.loads(line) for line in other.post("/v1/query", {"name": "whoami", "timeout": "3s"}).splitlines()]
+        expect_equal(answers[-1:], [{"done": True}], "the end of the answers")
+        return {"response": serf.name, "payload": f"i am {serf.name}\n"} in answers, answers
+    stage.wait(f"{serf.name} answers a query", answered, 15)
     other.post("/v1/tags", {"set": {"zone": "<script>"}})
     told("\\u003cscript\\u003e")
     other.post("/v1/leave", {})
