@@ -12,6 +12,14 @@ if meson.get_compiler('cpp').get_id() == 'clang'
   add_project_arguments('-Wno-sign-conversion', '-Wno-deprecated-declarations', language: 'cpp')
 endif
 
+# Many sources as one (scripts/build --together): their local names hide each other, and local types
+# lie in an included file.
+if get_option('unity') == 'on'
+  add_project_arguments(
+    meson.get_compiler('cpp').get_supported_arguments('-Wno-shadow', '-Wno-subobject-linkage'),
+    language: 'cpp')
+endif
+
 # At -O3 GCC 12 imagines overlapping copies where short strings are joined (its bug 105651).
 if get_option('optimization') == '3'
   add_project_arguments(meson.get_compiler('cpp').get_supported_arguments('-Wno-restrict'),

@@ -8,7 +8,7 @@ namespace starling::sim {
 
 namespace {
 
-constexpr std::array<std::string_view, fault_kinds> names = {
+constexpr std::array<std::string_view, fault_kinds> fault_names = {
     "loss",  "duplicate",   "reorder",    "corrupt",     "one_way",      "partition",
     "crash", "power_loss",  "pause",      "stall",       "slow_streams", "stream_loss",
     "leave", "set_meta",    "user_event", "force_leave", "query",        "move",
@@ -91,13 +91,13 @@ Fault draw_fault(FaultKind kind, Random& random, std::size_t nodes, Duration len
 }  // namespace
 
 std::string_view to_text(FaultKind kind) {
-  return names[static_cast<std::size_t>(kind)];
+  return fault_names[static_cast<std::size_t>(kind)];
 }
 
 std::optional<FaultKind> fault_kind_from(std::string_view text) {
-  const auto found = std::find(names.begin(), names.end(), text);
-  if (found == names.end()) return std::nullopt;
-  return static_cast<FaultKind>(found - names.begin());
+  const auto found = std::find(fault_names.begin(), fault_names.end(), text);
+  if (found == fault_names.end()) return std::nullopt;
+  return static_cast<FaultKind>(found - fault_names.begin());
 }
 
 std::string to_text(const Fault& fault) {

@@ -68,12 +68,12 @@ std::string numbers(const std::vector<double>& values) {
   return text + "]";
 }
 
-struct Words {
+struct JsonKeys {
   std::string_view list, subject, observers, times;
 };
 
 std::string to_json(const ProbeOptions& options, const std::vector<ProbeSample>& samples,
-                    const Words& words) {
+                    const JsonKeys& words) {
   std::string json =
       "{\"implementation\": \"starling, simulated\", \"nodes\": " + std::to_string(options.nodes) +
       ", \"profile\": \"" + std::string(word(options.profile)) +

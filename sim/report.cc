@@ -3,7 +3,7 @@
 namespace starling::sim {
 
 namespace {
-constexpr std::array<std::string_view, count_kinds> names = {
+constexpr std::array<std::string_view, count_kinds> count_names = {
     "datagrams_sent",
     "datagrams_delivered",
     "datagrams_lost",
@@ -66,7 +66,7 @@ constexpr std::array<std::string_view, count_kinds> names = {
 }  // namespace
 
 std::string_view to_text(Count count) {
-  return names[static_cast<std::size_t>(count)];
+  return count_names[static_cast<std::size_t>(count)];
 }
 
 void Report::merge(const Report& other) {
@@ -90,7 +90,7 @@ std::vector<Count> Report::never_seen() const {
 std::string Report::to_text() const {
   std::string text;
   for (std::size_t i = 0; i < count_kinds; ++i) {
-    std::string line(names[i]);
+    std::string line(count_names[i]);
     line.resize(24, ' ');
     text += line + std::to_string(counts_[i]) + "\n";
   }

@@ -24,6 +24,14 @@ inline constexpr std::size_t encrypt_overhead_v0_max = 45;
 // that people search for. "" for errors of other layers.
 std::string_view encryption_error_text(const WireError& error);
 
+// Bytes as the libraries behind a Cipher take them.
+inline const std::uint8_t* octets(const std::byte* bytes) {
+  return reinterpret_cast<const std::uint8_t*>(bytes);
+}
+inline std::uint8_t* octets(std::byte* bytes) {
+  return reinterpret_cast<std::uint8_t*>(bytes);
+}
+
 class Cipher {
  public:
   enum class Engine : std::uint8_t { best, openssl, ipsec_mb };

@@ -29,13 +29,6 @@ struct Schedule {
   aes_gcm_enc_dec_t decrypt;
 };
 
-const std::uint8_t* octets(const std::byte* bytes) {
-  return reinterpret_cast<const std::uint8_t*>(bytes);
-}
-std::uint8_t* octets(std::byte* bytes) {
-  return reinterpret_cast<std::uint8_t*>(bytes);
-}
-
 // In the same time whatever differs.
 bool same_tag(std::span<const std::byte, gcm_tag_bytes> one,
               std::span<const std::byte, gcm_tag_bytes> other) {

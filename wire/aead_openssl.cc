@@ -22,13 +22,6 @@ const EVP_CIPHER* cipher_for(std::size_t size) {
   }
 }
 
-const unsigned char* octets(const std::byte* bytes) {
-  return reinterpret_cast<const unsigned char*>(bytes);
-}
-unsigned char* octets(std::byte* bytes) {
-  return reinterpret_cast<unsigned char*>(bytes);
-}
-
 // OpenSSL counts in int; a stream frame is capped far below, a larger one is our own mistake.
 int length_of(Bytes bytes) {
   CHECK(bytes.size() <= 0x7fffffff);

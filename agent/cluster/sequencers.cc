@@ -11,7 +11,7 @@ namespace {
 
 using Topics = std::vector<std::string>;
 
-std::string text_of(const Topics& topics) {
+std::string list_of_topics(const Topics& topics) {
   if (topics.empty()) return "all";
   std::string text;
   for (const std::string& topic : topics) text += (text.empty() ? "" : ",") + topic;
@@ -176,7 +176,7 @@ std::vector<Sequencers::Failed> Sequencers::failed(const Topics& topics, Instant
   for (const auto& [name, able] : all_) {
     if (able.alive || able.told || able.forget <= now) continue;
     if (!share_topics(topics, able.topics)) continue;
-    failed.push_back({.name = name, .topics = text_of(able.topics), .since = able.since});
+    failed.push_back({.name = name, .topics = list_of_topics(able.topics), .since = able.since});
   }
   return failed;
 }

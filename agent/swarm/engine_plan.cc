@@ -12,7 +12,6 @@
 namespace starling::agent::swarm {
 namespace {
 
-constexpr std::string_view no_tags = "\xff\x80";
 // Members that may be hosted beside an engine's share, and rows beside the swarm's.
 constexpr std::uint32_t slack = 64;
 

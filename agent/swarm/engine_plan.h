@@ -10,6 +10,9 @@
 
 namespace starling::agent::swarm {
 
+// Metadata without tags: a marker and an empty map.
+inline constexpr std::string_view no_tags = "\xff\x80";
+
 // `swim` and `serf` as Timing has made them. Engine `index` has its first member only.
 EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swim,
                              const SerfOptions& serf, std::uint32_t index);

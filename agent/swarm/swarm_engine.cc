@@ -1,5 +1,7 @@
 #include "agent/swarm/swarm_engine.h"
 
+#include "agent/swarm/engine_plan.h"
+
 namespace starling::agent::swarm {
 namespace {
 
@@ -17,8 +19,6 @@ constexpr std::size_t events_per_turn = 8'192;
 // With the name about a hundred bytes.
 constexpr std::string_view event_payload =
     "................................................................................";
-// Metadata without tags: a marker and an empty map.
-constexpr std::string_view no_tags = "\xff\x80";
 
 struct ToLane final : io::StreamPort::Sink {
   ToLane(Lane& to, Instant at) : lane(&to), now(at) {}

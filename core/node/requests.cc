@@ -7,7 +7,7 @@ namespace {
 // Longer than a busy lane's turn; a ring is full for a burst of packets at most.
 constexpr Duration between_questions = std::chrono::milliseconds(20);
 
-void arm(Node& node, Instant now) {
+void ask_again_later(Node& node, Instant now) {
   const TimerId again = timer(FixedTimer::requests);
   if (!node.wheel.armed(again)) node.wheel.arm(again, now + between_questions);
 }
@@ -30,7 +30,7 @@ std::uint64_t ask_lanes(Node& node, Instant now, Purpose purpose, std::uint32_t 
              .missing = lanes,
              .until = patience == Duration::max() ? Instant::max() : now + patience};
   ask_missing(node, request);
-  if (lanes != 0) arm(node, now);
+  if (lanes != 0) ask_again_later(node, now);
   return request.number;
 }
 
@@ -61,7 +61,7 @@ void ask_again(Node& node, Instant now) {
     ask_missing(node, request);
     missing |= request.missing != 0;
   }
-  if (missing) arm(node, now);
+  if (missing) ask_again_later(node, now);
 }
 
 }  // namespace starling

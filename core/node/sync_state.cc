@@ -29,8 +29,8 @@ ExchangeOptions exchange_options(const EngineOptions& options) {
 }
 
 // Each datagram's worth of rows that an exchange brings may be gossiped on this often.
-constexpr TokenBucket::Rate gossip_rate{.bytes_per_second = 4'096,
-                                        .burst = std::chrono::seconds(1)};
+constexpr TokenBucket::Rate synced_rows_rate{.bytes_per_second = 4'096,
+                                             .burst = std::chrono::seconds(1)};
 
 }  // namespace
 
@@ -39,7 +39,7 @@ SyncState::SyncState(Arena& arena, const EngineOptions& options, Instant start)
              DigestKey(options.keyring.empty() ? Bytes{} : options.keyring.primary().bytes()),
              cells_for(options)),
       exchange(arena, exchange_options(options)),
-      gossip_allowance(gossip_rate, start) {
+      gossip_allowance(synced_rows_rate, start) {
   // One lane makes those of a small table in the turn that wants them. Several need a moment, which
   // a first exchange should not wait.
   if (options.lanes > 1) return;

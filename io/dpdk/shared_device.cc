@@ -13,7 +13,7 @@ constexpr unsigned kernel_frames = 512;
 // Neighbours that speak between two looks of a lane; who is not heard is asked again.
 constexpr unsigned heard_frames = 64;
 // Bursts moved in one call, so that a flood does not hold a turn up.
-constexpr int bursts_max = 8;
+constexpr int moved_bursts_max = 8;
 
 }  // namespace
 
@@ -100,7 +100,7 @@ std::size_t SharedDevice::pump() {
   std::size_t moved = exception_path_ ? exception_path_->pump() : 0;
   if (lanes_ == 1) return moved;
   std::array<rte_mbuf*, Device::burst_max> frames;
-  for (int bursts = 0; bursts < bursts_max; ++bursts) {
+  for (int bursts = 0; bursts < moved_bursts_max; ++bursts) {
     const std::size_t got = outgoing_.take(frames);
     if (got > 0) device_.send(std::span(frames).first(got), 0);
     const std::size_t up = for_kernel_.take(frames);
