@@ -22,20 +22,29 @@ bool may_fold(std::string_view text) {
   return false;
 }
 
-// The greater number of "{2,5}" or "{2}", which `text` begins with; 0 where that is no repetition.
-std::size_t repeats_at(std::string_view text) {
+struct Repeats {
+  std::size_t least = 0, most = 0;
+};
+
+// Of "{2,5}" or "{2}", which `text` begins with; 0 where that is no repetition.
+Repeats repeats_at(std::string_view text) {
   constexpr std::size_t repeats_max = 1'000;  // RE2 refuses more
   const char* const end = text.data() + text.size();
   std::size_t least = 0, most = 0;
   const char* const behind = std::from_chars(text.data() + 1, end, least).ptr;
   if (behind != end && *behind == ',') std::from_chars(behind + 1, end, most);
-  return std::min(std::max(least, most), repeats_max);
+  return {.least = std::min(least, repeats_max),
+          .most = std::min(std::max(least, most), repeats_max)};
 }
 
 // An estimate from above of what RE2 does before it knows the size of the program, in about
 // microseconds. What only looks like one of these things counts as well.
 std::size_t work_of(std::string_view text) {
   constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
+  // Repetitions that may be left out cost their square, and RE2 joins those that stand side by
+  // side: 8,000 were measured at 369 ms.
+  constexpr std::size_t optional_pairs_per_work = 150;
+  std::size_t optional = 0;
   const bool folds = may_fold(text);
   bool classes = false;  // where one ends is not looked for
   std::size_t work = any + text.size();
@@ -43,10 +52,17 @@ std::size_t work_of(std::string_view text) {
     if (rest.starts_with("\\p") || rest.starts_with("\\P")) work += unicode_class;
     classes |= rest.front() == '[';
     if (rest.front() == '-' && classes && folds) work += folded_range;
-    if (rest.front() == '?') work += option;
-    if (rest.front() == '{') work += repeats_at(rest);
+    if (rest.front() == '?') {
+      work += option;
+      ++optional;
+    }
+    if (rest.front() == '{') {
+      const Repeats repeats = repeats_at(rest);
+      work += repeats.most;
+      optional += repeats.most - repeats.least;
+    }
   }
-  return work;
+  return work + optional * optional / optional_pairs_per_work;
 }
 
 }  // namespace

@@ -38,6 +38,16 @@ TEST(OutsideExpression, RefusesWhatTakesLongToReadWithoutReadingIt) {
   }
 }
 
+// RE2 joins them into one, and takes the square of its length for that.
+TEST(OutsideExpression, RefusesManyOptionalRepetitions) {
+  std::string bomb;
+  for (int i = 0; i < 8; ++i) bomb += "a{0,1000}";
+  EXPECT_FALSE(ExpressionBudget(16'384).compile(bomb));
+  EXPECT_FALSE(compiled("a{0,1000}a{0,1000}"));
+  EXPECT_TRUE(compiled(R"(^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,3}$)"));
+  EXPECT_TRUE(compiled("[a-z]{1,255}-[0-9a-f]{64}"));
+}
+
 TEST(OutsideExpression, TakesListsOfPortsAndOfNames) {
   EXPECT_TRUE(compiled("8080,8081,8443,9090,9100,9200"));
   std::string names = "(?i)(?:x";
