@@ -120,6 +120,7 @@ class ScriptRunner::Run {
     await_no_more();
     ended_ = true;
     loop_.cancel(look_);
+    loop_.cancel(deadline_);  // the limit is the shell's, not that of what it leaves running
     close(end_);
     if (reported_) return gone_if_silent();
     note_end(reaped, status);

@@ -250,6 +250,15 @@ TEST_F(ScriptTest, HearsWhatComesShortlyAfterTheShellEnded) {
   EXPECT_LT(result.elapsed, seconds(50));
 }
 
+TEST_F(ScriptTest, TheTimeLimitIsNotForWhatHasEnded) {
+  ScriptLimits limits = quick();
+  limits.time_limit = seconds(2);
+  limits.linger = seconds(60);
+  const ScriptResult result = run("(sleep 2.5; echo late) & exit 0", "", limits);
+  EXPECT_TRUE(result.succeeded());
+  EXPECT_EQ(result.output, "late\n");
+}
+
 // A process that writes into a pipe without a reader is killed.
 TEST_F(ScriptTest, WhatItLeavesRunningMayTalkOn) {
   EventLoop loop;
