@@ -44,6 +44,11 @@ Tags own_tags(const Config& config) {
   Tags tags = config.tags_file.empty() ? config.tags : Tags();
   if (!config.detect.empty()) tags.try_emplace(std::string(detect_tag), config.detect);
   tags.merge(service_tags(config.services));
+  // A check goes before a configured tag.
+  for (const std::string& text : config.services) {
+    const auto service = read_service(text);
+    if (service && service->check) tags[service_key(*service)] = service_value(*service, false);
+  }
   return tags;
 }
 

@@ -20,8 +20,13 @@ ServiceIndex::Options index_options(const Config& config) {
 Discovery::Discovery(const Parts& parts)
     : parts_(parts),
       checks_(parts.loop, parts.backend.log(),
-              [&backend = parts.backend](const TagsRequest& change, auto done) {
-                backend.change_tags(change, std::move(done));
+              [this](TagsRequest change, auto done) {
+                // A tag that is configured outlives the check of its service.
+                std::erase_if(change.delete_tags, [this](const std::string& key) {
+                  return parts_.config.tags.contains(key);
+                });
+                if (change.tags.empty() && change.delete_tags.empty()) return done("");
+                parts_.backend.change_tags(change, std::move(done));
               },
               {}) {
   const Config& config = parts.config;
@@ -70,14 +75,17 @@ std::string Discovery::metrics() const {
 void Discovery::reload() {
   const auto services = read_services(parts_.config.services);
   if (!services) return;
+  MembersMirror& members = parts_.backend.members();
+  const auto pass_tags_on = [this, &members] {
+    if (const auto self = members.find(parts_.config.node_name))
+      checks_.hear_tags(decode_tags(self->tags));
+  };
+  pass_tags_on();
   checks_.set(*services);
   own_tags_ = {};
   if (services->empty()) return;
-  MembersMirror& members = parts_.backend.members();
-  own_tags_ = members.changes().add([this, &members](const MembersMirror::Change& change) {
-    if (change.event.name != parts_.config.node_name) return;
-    if (const auto self = members.find(change.event.name))
-      checks_.hear_tags(decode_tags(self->tags));
+  own_tags_ = members.changes().add([this, pass_tags_on](const MembersMirror::Change& change) {
+    if (change.event.name == parts_.config.node_name) pass_tags_on();
   });
 }
 

@@ -11,6 +11,20 @@
 #include "agent/members/service_tag.h"
 
 namespace starling::agent {
+namespace {
+
+// Empty where the service has no tag.
+std::string_view value_in(const Tags& tags, const ServiceSpec& service) {
+  const auto tag = tags.find(service_key(service));
+  return tag == tags.end() ? std::string_view() : tag->second;
+}
+
+bool is_up_in(const Tags& tags, const ServiceSpec& service) {
+  const auto said = service_of(service_key(service), value_in(tags, service));
+  return said && said->up;
+}
+
+}  // namespace
 
 bool CheckedState::take(bool well, const CheckSpec& check) {
   against_ = well == up_ ? 0 : against_ + 1;
@@ -48,27 +62,31 @@ bool ServiceChecks::start_worker() {
 }
 
 void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
-  std::map<std::string, Told> now;
+  std::map<std::string, Verdict> now;
+  std::vector<std::string> unproven;
   for (const ServiceSpec& service : services) {
     if (!service.check) continue;
-    Told& told = now[service.name];
+    Verdict& verdict = now[service.name];
     const auto before = services_.find(service.name);
     if (before != services_.end() && before->second.service.port == service.port) {
-      told = before->second;
+      verdict = before->second;
+    } else if (is_up_in(tags_, service)) {
+      unproven.push_back(service.name);
     }
-    told.service = service;
+    verdict.service = service;
   }
   // A reload takes back only tags that are as they were configured.
   TagsRequest gone;
-  for (const auto& [name, told] : services_) {
+  for (const auto& [name, verdict] : services_) {
     const auto same_name = [&name](const ServiceSpec& each) { return each.name == name; };
     if (std::ranges::none_of(services, same_name)) {
-      gone.delete_tags.push_back(service_key(told.service));
+      gone.delete_tags.push_back(service_key(verdict.service));
     }
   }
   if (!gone.delete_tags.empty()) change_tags_(gone, [](const std::string&) {});
   if (now.empty() && services_.empty()) return;
   services_ = now;
+  tell(unproven);
   if (!start_worker()) return log_.err("agent: no thread for checks: services stay down");
   worker_loop_.post([this, now = std::move(now), round = ++round_] {
     worker_round_ = round;
@@ -80,15 +98,15 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
       if (!same) worker_loop_.cancel(entry.second->timer);
       return !same;
     });
-    for (const auto& [name, told] : now) {
+    for (const auto& [name, verdict] : now) {
       if (checked_.contains(name)) continue;
-      const CheckSpec& check = *told.service.check;
+      const CheckSpec& check = *verdict.service.check;
       checked_[name] =
           std::unique_ptr<Checked>(new Checked{.check = check,
                                                .probe = {worker_loop_, check, environment},
-                                               .state = CheckedState(told.up)});
+                                               .state = CheckedState(verdict.up)});
       checked_[name]->probe.ask([this, service = name,
-                                 up = told.up](const CheckProbe::Answer& first) {
+                                 up = verdict.up](const CheckProbe::Answer& first) {
         // A check that is wrong from the start never changes anything, so nothing else tells of it.
         if (!up && !first.well) {
           loop_.post([&log = log_, service, text = first.text] {
@@ -124,23 +142,28 @@ void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer&
 void ServiceChecks::on_change(const ServiceSpec& service, bool up, const std::string& text) {
   log_.told("service-check")
       .info("agent: Service {} is {}: {}", service.name, up ? "up" : "down", text);
-  services_.at(service.name).up = up;
+  Verdict& verdict = services_.at(service.name);
+  verdict.up = up;
+  verdict.pending = true;
   tell_soon();
 }
 
 void ServiceChecks::hear_tags(const Tags& tags) {
-  bool wrong = false;
-  for (auto& [name, told] : services_) {
-    const auto tag = tags.find(service_key(told.service));
-    if (tag == tags.end() || told.told_up != false) continue;
-    const auto said = service_of(tag->first, tag->second);
-    if (!said || !said->up) continue;
-    told.told_up = true;
-    if (told.up) continue;
-    log_.told("service-check").warn("agent: Service {} stays down: its check fails", name);
-    wrong = true;
+  const Tags before = std::exchange(tags_, tags);
+  std::vector<std::string> put_back;
+  for (auto& [name, verdict] : services_) {
+    const std::string_view value = value_in(tags_, verdict.service);
+    if (value == value_in(before, verdict.service)) continue;
+    if (!is_up_in(tags_, verdict.service)) {
+      // Who drains a service after its check has passed has the last word.
+      const bool drained = !value.empty() && value != service_value(verdict.service, false);
+      if (drained && verdict.up) verdict.pending = false;
+    } else if (!verdict.up) {
+      log_.told("service-check").warn("agent: Service {} stays down: its check fails", name);
+      put_back.push_back(name);
+    }
   }
-  if (wrong) tell();
+  tell(put_back);
 }
 
 void ServiceChecks::tell_soon() {
@@ -148,26 +171,43 @@ void ServiceChecks::tell_soon() {
   const Instant due = told_ + options_.tags_interval;
   timer_ = loop_.at(std::max(due, EventLoop::now()), [this] {
     timer_ = 0;
-    tell();
+    tell_pending();
   });
 }
 
-void ServiceChecks::tell() {
-  TagsRequest change;
-  for (auto& [name, told] : services_) {
-    if (told.up == told.told_up) continue;
-    told.told_up = told.up;
-    change.tags[service_key(told.service)] = service_value(told.service, told.up);
+void ServiceChecks::tell_pending() {
+  std::vector<std::string> names;
+  for (auto& [name, verdict] : services_) {
+    if (!std::exchange(verdict.pending, false)) continue;
+    const bool shown = unanswered_ == 0 && value_in(tags_, verdict.service) ==
+                                               service_value(verdict.service, verdict.up);
+    if (!shown) names.push_back(name);
   }
-  if (change.tags.empty()) return;  // it is as it was
-  told_ = EventLoop::now();
-  change_tags_(change, [this, here = std::weak_ptr(here_), change](const std::string& error) {
-    if (error.empty() || here.expired()) return;
-    log_.refused("service-tags").err("agent: others do not learn of services: {}", error);
-    if (is_broadcast_timeout(error)) return;
-    for (auto& [name, told] : services_) {
-      if (change.tags.contains(service_key(told.service))) told.told_up.reset();
+  if (!names.empty()) told_ = EventLoop::now();
+  tell(names);
+}
+
+void ServiceChecks::tell(const std::vector<std::string>& names) {
+  TagsRequest change;
+  for (const auto& [name, verdict] : services_) {
+    if (std::ranges::find(names, name) == names.end()) continue;
+    change.tags[service_key(verdict.service)] = service_value(verdict.service, verdict.up);
+  }
+  if (change.tags.empty()) return;
+  ++unanswered_;
+  change_tags_(change, [this, here = std::weak_ptr(here_), names](const std::string& error) {
+    if (here.expired()) return;
+    --unanswered_;
+    if (error.empty()) return;
+    const bool refused = !is_broadcast_timeout(error);
+    if (refused && names.size() > 1) {
+      // A change is refused whole, and one tag that does not fit must not hold up the others.
+      for (const std::string& name : names) tell({name});
+      return;
     }
+    log_.refused("service-tags").err("agent: others do not learn of services: {}", error);
+    if (!refused || !services_.contains(names.front())) return;
+    services_.at(names.front()).pending = true;
     tell_soon();
   });
 }

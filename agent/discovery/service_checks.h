@@ -3,13 +3,14 @@
 // A thread of its own asks them; so many answers alike change what is believed, as in HAProxy.
 // While an answer speaks against it, the next one is asked for after a second. A check that flaps
 // must not shake the cluster: tags change at most every `tags_interval`, several services at once.
+// People change these tags, too. So each new verdict is held against the tags as they are, once,
+// and between verdicts only a tag that calls a failing service up is corrected.
 // Owned by Discovery, control thread only.
 #pragma once
 
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,8 +52,9 @@ class ServiceChecks {
   ServiceChecks(const ServiceChecks&) = delete;
   ServiceChecks& operator=(const ServiceChecks&) = delete;
 
-  // What is to be checked from now on. New services have the tags of service_tags(). Where the port
-  // is as before the state is, too: another check speaks against it first.
+  // What is to be checked from now on. New services are down, and taken out if the tags say
+  // otherwise. Where the port is as before the state is, too: another check speaks against it
+  // first.
   void set(const std::vector<ServiceSpec>& services);
   // The agent's tags are these now. A service that was put back by hand while its check fails is
   // taken out again at once.
@@ -71,10 +73,10 @@ class ServiceChecks {
     CheckedState state;
     EventLoop::TimerId timer = 0;
   };
-  struct Told {
+  struct Verdict {
     ServiceSpec service;
     bool up = false;
-    std::optional<bool> told_up = false;  // nullopt: the change was refused
+    bool pending = false;  // the tags have still to follow it
   };
   bool start_worker();
   void ask(const std::string& name);
@@ -82,15 +84,18 @@ class ServiceChecks {
 
   void on_change(const ServiceSpec& service, bool up, const std::string& text);
   void tell_soon();
-  void tell();
+  void tell_pending();
+  void tell(const std::vector<std::string>& names);
 
   EventLoop& loop_;
   Log& log_;
   const ChangeTags change_tags_;
   const Options options_;
-  std::map<std::string, Told> services_;
+  std::map<std::string, Verdict> services_;
+  Tags tags_;                // the agent's, as last heard
+  int unanswered_ = 0;       // changes that `tags_` may not show yet
   std::uint64_t round_ = 0;  // of set(): what is told of an earlier one does not count
-  Instant told_{};           // when tags were last changed
+  Instant told_{};           // when pending verdicts were last told
   EventLoop::TimerId timer_ = 0;
   std::shared_ptr<int> here_ = std::make_shared<int>();  // gone with us, for what the worker posts
 

@@ -48,5 +48,19 @@ TEST(Discovery, ChecksWhatTheConfigurationSays) {
   EXPECT_EQ(backend.tags, Tags());
 }
 
+TEST(Discovery, ACheckRulesAConfiguredTagOnlyWhileItIsThere) {
+  EventLoop loop;
+  TaggedBackend backend;
+  Config config;
+  backend.tags = config.tags = {{"svc.a", "1"}};
+  config.services = {R"({"name": "a", "port": 1, "check": {"script": "false"}})"};
+  EXPECT_EQ(own_tags(config), (Tags{{"svc.a", "1 down"}}));
+  const auto discovery = Discovery::open({.config = config, .loop = loop, .backend = backend});
+  ASSERT_TRUE(discovery);
+  config.services = {};
+  (*discovery)->reload();
+  EXPECT_EQ(backend.tags, config.tags);
+}
+
 }  // namespace
 }  // namespace starling::agent

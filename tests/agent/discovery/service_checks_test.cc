@@ -36,20 +36,25 @@ TEST(CheckedState, ChangesAfterSoManyAnswersAlike) {
   EXPECT_FALSE(state.up());
 }
 
-// Keeps the tags that it is told to change.
+// Keeps the tags that it is told to change, and lets the checks hear of them as the agent does.
 class ServiceChecksTest : public ::testing::Test {
  protected:
   std::unique_ptr<ServiceChecks> make(Duration tags_interval) {
-    return std::make_unique<ServiceChecks>(
+    auto checks = std::make_unique<ServiceChecks>(
         loop, log,
         [this](const TagsRequest& change, const auto& done) {
           ++changes;
           if (full && !change.tags.empty()) return done("Encoded length of tags exceeds limit");
+          if (change.tags.contains("svc.large"))
+            return done("Encoded length of tags exceeds limit");
           for (const auto& [key, value] : change.tags) tags[key] = value;
           for (const std::string& key : change.delete_tags) tags.erase(key);
+          hearer->hear_tags(tags);
           done("");
         },
         ServiceChecks::Options{.tags_interval = tags_interval, .doubt_interval = 1ms});
+    hearer = checks.get();
+    return checks;
   }
   template <class Condition>
   bool comes(Condition&& condition) {
@@ -64,8 +69,19 @@ class ServiceChecksTest : public ::testing::Test {
             .check = CheckSpec{.kind = kind, .what = what, .interval = 1ms, .timeout = 30s}};
   }
 
+  // Gives web a check that passes or fails, and waits until that is believed.
+  void turn_web(ServiceChecks& checks, bool up) {
+    checks.set({service("web", CheckSpec::Kind::script, up ? "exit 0" : "exit 1")});
+    EXPECT_TRUE(comes([&] { return checks.is_up("web") == up; }));
+  }
+  void set_web_by_hand(ServiceChecks& checks, const std::string& value) {
+    tags["svc.web"] = value;
+    checks.hear_tags(tags);
+  }
+
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
+  ServiceChecks* hearer = nullptr;
   Tags tags;
   int changes = 0;
   bool full = false;  // tags cannot grow
@@ -134,6 +150,47 @@ TEST_F(ServiceChecksTest, WhatIsRefusedIsToldAgain) {
   EXPECT_TRUE(comes([&] { return changes >= 2; }));
   full = false;
   EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
+}
+
+TEST_F(ServiceChecksTest, ATagThatDoesNotFitHoldsUpNoOther) {
+  const auto checks = make(100ms);
+  const ServiceSpec large = service("large", CheckSpec::Kind::script, "exit 0");
+  turn_web(*checks, true);
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  checks->set({large, service("web", CheckSpec::Kind::script, "exit 0")});
+  EXPECT_TRUE(comes([&] { return checks->is_up("large"); }));
+  checks->set({large, service("web", CheckSpec::Kind::script, "exit 1")});
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
+}
+
+TEST_F(ServiceChecksTest, WhatWasDrainedComesBackAfterAFailureTooShortToBeTold) {
+  const auto checks = make(2s);
+  turn_web(*checks, true);
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  set_web_by_hand(*checks, "80 draining");
+  turn_web(*checks, false);
+  turn_web(*checks, true);
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+}
+
+TEST_F(ServiceChecksTest, WhatIsDrainedAfterAFailureStaysOut) {
+  const auto checks = make(1s);
+  turn_web(*checks, true);
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  turn_web(*checks, false);
+  turn_web(*checks, true);
+  set_web_by_hand(*checks, "80 draining");
+  for (const Instant until = EventLoop::now() + 1200ms; EventLoop::now() < until;) loop.turn(10ms);
+  EXPECT_EQ(tags["svc.web"], "80 draining");
+}
+
+TEST_F(ServiceChecksTest, ANewCheckTakesOutWhatTheTagsCallUpUntilItPasses) {
+  const auto checks = make(10min);
+  set_web_by_hand(*checks, "80");
+  turn_web(*checks, false);
+  ASSERT_EQ(tags["svc.web"], "80 down");
+  turn_web(*checks, true);
+  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
 }
 
 TEST_F(ServiceChecksTest, NobodyPutsBackWhatFailsItsCheck) {
