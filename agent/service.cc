@@ -23,6 +23,15 @@ namespace {
 
 constexpr std::size_t suspicions_shown_max = 32;
 
+// The longest that checks can make of these tags.
+Tags with_services_down(Tags tags, const Config& config) {
+  for (const auto& [key, value] : service_tags(config.services)) {
+    const auto tag = tags.find(key);
+    if (tag != tags.end() && tag->second.size() < value.size()) tag->second = value;
+  }
+  return tags;
+}
+
 }  // namespace
 
 Service::Service(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -202,14 +211,11 @@ Tags Service::tags_for_file(Tags tags) const {
 void Service::set_tags(Tags tags, Done done) {
   auto meta = metadata_of(tags, static_cast<std::uint8_t>(parts_.config.protocol));
   if (!meta) return done(meta.error());
-  // A check must be able to take its service out at any time.
-  Tags longest = tags;
-  for (const auto& [key, value] : service_tags(parts_.config.services)) {
-    const auto tag = longest.find(key);
-    if (tag != longest.end() && tag->second.size() < value.size()) tag->second = value;
-  }
+  // A check must be able to take its service out at any time. Where a reload has left too little
+  // room for all, what asks for no more of it still passes.
+  const Tags longest = with_services_down(tags, parts_.config);
   if (const auto room = metadata_of(longest, static_cast<std::uint8_t>(parts_.config.protocol));
-      !room) {
+      !room && longest != with_services_down(tags_, parts_.config)) {
     return done(room.error() + " when services are down");
   }
   // Not for what checks change: others must hear of it on a full disk, too.

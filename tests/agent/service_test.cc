@@ -34,12 +34,17 @@ TEST(Service, KeepsRoomAmongTheTagsForAServiceThatGoesDown) {
   std::string most(512, 'x');
   while (!set("filling", most).empty()) most.pop_back();
   EXPECT_EQ(set("svc.web", "80 down"), "");
+
+  // Also when a reload has brought a longer port, for which there is no room.
+  f.config.services = {R"({"name": "web", "port": 8080, "check": {"tcp": "127.0.0.1:80"}})"};
+  EXPECT_EQ(set("svc.web", "80"), "");
+  EXPECT_EQ(set("svc.web", "80 down"), "");
 }
 
 // Others must not send requests to a service that is down because a disk is full.
 TEST(Service, TellsWhatChecksSayWhereNoFileCanBeWritten) {
   ServiceFixture f("a");
-  f.config.services = {"web:80"};
+  f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
   f.config.tags_file = "/nonexistent/tags";
   EXPECT_EQ(f.answer(&Backend::change_tags,
                      TagsRequest{.tags = {{"svc.web", "80 down"}}, .delete_tags = {}}),
