@@ -14,6 +14,7 @@
 #include "agent/config/services.h"
 #include "agent/config/tags_file.h"
 #include "agent/members/explain.h"
+#include "agent/members/service_tag.h"
 #include "agent/members/tag_text.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/detect_time.h"
@@ -201,8 +202,14 @@ Tags Service::tags_for_file(Tags tags) const {
     tags.erase("sequencer");
     tags.erase(since_tag);
   }
-  // An old answer of a check is worth nothing.
-  for (const auto& [key, value] : service_tags(parts_.config.services)) tags.erase(key);
+  // An old answer of a check is worth nothing. Without a check only a person takes a service out.
+  for (const std::string& text : parts_.config.services) {
+    const auto service = read_service(text);
+    const auto tag = service ? tags.find(service_key(*service)) : tags.end();
+    if (tag == tags.end()) continue;
+    const auto said = service_of(tag->first, tag->second);
+    if (service->check || !said || said->up) tags.erase(tag);
+  }
   const auto detect = tags.find(std::string(detect_tag));
   if (detect != tags.end() && detect->second == parts_.config.detect) tags.erase(detect);
   return tags;

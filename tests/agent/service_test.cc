@@ -1,6 +1,8 @@
 #include "agent/service.h"
 
+#include "agent/config/tags_file.h"
 #include "tests/agent/service_fixture.h"
+#include "tests/support/temporary_folder.h"
 
 namespace starling::agent {
 namespace {
@@ -52,6 +54,19 @@ TEST(Service, TellsWhatChecksSayWhereNoFileCanBeWritten) {
   EXPECT_NE(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
             "");
   EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"svc.web", "80 down"}}));
+}
+
+TEST(Service, KeepsInTheFileThatAServiceWithoutACheckIsDrained) {
+  const test::TemporaryFolder folder;
+  ServiceFixture f("a");
+  f.config.services = {"web:80"};
+  f.config.tags_file = folder.path("tags");
+  const auto kept_of = [&](const std::string& value) {
+    f.answer(&Backend::change_tags, TagsRequest{.tags = {{"svc.web", value}}, .delete_tags = {}});
+    return read_tags_file(f.config.tags_file).value_or(Tags{});
+  };
+  EXPECT_EQ(kept_of("80 draining"), (Tags{{"role", "web"}, {"svc.web", "80 draining"}}));
+  EXPECT_EQ(kept_of("80"), (Tags{{"role", "web"}}));
 }
 
 TEST(Service, RefusesWhatNoEngineWouldTake) {
