@@ -264,11 +264,13 @@ class Server(http.server.ThreadingHTTPServer):
 def draw_pictures(folder):
     """The page as the README shows it, light and dark."""
     import chromium  # pylint: disable=import-outside-toplevel  (nothing else here needs a browser)
+    import consumers  # pylint: disable=import-outside-toplevel
+    program = consumers.program("chromium-headless-shell", "usr/lib/chromium/chromium-headless-shell")
     for name, dark, members in (("page-light", False, 1000), ("page-dark", True, 1000)):
         cluster = Cluster(members, "trouble")
         server = Server(cluster)
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        with tempfile.TemporaryDirectory() as home, chromium.Browser(home) as browser:
+        with tempfile.TemporaryDirectory() as home, chromium.Browser(home, program.path, program.environment) as browser:
             page = browser.page(width=1280, height=800, scale=1.5, dark=dark)
             page.open(server.address)
             page.wait("typeof ready !== 'undefined' && ready && near.length && past.length")
