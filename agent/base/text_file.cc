@@ -54,6 +54,9 @@ std::expected<std::string, std::string> read_text_file(const std::string& path) 
 
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {
   const std::string target = behind_links(path);
+  if (struct stat status{}; stat(target.c_str(), &status) == 0 && !S_ISREG(status.st_mode)) {
+    return std::unexpected(path + " is no plain file");  // /dev/null must stay what it is
+  }
   const std::string beside = target + ".new";
   const auto written = [&](const io::File& file) {
     return write_whole(file.descriptor(), text) &&

@@ -57,7 +57,6 @@ std::expected<std::unique_ptr<Snapshot>, std::string> Snapshot::open(EventLoop& 
       incarnation_reserve;
   auto raised = file->append(fmt::format("{}{}\n", incarnation_prefix, bound));
   if (raised) raised = file->sync();
-  if (!raised) log.err("serf: Failed to update snapshot: {}", raised.error());
   std::unique_ptr<Snapshot> snapshot(
       new Snapshot(loop, log, members, options, std::move(*recovered), std::move(*file)));
   snapshot->incarnation_bound_ = bound;
@@ -206,6 +205,7 @@ void Snapshot::on_report(const SnapshotReport& report) {
     case SnapshotReport::Kind::not_written:
       log_.err("serf: Failed to compact snapshot: {}", report.error);
       end_compaction();
+      incomplete_ = true;  // as it may have been before
       last_failure_ = EventLoop::now();
       return;
   }

@@ -24,6 +24,14 @@ TEST(TextFile, WriteReadReplace) {
   EXPECT_EQ(status.st_mode & 0777U, 0600U);
 }
 
+TEST(TextFile, TakesThePlaceOfNothingButAFile) {
+  const test::TemporaryFolder folder;
+  const std::string path = folder.path("pipe");
+  ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
+  EXPECT_FALSE(write_text_file(path, "tags"));
+  EXPECT_TRUE(std::filesystem::is_fifo(path));
+}
+
 TEST(TextFile, ALinkStaysALink) {
   const test::TemporaryFolder folder;
   std::filesystem::create_directory(folder.path("real"));

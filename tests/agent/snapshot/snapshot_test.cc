@@ -270,12 +270,13 @@ TEST(Snapshot, IsRepairedAfterAFullDisk) {
   setrlimit(RLIMIT_FSIZE, &limit);
   f.member(joined("bbbbbbbbbbbbbbbb"));
   f.numbers.member_time = 9;
-  const auto complained = [&] {
-    return std::ranges::any_of(f.logged, [](const std::string& line) {
-      return line.find("[ERR] serf: Failed to update snapshot: write ") != std::string::npos;
-    });
+  const auto complaints = [&](std::string_view text) {
+    return std::ranges::count_if(f.logged, [&](const auto& line) { return line.contains(text); });
   };
-  EXPECT_TRUE(f.wait_for(complained));
+  EXPECT_TRUE(
+      f.wait_for([&] { return complaints("[ERR] serf: Failed to update snapshot: write ") > 0; }));
+  // It tries on, though nothing new is lost.
+  EXPECT_TRUE(f.wait_for([&] { return complaints("Failed to compact snapshot") >= 3; }));
   EXPECT_EQ(nodes_of(f.recovered()).size(), 1U) << "the file is whole all the while";
   EXPECT_TRUE(f.recovered().warnings.empty());
   setrlimit(RLIMIT_FSIZE, &before);
