@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/source.h"
+
 namespace starling {
 
 namespace {
@@ -105,6 +107,22 @@ Session* in_the_way_of_frame(Node& node, Instant now, const Session& session, st
   }
   if (held <= node.options.capacity.stream_frames_bytes_max) return nullptr;
   return silent != nullptr ? silent : slowest;
+}
+
+bool has_image_for(Node& node, const Session& session) {
+  const IpAddress source = source_of(session.peer.address);
+  std::uint32_t lent = 0;
+  bool to_this_source = false;
+  for (const Session& one : node.sessions.made()) {
+    if (one.image == 0) continue;
+    ++lent;
+    to_this_source |= source_of(one.peer.address) == source;
+  }
+  return lent + (to_this_source ? 1 : 0) < Sessions::images_max;
+}
+
+Instant next_try_for_image(const Node& node, Instant now, const Session& session) {
+  return std::min(now + short_silence(node) / 4, session.due);
 }
 
 void note_heard(Session& session, Instant now, Bytes bytes) {

@@ -27,6 +27,11 @@ bool overdue(const Node& node, Instant now, const Session& session);
 // of `session` would go beyond it: the stream that ends, which may be the session itself; the
 // silent first, then the slowest. nullptr: there is room, or nobody but streams that we dialled.
 Session* in_the_way_of_frame(Node& node, Instant now, const Session& session, std::size_t bytes);
+// Whether one of the few images of our state is free for this session. The last one is for a source
+// that has none: who asks and does not read cannot hold them all.
+bool has_image_for(Node& node, const Session& session);
+// When a session that waits for one asks again.
+Instant next_try_for_image(const Node& node, Instant now, const Session& session);
 // Some bytes came. Those that drip are as good as none.
 void note_heard(Session& session, Instant now, Bytes bytes);
 

@@ -58,7 +58,7 @@ Bytes wrap_small(Node& node, Session& session, const Message& message, bool dial
   return wrap(node, out.written(), dialled, session.small);
 }
 
-// Our state, wrapped, in a lent image; empty when every image is in use or it does not fit.
+// Our state, wrapped, in a lent image; empty when it does not fit.
 Bytes wrap_state(Node& node, Session& session, const StateWish& wish, bool dialled) {
   const MutableBytes room = node.sessions.lend_image(session);
   if (room.empty()) return {};
@@ -101,8 +101,21 @@ void fail(Node& node, Instant now, Session& session, const Failure& failure,
   end(node, session, op);
 }
 
+// Many join at once when a fleet starts. Who waits for an image counts towards the share of its
+// source, as who has not asked yet does.
+void wait_for_image(Node& node, Instant now, Session& session) {
+  session.image_wanted = true;
+  if (session.kind == Session::Kind::inbound && session.source == 0) {
+    node.sessions.begin_waiting(session, source_of(session.peer.address));
+  }
+  node.wheel.arm(node.session_timer(node.sessions.index_of(session)),
+                 next_try_for_image(node, now, session));
+}
+
 // Writes our state as it is now, with the other lanes' parts as they were gathered.
 void write_state(Node& node, Instant now, Session& session) {
+  if (!has_image_for(node, session)) return wait_for_image(node, now, session);
+  node.sessions.end_waiting(session);
   const bool dialled = session.kind == Session::Kind::push_pull;
   const bool known_peer = !dialled && session.header.digests && node.sync.has_value();
   const StateWish wish{
@@ -117,12 +130,13 @@ void write_state(Node& node, Instant now, Session& session) {
   }
   if (!dialled) return end(node, session, StreamOp::Kind::finish);
   fail(node, now, session,
-       {.result = CommandResult::no_capacity, .text = "too many states under way"},
+       {.result = CommandResult::no_capacity, .text = "our state does not fit into a stream"},
        StreamOp::Kind::close);
 }
 
 // The same, once every lane has given its part.
 void want_state(Node& node, Instant now, Session& session) {
+  if (!has_image_for(node, session)) return wait_for_image(node, now, session);
   if (!start_gathering(node, now)) return write_state(node, now, session);
   session.state_wanted = true;
 }
@@ -326,6 +340,7 @@ void ended(Node& node, Instant now, Session& session) {
 
 void written(Node& node, Instant now, Session& session) {
   session.writing = false;
+  node.sessions.take_image_back(session);  // two that dial each other must not wait for each other
   if (session.answered) return end(node, session, StreamOp::Kind::finish);
   if (session.kind == Session::Kind::push_pull) {
     arm_deadline(node, session, now + node.options.swim.stream_timeout);
@@ -378,9 +393,15 @@ void session_due(Node& node, Instant now, std::uint32_t index) {
   if (session.kind == Session::Kind::unused) return;
   if (session.kind == Session::Kind::ping) return end(node, session, StreamOp::Kind::close);
   if (now < session.due) {
-    if (session.source == 0) return node.wheel.arm(node.session_timer(index), session.due);
-    return overdue(node, now, session) ? end_overdue(node, now, session)
-                                       : arm_look(node, now, session);
+    if (session.source == 0) {
+      node.wheel.arm(node.session_timer(index), session.due);
+    } else if (overdue(node, now, session)) {
+      return end_overdue(node, now, session);
+    } else {
+      arm_look(node, now, session);
+    }
+    if (std::exchange(session.image_wanted, false)) want_state(node, now, session);
+    return;
   }
   fail(node, now, session, {.result = CommandResult::timed_out, .number = ETIMEDOUT},
        StreamOp::Kind::close);

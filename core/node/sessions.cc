@@ -86,7 +86,7 @@ Session* Sessions::acquire(Session::Kind kind) {
   session->kind = kind;
   session->dial = {};
   session->message = Session::Message::none;
-  session->writing = session->answered = session->state_wanted = false;
+  session->writing = session->answered = session->state_wanted = session->image_wanted = false;
   session->image = 0;
   session->source = 0;
   session->inbound.reset(kind == Session::Kind::inbound);
@@ -101,9 +101,13 @@ Session* Sessions::acquire(Session::Kind kind) {
   return session;
 }
 
-void Sessions::release(Session& session) {
+void Sessions::take_image_back(Session& session) {
   if (session.image != 0) image_lent_[session.image - 1] = false;
   session.image = 0;
+}
+
+void Sessions::release(Session& session) {
+  take_image_back(session);
   end_waiting(session);
   session.kind = Session::Kind::unused;
   --used_;

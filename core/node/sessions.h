@@ -58,6 +58,7 @@ struct Session {
 
   Message message = Message::none;
   bool state_wanted = false;  // our state is written once all lanes have given their part
+  bool image_wanted = false;  // or once there is an image for it
   bool writing = false;       // a write is under way; its bytes must stay
   bool answered = false;      // inbound: our answer is being written, then the stream ends
   std::uint32_t image = 0;    // 1 + the image being written; 0: none
@@ -83,7 +84,7 @@ struct Session {
 
 class Sessions {
  public:
-  // Push/pull states on their way out at a time; further ones are refused.
+  // Push/pull states on their way out at a time; further ones wait.
   static constexpr std::uint32_t images_max = 4;
 
   // `policy` and `cipher` must outlive the sessions.
@@ -124,8 +125,9 @@ class Sessions {
   std::uint32_t sources() const;
   const Source* largest_source() const;
 
-  // Lends an image for a session until release(); empty when all are lent.
+  // Lends an image for a session until take_image_back() or release(); empty when all are lent.
   MutableBytes lend_image(Session& session);
+  void take_image_back(Session& session);  // if it has one
   // See Lane::take_idle_memory. Cheap while no stream has ended.
   MutableBytes take_idle_memory();
   void note_ended_frame() { idle_frames_ = true; }

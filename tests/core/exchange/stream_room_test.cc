@@ -286,5 +286,62 @@ TEST_F(FrameFlood, AMembersFrameGetsThrough) {
   EXPECT_EQ(node_.stats().counters.push_pulls_served, 1u);
 }
 
+// Peers whose requests come in one turn, and who read their answers when the test says so.
+class Crowd {
+ public:
+  explicit Crowd(LoneNode& node) : node_(node) {}
+
+  StreamId ask(const IpAddress& from) {
+    const StreamId id{stream_accepted_bit | ++last_};
+    node_.stream_event({.kind = StreamEvent::Kind::accepted, .stream = id, .peer = {from, 40000}});
+    node_.stream_event({.kind = StreamEvent::Kind::readable, .stream = id, .bytes = request});
+    return id;
+  }
+  // Who has been written to since the last call.
+  std::vector<StreamId> answered() {
+    std::vector<StreamId> streams;
+    for (const StreamOp& op : node_.take_stream_ops()) {
+      if (op.kind == StreamOp::Kind::write) streams.push_back(op.stream);
+    }
+    return streams;
+  }
+  void read(StreamId id) { node_.stream_event({.kind = StreamEvent::Kind::written, .stream = id}); }
+
+ private:
+  LoneNode& node_;
+  std::uint32_t last_ = 0;
+};
+
+TEST(StreamRoom, AFleetThatJoinsAtOnceIsAnsweredInTurns) {
+  for (const bool one_address : {false, true}) {
+    LoneNode node = node_for_floods();
+    Crowd crowd(node);
+    for (std::uint8_t i = 0; i < 40; ++i)
+      crowd.ask(one_address ? honest : IpAddress::v4(10, 0, 0, i));
+    std::size_t answered = 0;
+    for (int ms = 0; ms < 100; ++ms) {
+      for (const StreamId id : crowd.answered()) {
+        crowd.read(id);
+        ++answered;
+      }
+      node.advance(1ms);
+    }
+    EXPECT_EQ(answered, 40u);
+  }
+}
+
+TEST(StreamRoom, WhoAsksAndDoesNotReadKeepsNobodyOut) {
+  LoneNode node = node_for_floods();
+  Crowd crowd(node);
+  for (int second = 0; second < 5; ++second) {
+    for (std::uint32_t i = 0; i < streams_max; ++i) crowd.ask(flooder);
+    node.advance(1s);
+    crowd.answered();
+    const StreamId joiner = crowd.ask(honest);
+    EXPECT_EQ(crowd.answered(), std::vector{joiner});
+    crowd.read(joiner);
+  }
+}
+
 }  // namespace
 }  // namespace starling::test
