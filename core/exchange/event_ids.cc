@@ -70,33 +70,6 @@ bool may_answer(const Node& node) {
   return node.out.packets_left() > node.out.packets_reserved();
 }
 
-// Messages of events in as few datagrams as hold them.
-class EventPackets {
- public:
-  EventPackets(Node& node, const Endpoint& to)
-      : node_(node), to_(to), builder_(node.packet_scratch) {}
-
-  // False: no packet is left for it but those that timers need.
-  bool add(Bytes message) {
-    if (builder_.parts() > 0 &&
-        builder_.size() + message.size() + 2 * compound_part_overhead_bytes > packet_room(node_)) {
-      send();
-    }
-    if (!may_answer(node_)) return false;
-    return builder_.add(message);
-  }
-  void send() {
-    if (builder_.parts() == 0) return;
-    send_datagram(node_, to_, builder_.finish(), false);
-    builder_ = CompoundBuilder(node_.packet_scratch);
-  }
-
- private:
-  Node& node_;
-  Endpoint to_;
-  CompoundBuilder builder_;
-};
-
 void note_list_sent(Node& node, Instant now, const Endpoint& peer) {
   EventLists& lists = node.event_lists;
   lists.sent[lists.sent_next++ % lists.sent.size()] = {peer, now + node.options.swim.probe_timeout};
@@ -134,7 +107,7 @@ struct RumourIn {
     std::array<EventId, asked_at_once> held;
     std::size_t count = 0;
     const bool trusted = cookie == cookie_for(node, from.address);
-    EventPackets packets(node, from);
+    Bundles packets(node, from);
     for (std::size_t i = 0; i < std::min(message.ids.size(), asked_at_once); ++i) {
       const auto event = node.events.find(message.ids[i]);
       if (!event || !fits_datagram(node, *event)) continue;

@@ -154,6 +154,18 @@ bool send_gossip(Node& node, Slot to, Bytes from_another_lane) {
   return true;
 }
 
+bool Bundles::add(Bytes message) {
+  const std::size_t bytes = builder_.size() + message.size() + 2 * compound_part_overhead_bytes;
+  if (bytes > packet_room(node_) || builder_.parts() == compound_parts_max) send();
+  return node_.out.packets_left() > node_.out.packets_reserved() && builder_.add(message);
+}
+
+void Bundles::send() {
+  if (builder_.parts() == 0) return;
+  send_datagram(node_, to_, builder_.finish(), false);
+  builder_ = CompoundBuilder(node_.packet_scratch);
+}
+
 void send_user_message(Node& node, const Endpoint& to, Bytes message) {
   Writer out(node.user_scratch);
   out.u8(static_cast<std::uint8_t>(MessageType::user));

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "core/node/node.h"
+#include "wire/compound.h"
 
 namespace starling {
 
@@ -39,6 +40,22 @@ void send_message(Node& node, const Endpoint& to, const Message& message,
 
 // A Serf message, its type byte first, straight to a member, outside gossip.
 void send_user_message(Node& node, const Endpoint& to, Bytes message);
+
+// Messages for one peer in as few datagrams as hold them. Has node.packet_scratch until send().
+class Bundles {
+ public:
+  Bundles(Node& node, const Endpoint& to) : node_(node), to_(to), builder_(node.packet_scratch) {}
+
+  // False: no packet is left for it but those that timers need.
+  bool add(Bytes message);
+  // What has not left yet.
+  void send();
+
+ private:
+  Node& node_;
+  Endpoint to_;
+  CompoundBuilder builder_;
+};
 
 // Where a hosted member says it can be reached: the Source fields of pings.
 Source own_source(const Node& node, const Hosted& member);

@@ -134,30 +134,37 @@ bool relay_answer(Node& node, const Asker& asker, Bytes answer) {
 
 // ---- answers ------------------------------------------------------------------------------------
 
-// Straight to the asker; to ourselves without a packet.
-void send_answer(Node& node, Instant now, const Asker& asker, const QueryResponse& answer,
-                 Bytes encoded) {
+// An answer to ourselves needs no packet. False: it is for somebody else.
+bool answer_at_home(Node& node, Instant now, const Asker& asker, const QueryResponse& answer) {
   ++node.counters.query_answers_sent;
   const Hosted* const self = first_member(node);
-  if (self != nullptr && same_place(self->advertise, asker.endpoint)) {
-    const OpenQuery* const own = node.open_queries.find(answer.time);
-    if (own != nullptr && own->id == answer.id) return apply_query_response(node, now, answer);
-  }
-  send_user_message(node, asker.endpoint, encoded);
+  if (self == nullptr || !same_place(self->advertise, asker.endpoint)) return false;
+  const OpenQuery* const own = node.open_queries.find(answer.time);
+  if (own == nullptr || own->id != answer.id) return false;
+  apply_query_response(node, now, answer);
+  return true;
 }
 
-void acknowledge(Node& node, Instant now, const Asker& asker, LamportTime time, std::uint32_t id,
-                 std::string_view member) {
-  if (asker.endpoint.address.empty()) return;
-  std::array<std::byte, 1536> room;
-  Writer out(room);
-  const QueryResponse ack{
-      .time = time, .id = id, .from = member, .flags = QueryResponse::flag_ack, .payload = {}};
-  encode(ack, out);
-  if (!out.ok()) return;
-  send_answer(node, now, asker, ack, out.written());
-  relay_answer(node, asker, out.written());
-}
+// The ack of one member, as a user message.
+class AckMessage {
+ public:
+  AckMessage(LamportTime time, std::uint32_t id, std::string_view member)
+      : response{.time = time, .id = id, .from = member, .flags = QueryResponse::flag_ack} {
+    Writer out(room_);
+    out.u8(static_cast<std::uint8_t>(MessageType::user));
+    encode(response, out);
+    CHECK(out.ok());
+    bytes_ = out.size();
+  }
+  Bytes message() const { return Bytes(room_).first(bytes_); }
+  Bytes serf_message() const { return message().subspan(1); }
+
+  const QueryResponse response;
+
+ private:
+  std::array<std::byte, 1536> room_;  // for a name of the longest permitted length
+  std::size_t bytes_ = 0;
+};
 
 // ---- queries seen -------------------------------------------------------------------------------
 
@@ -170,22 +177,25 @@ struct Addressees {
 Addressees acknowledge_all(Node& node, Instant now, const Query& query, const Asker& asker) {
   Addressees to;
   const Hosted* const first = first_member(node);
-  // Every hosted member is asked; a turn has a bounded number of packets, the rest is lost.
+  const bool acks = (query.flags & Query::flag_ack) != 0 && !asker.endpoint.address.empty();
+  // A turn has a bounded number of packets, and what does not fit is lost. So acks share them, some
+  // dozens in each, and the copies for relays come last.
+  Bundles direct(node, asker.endpoint);
   node.hosted.for_each([&](Hosted& member) {
     const std::string_view name = node.hosted.name(member);
-    switch (judge_filters(query.filters, name)) {
-      case FilterMatch::no:
-        return;
-      case FilterMatch::by_tags:
-        to.by_tags = true;
-        break;
-      case FilterMatch::yes:
-        if ((query.flags & Query::flag_ack) != 0) {
-          acknowledge(node, now, asker, query.time, query.id, name);
-        }
-        break;
-    }
-    if (&member == first) to.first = true;
+    const FilterMatch match = judge_filters(query.filters, name);
+    to.by_tags |= match == FilterMatch::by_tags;
+    to.first |= match != FilterMatch::no && &member == first;
+    if (!acks || match != FilterMatch::yes) return;
+    const AckMessage ack(query.time, query.id, name);
+    if (!answer_at_home(node, now, asker, ack.response)) direct.add(ack.message());
+  });
+  direct.send();
+  if (!acks || asker.relay_factor == 0) return to;
+  node.hosted.for_each([&](Hosted& member) {
+    const std::string_view name = node.hosted.name(member);
+    if (judge_filters(query.filters, name) != FilterMatch::yes) return;
+    relay_answer(node, asker, AckMessage(query.time, query.id, name).serf_message());
   });
   return to;
 }
@@ -279,7 +289,9 @@ void answer_query(Node& node, Instant now, std::uint64_t token, const commands::
   if (asker.endpoint.address.empty()) {
     return refuse(CommandResult::refused, "the query names no address to answer to");
   }
-  send_answer(node, now, asker, response, out.written());
+  if (!answer_at_home(node, now, asker, response)) {
+    send_user_message(node, asker.endpoint, out.written());
+  }
   if (!relay_answer(node, asker, out.written())) {
     return refuse(CommandResult::too_large, LimitSentence("relayed response", limit).text());
   }
@@ -293,11 +305,16 @@ void acknowledge_query(Node& node, Instant now, std::uint64_t token,
   if (node.hosted.find(command.name) == nullptr) {
     return node.report.done(now, token, CommandResult::not_hosted);
   }
-  acknowledge(node, now,
-              {.endpoint = query->origin,
-               .name = node.answerable.source(*query),
-               .relay_factor = query->relay_factor},
-              query->time, query->id, command.name);
+  const Asker asker{.endpoint = query->origin,
+                    .name = node.answerable.source(*query),
+                    .relay_factor = query->relay_factor};
+  if (!asker.endpoint.address.empty()) {
+    const AckMessage ack(query->time, query->id, command.name);
+    if (!answer_at_home(node, now, asker, ack.response)) {
+      send_user_message(node, asker.endpoint, ack.serf_message());
+    }
+    relay_answer(node, asker, ack.serf_message());
+  }
   node.report.done(now, token, CommandResult::ok);
 }
 

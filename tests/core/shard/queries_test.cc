@@ -125,6 +125,22 @@ TEST(QueriesSeen, AreAckedByEveryHostedMemberTheyAreFor) {
   EXPECT_TRUE(events_of<events::Query>(node).empty());
 }
 
+TEST(QueriesSeen, AreAckedByMoreHostedMembersThanATurnHasPackets) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
+  options.capacity.members_max = options.capacity.hosted_max = 1'024;
+  for (int i = 1; i < 500; ++i) {
+    options.hosted.push_back({"h" + std::to_string(i), {IpAddress::v4(127, 0, 0, 1), 7946}, ""});
+  }
+  LoneNode node(options);
+  node.receive_message(origin.alive(1));
+  node.take_packets();
+  Query query = load_query();
+  query.relay_factor = 2;
+  node.receive(query_datagram(query));
+  EXPECT_EQ(serf_messages(node.take_packets(), SerfType::query_response).size(), 500u);
+}
+
 // ---- answering ----------------------------------------------------------------------------------
 
 TEST(QueryAnswers, GoStraightToTheAskerOnce) {
