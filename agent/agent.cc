@@ -212,6 +212,7 @@ void Agent::start_parts(const EngineOptions& options) {
               [this](const KvChange& change) {
                 if (rpc_) rpc_->publish(change);
               },
+          .is_guest = [this](std::string_view name) { return service_->is_guest(name); },
           .seed = random_seed()},
       options.keyring, std::exchange(files_.map, std::nullopt));
   const auto add_numbers = [this](Tags& numbers) {

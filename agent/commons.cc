@@ -46,16 +46,10 @@ void Commons::tell(const HandlerEvent& event) {
   parts_.on_ordered(event);
 }
 
-// The members that this agent hosts live at its own address.
-bool Commons::is_company(const events::Member& member) const {
-  if (member.status != MemberStatus::alive || member.name == parts_.config.node_name) return false;
-  const auto self = parts_.members.find(parts_.config.node_name);
-  return !self || self->endpoint != member.endpoint;
-}
-
 void Commons::on_member(const events::Member& member) {
   // Only the first time: what it misses in a partition is missing, whoever joins whom afterwards.
-  if (!had_company_ && is_company(member)) {
+  if (!had_company_ && member.status == MemberStatus::alive &&
+      member.name != parts_.config.node_name && !parts_.is_guest(member.name)) {
     had_company_ = true;
     ordering_.joined();
     total_order_.on_company();

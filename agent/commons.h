@@ -28,6 +28,7 @@ class Commons {
     Snapshot* snapshot;                                         // nullptr: none is kept
     std::function<void(const HandlerEvent& event)> on_ordered;  // an event in its place, or a gap
     MapHost::OnChange on_change;
+    std::function<bool(std::string_view name)> is_guest;  // a member that this agent hosts
     std::uint64_t seed = 0;
   };
   Commons(Parts parts, const Keyring& keyring, std::optional<order::MapFile> map);
@@ -48,7 +49,6 @@ class Commons {
 
  private:
   void tell(const HandlerEvent& event);
-  bool is_company(const events::Member& member) const;
 
   const Parts parts_;
   Rng seeds_;

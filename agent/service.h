@@ -69,6 +69,7 @@ class Service : public Backend {
   NameVote& name_vote() { return name_vote_; }
 
   MembersMirror& members() override { return parts_.members; }
+  bool is_guest(std::string_view name) const { return hosting_.is_guest(name); }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
   Log& log() override { return parts_.log; }
   void count(std::string_view metric) override { parts_.metrics.count(metric); }

@@ -85,7 +85,9 @@ void Hosting::take_in(const HostMemberRequest& request, Done done) {
   if (!meta) return done(meta.error());
 
   const commands::Host host{.advertise = *endpoint, .name = request.name, .meta = as_bytes(*meta)};
+  arriving_.insert(request.name);
   engine_.send(host, [this, request, done = std::move(done)](const events::Done& answer) {
+    arriving_.erase(arriving_.find(request.name));
     std::string error = command_error(answer, "");
     if (answer.result == CommandResult::hosting_full) error += no_place_hint;
     if (error.empty()) members_[request.name] = {.tags = request.tags};

@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -42,6 +43,8 @@ class Hosting {
 
   // Also while it leaves.
   bool hosts(std::string_view name) const { return members_.contains(name); }
+  // Also while it is taken in: the engine tells of the member before it answers the command.
+  bool is_guest(std::string_view name) const { return hosts(name) || arriving_.contains(name); }
   std::size_t size() const { return members_.size(); }
   std::vector<std::string> names() const;
 
@@ -60,6 +63,7 @@ class Hosting {
   Log& log_;
   Options options_;
   std::map<std::string, Member, std::less<>> members_;
+  std::multiset<std::string, std::less<>> arriving_;
   std::map<std::string, HostedSpec> applications_;  // with a pid file, whether they run or not
   ProcessWatch processes_;
 };

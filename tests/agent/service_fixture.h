@@ -37,6 +37,7 @@ struct ServiceFixture : EngineFixture {
                  .snapshot = nullptr,
                  .on_ordered = [this](const HandlerEvent& event) { ordered.push_back(event); },
                  .on_change = [](const KvChange&) {},
+                 .is_guest = [this](std::string_view member) { return service.is_guest(member); },
                  .seed = 5},
                 {}, std::nullopt),
         service({.config = config,

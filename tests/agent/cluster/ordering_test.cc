@@ -134,8 +134,15 @@ TEST(Ordering, WantsWhatWasSentSinceItFirstHadCompany) {
 
 TEST(Ordering, ItsOwnGuestsAreNoCompany) {
   OrderingFixture f;
-  f.commons.on_member(
-      {.status = MemberStatus::alive, .endpoint = f.members.find("a")->endpoint, .name = "guest"});
+  bool seen = false;
+  f.on_event = [&](const Event& event) {
+    const auto* const member = event.as<events::Member>();
+    if (member == nullptr) return;
+    f.commons.on_member(*member);
+    seen |= member->name == "lamp";
+  };
+  f.service.host_member({.name = "lamp", .advertise = "127.0.0.99"}, [](const std::string&) {});
+  ASSERT_TRUE(f.run_until([&] { return seen; }));
   const Mark sent = a_moment_between();
   f.commons.on_member({.status = MemberStatus::alive, .name = "b"});
   // Marked a little ahead, so that a pause of this test does not look like a slow clock.
