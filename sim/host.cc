@@ -22,6 +22,10 @@ Host::Host(NodeId id, std::size_t packet_room_bytes, HostOutlet& outlet, double 
       rooms_(Lane::blanks_wanted, std::vector<std::byte>(packet_room_bytes)),
       blanks_(Lane::blanks_wanted) {
   received_.reserve(burst_max);
+  // Once: a lane sets address and length of each blank that it takes, and leaves the rest alone.
+  for (std::size_t i = 0; i < blanks_.size(); ++i) {
+    blanks_[i] = {.to = {}, .room = rooms_[i], .bytes = 0, .cookie = i};
+  }
 }
 
 void Host::start(const EngineOptions& options, Instant now) {
@@ -98,16 +102,11 @@ void Host::on_stream(Instant now, const StreamEvent& event) {
 Instant Host::next_due() const {
   if (!running() || paused()) return Instant::max();
   Instant due = Instant::max();
-  for (std::size_t lane = 0; lane < seats_.size(); ++lane) {
-    if (lane_ready(lane, Instant::min())) return Instant::min();
-    due = std::min(due, seats_[lane].due);
+  for (const Seat& seat : seats_) {
+    if (has_input(seat)) return Instant::min();
+    due = std::min(due, seat.due);
   }
   return due;
-}
-
-bool Host::lane_ready(std::size_t lane, Instant now) const {
-  const Seat& seat = seats_[lane];
-  return seat.dirty || (!stalled() && !seat.inbox.empty()) || seat.due <= now;
 }
 
 std::uint32_t Host::poll(Instant now, Random& random, Network& network, std::uint32_t polls_max) {
@@ -124,7 +123,7 @@ void Host::poll_once(Instant now, Random& random, Network& network) {
   std::array<std::size_t, lanes_max> order;
   std::size_t count = 0;
   for (std::size_t lane = 0; lane < seats_.size(); ++lane) {
-    if (lane_ready(lane, now)) order[count++] = lane;
+    if (has_input(seats_[lane]) || seats_[lane].due <= now) order[count++] = lane;
   }
   if (count > 1) random.shuffle(std::span(order).first(count));
   for (const std::size_t lane : std::span(order).first(count)) {
@@ -145,9 +144,6 @@ void Host::poll_lane(std::size_t number, Instant now, Random& random, Network& n
   const bool scarce = random.chance(short_polls_);
   const std::size_t few = 1 + random.below(8);
   const std::size_t blanks = scarce ? few : blanks_.size();
-  for (std::size_t i = 0; i < blanks; ++i) {
-    blanks_[i] = {.to = {}, .room = rooms_[i], .bytes = 0, .cookie = i};
-  }
   const PollResult turn = lane.poll(now, received_, std::span(blanks_).first(blanks));
   CHECK(turn.taken <= received_.size() && turn.filled <= blanks);
   for (const TxPacket& packet : std::span(blanks_).first(turn.filled)) {

@@ -69,7 +69,9 @@ class Host {
 
   // Which lane a datagram reaches: the system hashes addresses.
   Seat& seat_for(const Datagram& datagram);
-  bool lane_ready(std::size_t lane, Instant now) const;
+  bool has_input(const Seat& seat) const {
+    return seat.dirty || (!stalled() && !seat.inbox.empty());
+  }
   void poll_once(Instant now, Random& random, Network& network);
   void poll_lane(std::size_t lane, Instant now, Random& random, Network& network);
 

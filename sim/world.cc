@@ -454,8 +454,8 @@ void World::deliver() {
 
 void World::poll_ready() {
   ready_.clear();
-  for (const NodeId node : all_nodes()) {
-    if (hosts_[index_of(node)]->ready(now_)) ready_.push_back(node);
+  for (std::size_t i = 0; i < hosts_.size(); ++i) {
+    if (hosts_[i]->ready(now_)) ready_.push_back(NodeId{static_cast<std::uint16_t>(i)});
   }
   polling_.shuffle(std::span(ready_));
   for (const NodeId node : ready_) {
