@@ -4,7 +4,9 @@
 
 #include "sim/bounds.h"
 #include "sim/convergence.h"
+#include "sim/map_talk.h"
 #include "sim/ordered_talk.h"
+#include "sim/total_talk.h"
 
 namespace starling::sim {
 
@@ -74,7 +76,9 @@ class Run {
     result_.cluster = describe(world_.options());
     if (options.everything || Random(seed).fork("with order").chance(0.3)) {
       ordered_.emplace(world_, Random(seed).fork("ordered"));
-      result_.cluster += ", ordered events";
+      total_.emplace(world_, Random(seed).fork("total"));
+      map_.emplace(world_, Random(seed).fork("map"));
+      result_.cluster += ", ordered events, map";
     }
   }
 
@@ -133,6 +137,8 @@ class Run {
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
     Chaos chaos(world_, questions_, std::move(plan));
     if (ordered_) ordered_->talk_for(length);
+    if (total_) total_->talk_for(length);
+    if (map_) map_->talk_for(length);
     world_.run_until(world_.now() + length + milliseconds(1));
     chaos.calm();
     const Instant calm = world_.now();
@@ -150,8 +156,10 @@ class Run {
     }
     result_.converged_after = world_.now() - calm;
     old_views_end();
+    if (map_) map_->expect_equal();
     chaos_events_arrive(chaos);
     if (ordered_) ordered_->expect_all();
+    if (total_) total_->expect_all();
   }
 
   // A state that was under way when all agreed may be older than that. Where gossip has missed the
@@ -309,6 +317,8 @@ class Run {
   World world_;
   Questions questions_;
   std::optional<OrderedTalk> ordered_;
+  std::optional<TotalTalk> total_;
+  std::optional<MapTalk> map_;
   NodeId left_{};
 };
 

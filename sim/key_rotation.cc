@@ -40,6 +40,7 @@ void KeyRotation::rotate() {
 }
 
 void KeyRotation::everybody(Change change, const AesKey& key) {
+  ++changes_;
   for (const NodeId node : world_.all_nodes()) {
     if (!world_.running(node)) continue;
     std::deque<Step>& steps = asked_[index_of(node)].steps;

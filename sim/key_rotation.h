@@ -26,6 +26,7 @@ class KeyRotation {
 
   // What a process starts with at this moment.
   const Keyring& keyring() const { return keyring_; }
+  std::uint64_t changes() const { return changes_; }  // of that, so far
 
   // Void while a rotation is under way.
   void rotate();
@@ -52,6 +53,7 @@ class KeyRotation {
   Random random_;
   Keyring keyring_;
   std::vector<Asked> asked_;
+  std::uint64_t changes_ = 0;
   bool turning_ = false;
 };
 

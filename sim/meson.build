@@ -1,3 +1,8 @@
+# Judges what members were told in total order, in tests and from the lines of real agents.
+order_rules_lib = static_library('starling_order_rules', 'order_checker.cc', 'order_lines.cc',
+  include_directories: root, dependencies: [dependency('nlohmann_json')])
+order_rules = declare_dependency(link_with: order_rules_lib, include_directories: root)
+
 sim_sources = files(
   'bounds.cc',
   'campaign.cc',
@@ -11,9 +16,11 @@ sim_sources = files(
   'host.cc',
   'key_rotation.cc',
   'links.cc',
+  'map_talk.cc',
   'network.cc',
   'ordered_talk.cc',
   'owner_checker.cc',
+  'owner_post.cc',
   'probe.cc',
   'process.cc',
   'query_checker.cc',
@@ -24,6 +31,7 @@ sim_sources = files(
   'streams.cc',
   'summary.cc',
   'swim_checker.cc',
+  'total_talk.cc',
   'trace.cc',
   'violation.cc',
   'weak_links.cc',
@@ -36,14 +44,12 @@ sim_sources = files(
   'lab/wire_sizes.cc',
 )
 sim_lib = static_library('starling_sim_parts', sim_sources, include_directories: root,
-  dependencies: [core, order], override_options: simulated_options)
-sim = declare_dependency(link_with: sim_lib, include_directories: root, dependencies: [core, order])
+  dependencies: [core, order, order_rules], override_options: simulated_options)
+sim = declare_dependency(link_with: sim_lib, include_directories: root,
+  dependencies: [core, order, order_rules])
 
 # Not a part of starling itself: the program behind scripts/sim.
 starling_sim = executable('starling_sim', 'main.cc', dependencies: [sim])
 
-# Judges what members were told in total order, in tests and from the lines of real agents.
-order_rules_lib = static_library('starling_order_rules', 'order_checker.cc', 'order_lines.cc',
-  include_directories: root, dependencies: [dependency('nlohmann_json')])
-order_rules = declare_dependency(link_with: order_rules_lib, include_directories: root)
+# The same judge for the lines of real agents.
 order_check = executable('order_check', 'order_check.cc', dependencies: [order_rules])

@@ -6,6 +6,7 @@
 
 #include "order/inbox.h"
 #include "order/outbox.h"
+#include "sim/owner_post.h"
 
 namespace starling::sim {
 
@@ -13,14 +14,6 @@ namespace {
 
 constexpr int ordered_events = 40;
 constexpr Duration inbox_interval = std::chrono::milliseconds(500);
-// Clocks may differ, so for some time after its start an inbox does not insist on anything.
-constexpr Duration inbox_settling = std::chrono::seconds(15);
-
-Mark clock_of(Instant now) {
-  constexpr std::uint64_t start = 1'700'000'000'000'000;
-  const auto since = now.time_since_epoch() / std::chrono::microseconds(1);
-  return Mark{start + static_cast<std::uint64_t>(since)};
-}
 
 }  // namespace
 
@@ -159,6 +152,7 @@ void OrderedTalk::on_event(NodeId node, const events::User& event) {
   }
   const auto stamp = decode_stamp(event.stamp);
   if (!stamp) return owner->fault(Rule::foreign_event, "the stamp of " + std::string(event.name));
+  if (stamp->order == Order::total) return;
   owner->inbox.take(world_.now(), clock_of(world_.now()),
                     {.raw_stamp = event.stamp,
                      .stamp = *stamp,

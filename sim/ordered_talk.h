@@ -3,7 +3,7 @@
 // Each process of a starling has an outbox and an inbox, as an agent has, and publishes now and
 // then, in the order of its sender or in causal order. Nobody may be told two events of a chain
 // swapped or twice, nor an answer before its question; and what is sent while both ends run comes,
-// unless a gap is announced. Total order has worlds of its own (order_checker.h). Owned by a
+// unless a gap is announced. Total order is in total_talk.h. Owned by a
 // campaign, and gone before its world runs again; one thread.
 #pragma once
 

@@ -61,6 +61,16 @@ enum class Count : std::uint8_t {
   member_reaps,
   user_events,
   ordered_events,  // told in their places
+  total_submitted,
+  total_acknowledged,
+  total_failed,       // refused, or nobody said what became of them
+  total_told,         // to members, in their places
+  total_fetched,      // answers of the sequencer with events that gossip had not brought
+  total_resumed,      // members that went on after a restart where they were
+  journals_reopened,  // with events in them
+  map_writes,
+  map_entries_learnt,  // from other members
+  maps_compared,       // after the calm
   queries_asked,
   queries_heard,
   query_acks,

@@ -24,30 +24,35 @@ enum class Rule : std::uint8_t {
   suspicion_too_long,
   dead_unheard,  // declared dead after a pause, while what the pause kept waits to be read
   reaped_too_early,
-  refutation_fell,    // a node answered an accusation with an incarnation it already had
-  unknown_name,       // a name that no node has
-  foreign_endpoint,   // a member at an address that it never had
-  foreign_conflict,   // a conflict about a name that nobody else claimed
-  foreign_meta,       // metadata that the member never had
-  impossible_status,  // a change of Serf status that section 6 does not have
-  event_twice,        // a user event delivered a second time to one process
-  foreign_event,      // a user event that nobody sent
-  event_lost,         // a user event that a running node never got
-  out_of_order,       // an ordered event before one that it must follow
-  foreign_query,      // a query that nobody asked, or not of those who report it
-  query_twice,        // a query handed to the owner of one process a second time
-  query_lost,         // a query in the quiet that nobody heard but the one who asked
-  query_end,          // a query that ended before its time, or never
-  foreign_answer,     // an ack or response that its sender never gave, or not to this process
-  bad_answer_taken,   // an engine took an answer that came too late, again or was too much
-  answer_twice,       // a second ack or response of one member to one query
-  answer_lost,        // an ack or response in the quiet that never arrived
-  answer_unasked,     // a command answered twice, or never sent
-  answer_missing,     // a command that was never answered
-  clock_fell,         // a Lamport clock went back
-  over_bound,         // a queue or table beyond its limit
-  numbers_disagree,   // the engine's own counts differ from what its events say
-  reports_lost,       // traces or rows held back although the owner drains
+  refutation_fell,     // a node answered an accusation with an incarnation it already had
+  unknown_name,        // a name that no node has
+  foreign_endpoint,    // a member at an address that it never had
+  foreign_conflict,    // a conflict about a name that nobody else claimed
+  foreign_meta,        // metadata that the member never had
+  impossible_status,   // a change of Serf status that section 6 does not have
+  event_twice,         // a user event delivered a second time to one process
+  foreign_event,       // a user event that nobody sent
+  event_lost,          // a user event that a running node never got
+  out_of_order,        // an ordered event before one that it must follow
+  total_order_broken,  // a rule of order_checker.h
+  never_marked,        // an event in the calm that the sequencer did not acknowledge
+  maps_differ,         // after the calm
+  write_lost,          // a map has neither a write that a running process knows, nor a later one
+  foreign_entry,       // an entry of a map that nobody wrote
+  foreign_query,       // a query that nobody asked, or not of those who report it
+  query_twice,         // a query handed to the owner of one process a second time
+  query_lost,          // a query in the quiet that nobody heard but the one who asked
+  query_end,           // a query that ended before its time, or never
+  foreign_answer,      // an ack or response that its sender never gave, or not to this process
+  bad_answer_taken,    // an engine took an answer that came too late, again or was too much
+  answer_twice,        // a second ack or response of one member to one query
+  answer_lost,         // an ack or response in the quiet that never arrived
+  answer_unasked,      // a command answered twice, or never sent
+  answer_missing,      // a command that was never answered
+  clock_fell,          // a Lamport clock went back
+  over_bound,          // a queue or table beyond its limit
+  numbers_disagree,    // the engine's own counts differ from what its events say
+  reports_lost,        // traces or rows held back although the owner drains
   packet_too_large,
   never_idle,  // a lane that asks to be polled again and again at one instant
   not_converged,

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "order/sequencer.h"
-#include "tests/order/memory_journal.h"
+#include "sim/memory_journal.h"
 
 namespace starling::order {
 
@@ -116,8 +116,8 @@ class Sequencers : public testing::Test {
   }
 
   SequencerDesk desk;
-  test::MemoryJournal journal;
-  test::MemoryJournal::Door door{journal, "s0"};
+  sim::MemoryJournal journal;
+  sim::MemoryJournal::Door door{journal, "s0"};
   TokenKeys keys;
   std::optional<Sequencer> sequencer{std::in_place, Sequencer::Options{}, door, desk, desk, keys,
                                      start};

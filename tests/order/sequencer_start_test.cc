@@ -143,7 +143,7 @@ TEST_F(RestartedSequencers, GossipWhatNobodyHas) {
 // Who stood by all the time knows each event that it lacks.
 TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
   begin_serving();
-  test::MemoryJournal::Door next_door(journal, "s1");
+  sim::MemoryJournal::Door next_door(journal, "s1");
   SequencerDesk next_desk;
   Sequencer next({}, next_door, next_desk, next_desk, keys, start);
   next.turn(start, after_start(0s));
@@ -169,7 +169,7 @@ TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
 TEST_F(Sequencers, LeaveAJournalThatTheyCannotRead) {
   sequencer.reset();
   journal.depose();
-  test::MemoryJournal::Door newer(journal, "s1");
+  sim::MemoryJournal::Door newer(journal, "s1");
   SequencerDesk other;
   Sequencer writer({}, newer, other, other, keys, start);
   const auto strange = std::make_shared<const std::vector<std::byte>>(20, std::byte{0xee});

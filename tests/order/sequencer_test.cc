@@ -120,7 +120,7 @@ TEST_F(Sequencers, StopWhereAnotherOneWrites) {
   begin_serving();
   submit(submission("web", "a", {5}));
   journal.depose();
-  test::MemoryJournal::Door other(journal, "s1");
+  sim::MemoryJournal::Door other(journal, "s1");
   SequencerDesk other_desk;
   Sequencer successor({}, other, other_desk, other_desk, keys, start);
   submit(submission("web", "b", {5}));

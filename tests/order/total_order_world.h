@@ -21,9 +21,9 @@
 #include "order/outbox.h"
 #include "order/publisher.h"
 #include "order/sequencer.h"
+#include "sim/follower.h"
+#include "sim/memory_journal.h"
 #include "sim/order_checker.h"
-#include "tests/order/follower.h"
-#include "tests/order/memory_journal.h"
 
 namespace starling::order {
 
@@ -148,8 +148,8 @@ class TotalOrderWorld {
 
     TotalOrderWorld* world;
     std::size_t number;
-    Follower follower;
-    std::optional<test::MemoryJournal::Door> door;
+    sim::Follower follower;
+    std::optional<sim::MemoryJournal::Door> door;
     std::optional<Sequencer> sequencer;
     std::optional<Publisher> publisher;
     std::optional<Outbox> outbox;
@@ -453,7 +453,7 @@ class TotalOrderWorld {
   Faults faults_;
   Instant now_{std::chrono::hours(1)};
   TokenKeys keys_;
-  test::MemoryJournal journal_;
+  sim::MemoryJournal journal_;
   sim::OrderChecker checker_;
   std::vector<std::unique_ptr<Member>> members_;
   std::priority_queue<Datagram, std::vector<Datagram>, std::greater<>> wire_;

@@ -3,6 +3,7 @@
 // where it was. The checker hears all that its users are told.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,47 +14,51 @@
 #include "order/token.h"
 #include "sim/order_checker.h"
 
-namespace starling::order {
+namespace starling::sim {
 
-class Follower final : private Inbox::Reader {
+class Follower final : private order::Inbox::Reader {
  public:
   // `hasty`: takes what an answer leaves out for lost, whether or not it has the answers before.
-  Follower(std::string name, TokenKeys& keys, sim::OrderChecker& checker, bool hasty = false)
+  Follower(std::string name, order::TokenKeys& keys, OrderChecker& checker, bool hasty = false)
       : name_(std::move(name)), keys_(&keys), checker_(&checker), hasty_(hasty) {}
 
   // Also starts it again.
   void start(Mark clock) {
     if (inbox_) checker_->restarted(name_);
-    Inbox::Reader& users = *this;
-    inbox_.emplace(InboxLimits{}, users);
+    order::Inbox::Reader& users = *this;
+    inbox_.emplace(order::InboxLimits{}, users);
     inbox_->joined(clock);
     questions_ = {};
     for (const auto& [topic, mark] : saved_) inbox_->resume(topic, mark);
   }
+  // It has met the first other member, later than it started.
+  void joined(Mark clock) { inbox_->joined(clock); }
   // What it will remember: it is written now and then.
   void save() { saved_ = inbox_->positions(); }
 
-  void take(Instant now, Mark clock, const StampedEvent& event) {
+  void take(Instant now, Mark clock, const order::StampedEvent& event) {
     const auto stamp = decode_stamp(event.stamp);
-    if (!stamp || !keys_->check(*stamp, event.name, event.payload)) return;
+    if (!stamp) return;
+    // It may have the token of a key that is gone.
+    if (!keys_->check(*stamp, event.name, event.payload)) return inbox_->doubt(stamp->topic);
     inbox_->take(
         now, clock,
         {.raw_stamp = event.stamp, .stamp = *stamp, .name = event.name, .payload = event.payload});
   }
-  void take(Instant now, Mark clock, const Events& answer) {
+  void take(Instant now, Mark clock, const order::Events& answer) {
     if (!questions_.is_open(answer.topic)) return;
-    const Mark lost_until = Questions::lost_until(answer, inbox_->missing());
-    for (const StampedEvent& event : answer.events) take(now, clock, event);
+    const Mark lost_until = order::Questions::lost_until(answer, inbox_->missing());
+    for (const order::StampedEvent& event : answer.events) take(now, clock, event);
     inbox_->lost(answer.topic, hasty_ ? answer.until : lost_until);
     inbox_->ends(answer.topic, answer.last);
     questions_.answered(now, answer);
   }
-  // Calls `send(topic, attempt, question)` for what is to be asked now.
+  // Calls `send(attempt, question)` for what is to be asked now.
   template <class Send>
   void turn(Instant now, Mark clock, Send&& send) {
     inbox_->turn(now, clock);
-    const auto ask = [&](const Inbox::Missing& lack, std::uint32_t attempt) {
-      send(attempt, After{.topic = lack.topic, .mark = lack.after});
+    const auto ask = [&](const order::Inbox::Missing& lack, std::uint32_t attempt) {
+      send(attempt, order::After{.topic = lack.topic, .mark = lack.after});
     };
     questions_.turn(now, inbox_->missing(), ask);
   }
@@ -62,18 +67,19 @@ class Follower final : private Inbox::Reader {
     for (const auto& [topic, last] : inbox_->positions()) inbox_->doubt(topic);
   }
 
-  const Inbox& inbox() const { return *inbox_; }
+  const order::Inbox& inbox() const { return *inbox_; }
+  Instant next_due() const { return std::min(inbox_->next_due(), questions_.next_due()); }
   bool waits() const { return !inbox_->missing().empty(); }
 
  private:
-  void on_event(const OrderedEvent& event) override {
+  void on_event(const order::OrderedEvent& event) override {
     checker_->ordered({.member = name_,
                        .topic = std::string(event.stamp.topic),
                        .id = to_number(event.stamp.mark),
                        .sender = std::string(event.stamp.sender),
                        .payload = std::string(as_text(event.payload))});
   }
-  void on_gap(const Gap& gap) override {
+  void on_gap(const order::Gap& gap) override {
     checker_->gap({.member = name_,
                    .topic = std::string(gap.topic),
                    .after = to_number(gap.after),
@@ -81,12 +87,12 @@ class Follower final : private Inbox::Reader {
   }
 
   std::string name_;
-  TokenKeys* keys_;
-  sim::OrderChecker* checker_;
+  order::TokenKeys* keys_;
+  OrderChecker* checker_;
   bool hasty_;
-  std::optional<Inbox> inbox_;
-  Questions questions_;
+  std::optional<order::Inbox> inbox_;
+  order::Questions questions_;
   std::vector<std::pair<std::string, Mark>> saved_;
 };
 
-}  // namespace starling::order
+}  // namespace starling::sim

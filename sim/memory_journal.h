@@ -1,6 +1,7 @@
-// A journal in memory that several sequencers share, for tests: each has a door of its own, and one
-// of them may write. Answers wait until the test lets them through, so a door can be slow, and the
-// test says what comes of each append. Nothing that was answered `durable` is ever lost.
+// A journal in memory that several sequencers share, for tests and campaigns: each has a door of
+// its own, and one of them may write. Answers wait until the test lets them through, so a door can
+// be slow, and the test says what comes of each append. Nothing that was answered `durable` is ever
+// lost.
 #pragma once
 
 #include <deque>
@@ -12,7 +13,7 @@
 #include "order/journal.h"
 #include "wire/base/check.h"
 
-namespace starling::test {
+namespace starling::sim {
 
 class MemoryJournal {
  public:
@@ -114,4 +115,4 @@ class MemoryJournal {
   std::size_t dropped_ = 0;
 };
 
-}  // namespace starling::test
+}  // namespace starling::sim

@@ -1,0 +1,52 @@
+#include "sim/total_talk.h"
+
+#include <gtest/gtest.h>
+
+#include "sim/campaign.h"
+#include "sim/probe.h"
+
+namespace starling::sim {
+namespace {
+
+using std::chrono::seconds;
+
+TEST(TotalTalk, IsPartOfARunWithEverything) {
+  RunOptions options;
+  options.nodes = 5;
+  options.everything = true;
+  const RunResult result = run_seed(1, options);
+  EXPECT_TRUE(result.ok()) << result.kept.at(0).text;
+  EXPECT_GT(result.report[Count::total_acknowledged], 0U);
+  EXPECT_GT(result.report[Count::total_told], 0U);
+}
+
+TEST(TotalTalk, NoticesWhatDoesNotCome) {
+  for (const bool split : {false, true}) {
+    World world(probed_world({.nodes = 4}, 1));
+    Random random(1);
+    settle(world, random);
+    TotalTalk talk(world, random);
+    world.run_until(world.now() + seconds(20));
+    if (split) world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
+    talk.talk_for(seconds(5));
+    world.run_until(world.now() + seconds(10));
+    talk.expect_all();
+    const std::vector<Violation>& found = world.checkers().violations().kept();
+    EXPECT_EQ(std::ranges::count(found, Rule::total_order_broken, &Violation::rule) > 0, split);
+    EXPECT_EQ(found.empty(), !split);
+  }
+}
+
+TEST(TotalTalk, NoticesThatNothingIsMarked) {
+  World world(probed_world({.nodes = 4}, 1));
+  Random random(1);
+  settle(world, random);
+  TotalTalk talk(world, random);
+  for (const NodeId node : world.all_nodes()) world.stall(node);
+  talk.expect_all();
+  const std::vector<Violation>& found = world.checkers().violations().kept();
+  EXPECT_EQ(std::ranges::count(found, Rule::never_marked, &Violation::rule), 1);
+}
+
+}  // namespace
+}  // namespace starling::sim
