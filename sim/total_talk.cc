@@ -289,7 +289,9 @@ void TotalTalk::publish(NodeId node, Duration timeout) {
 std::vector<std::string> TotalTalk::broken() const {
   OrderChecker checker = checker_;
   for (const OrderedCall& call : calls_) checker.published(call);
-  return checker.broken();
+  std::vector<std::string> all = checker.broken();
+  if (checker.gaps() > 0) all.emplace_back("a gap was told, though the journal has every event");
+  return all;
 }
 
 bool TotalTalk::wait_for_all() {
