@@ -5,6 +5,7 @@
 #include <cmath>
 #include <condition_variable>
 #include <mutex>
+#include <system_error>
 #include <thread>
 
 #include <fmt/format.h>
@@ -172,8 +173,11 @@ std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPl
     }
   };
   std::vector<std::jthread> threads;
-  for (unsigned i = 0; i < std::min<std::size_t>(plan.threads, jobs); ++i) {
-    threads.emplace_back(work_on);
+  try {
+    while (threads.size() < std::min<std::size_t>(plan.threads, jobs))
+      threads.emplace_back(work_on);
+  } catch (const std::system_error&) {
+    if (threads.empty()) work_on();  // the system has no thread for us
   }
   std::unique_lock lock(mutex);
   while (!changed.wait_for(lock, watch_interval, [&] { return finished == jobs; })) {
