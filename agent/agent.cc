@@ -272,7 +272,7 @@ void Agent::start_parts(const EngineOptions& options) {
 }
 
 std::expected<void, std::string> Agent::open_snapshot() {
-  if (config_.snapshot_path.empty()) return {};
+  if (config_.snapshot_path.empty() || config_.snapshot_path == "/dev/null") return {};
   Snapshot::Options options;
   options.path = config_.snapshot_path;
   options.recovery.rejoin_after_leave = config_.rejoin_after_leave;

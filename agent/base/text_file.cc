@@ -3,8 +3,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
-#include <cstdlib>
-#include <memory>
+#include <filesystem>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -54,9 +53,7 @@ std::expected<std::string, std::string> read_text_file(const std::string& path) 
 
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {
   const std::string target = behind_links(path);
-  if (struct stat status{}; stat(target.c_str(), &status) == 0 && !S_ISREG(status.st_mode)) {
-    return std::unexpected(path + " is no plain file");  // /dev/null must stay what it is
-  }
+  if (is_special_file(target)) return std::unexpected(path + " is no plain file");
   const std::string beside = target + ".new";
   const auto written = [&](const io::File& file) {
     return write_whole(file.descriptor(), text) &&
@@ -83,9 +80,22 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
 }
 
 std::string behind_links(const std::string& path) {
-  const std::unique_ptr<char, decltype(&std::free)> real(realpath(path.c_str(), nullptr),
-                                                         &std::free);
-  return real ? std::string(real.get()) : path;
+  constexpr int links_max = 40;  // as the kernel has it
+  std::filesystem::path at = path;
+  for (int links = 0; links < links_max; ++links) {
+    std::error_code error;
+    if (const auto real = std::filesystem::canonical(at, error); !error) return real;
+    // A link may lead to a file that is still to be made.
+    const std::filesystem::path next = std::filesystem::read_symlink(at, error);
+    if (error) break;
+    at = at.parent_path() / next;
+  }
+  return at;
+}
+
+bool is_special_file(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::is_other(path, error);
 }
 
 bool only_in_place(int error) {

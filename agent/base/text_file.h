@@ -41,9 +41,11 @@ bool write_whole(int descriptor, std::string_view text);
 
 bool file_exists(const std::string& path);
 
-// The file that `path` leads to through links, so that it is replaced and not the link. `path` when
-// there is no file.
+// The file that `path` leads to through links, so that it is replaced and not the link. It need not
+// be there yet.
 std::string behind_links(const std::string& path);
+// A device, a pipe or a socket: no file of ours may take its place.
+bool is_special_file(const std::string& path);
 
 // Whether an errno of creating or renaming a file beside `path` says that the folder or the file is
 // not to be changed that way, while its content may be.

@@ -41,8 +41,6 @@ std::expected<SnapshotFile, std::string> SnapshotFile::open(const std::string& g
   if (!file.open()) return file_failure("open", path, errno);
   struct stat status {};
   if (fstat(file.descriptor(), &status) != 0) return file_failure("stat", path, errno);
-  // A compaction would put a file in its place, even in that of /dev/null.
-  if (!S_ISREG(status.st_mode)) return std::unexpected(path + " is no plain file");
   SnapshotFile snapshot(path, std::move(file));
   snapshot.bytes_ = static_cast<std::uint64_t>(status.st_size);
   const int descriptor = snapshot.file_.descriptor();

@@ -123,8 +123,8 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
   if (const auto text = after(topic_prefix)) {
     const std::size_t blank = std::min(text->find(' '), text->size());
     const auto id = number_from<std::uint64_t>(text->substr(0, blank));
-    if (id && blank < text->size() && result_.topics.size() < snapshot_topics_max) {
-      result_.topics[std::string(text->substr(blank + 1))] = *id;
+    if (id && blank < text->size()) {
+      note_place(result_.topics, std::string(text->substr(blank + 1)), *id);
     } else {
       warn("no topic: " + shown(*text));
     }
@@ -225,6 +225,17 @@ std::expected<Recovered, std::string> recover(const ReadAt& read_at,
     recovery.take({piece.data(), *count});
     offset += *count;
   }
+}
+
+std::optional<std::string> note_place(TopicPlaces& places, const std::string& topic,
+                                      std::uint64_t id) {
+  std::optional<std::string> forgotten;
+  if (places.size() >= snapshot_topics_max && !places.contains(topic)) {
+    const auto quiet = std::ranges::min_element(places, {}, &TopicPlaces::value_type::second);
+    forgotten = std::move(places.extract(quiet).key());
+  }
+  places[topic] = id;
+  return forgotten;
 }
 
 std::expected<Recovered, std::string> recover_file(const std::string& path,

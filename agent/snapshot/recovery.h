@@ -12,6 +12,7 @@
 #include <expected>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +26,12 @@ inline constexpr std::string_view incarnation_prefix = "# starling incarnation: 
 inline constexpr std::string_view topic_prefix = "# starling topic: ";
 inline constexpr std::size_t snapshot_topics_max = 4'096;
 
+// The last id of each topic, of at most snapshot_topics_max.
+using TopicPlaces = std::map<std::string, std::uint64_t>;
+// Where all places are taken, the topic that was quiet for longest makes room: this is its name.
+std::optional<std::string> note_place(TopicPlaces& places, const std::string& topic,
+                                      std::uint64_t id);
+
 struct SnapshotNode {
   std::string name;
   std::string address;  // "ip:port" as the file has it, not yet looked at
@@ -34,8 +41,8 @@ struct Recovered {
   std::vector<SnapshotNode> nodes;  // alive at the end, in random order; at most nodes_max
   std::size_t alive = 0;            // how many there were to choose from
   std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
-  std::uint32_t incarnation = 0;                // none of an earlier life was above it
-  std::map<std::string, std::uint64_t> topics;  // the last id of each, at most snapshot_topics_max
+  std::uint32_t incarnation = 0;  // none of an earlier life was above it
+  TopicPlaces topics;
   bool leave_ignored = false;  // the file says that we left, and we come back all the same
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;

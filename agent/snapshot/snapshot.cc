@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/base/text_file.h"
 #include "agent/dns/addresses.h"
 #include "core/api/options.h"
 
@@ -40,6 +41,10 @@ void add_topic(std::string& lines, const std::string& topic, std::uint64_t id) {
 std::expected<std::unique_ptr<Snapshot>, std::string> Snapshot::open(EventLoop& loop, Log& log,
                                                                      MembersMirror& members,
                                                                      const Options& options) {
+  // To read a pipe or a device may never end.
+  if (is_special_file(options.path)) {
+    return std::unexpected("failed to open snapshot: " + options.path + " is no plain file");
+  }
   auto recovered = recover_file(options.path, options.recovery);
   if (!recovered) return std::unexpected("failed to recover snapshot: " + recovered.error());
   for (const std::string& warning : recovered->warnings) {
@@ -142,8 +147,12 @@ void Snapshot::on_query(std::uint64_t time) {
 
 void Snapshot::on_ordered(const std::string& topic, std::uint64_t id) {
   if (left_ || !writable(topic)) return;
-  if (!topics_.contains(topic) && topics_.size() >= snapshot_topics_max) return;
-  topics_[topic] = id;
+  if (const auto forgotten = note_place(topics_, topic, id)) {
+    topics_moved_.erase(*forgotten);
+    log_.refused("snapshot-topics")
+        .warn("serf: snapshot: it keeps {} topics, so after a restart '{}' begins anew",
+              snapshot_topics_max, *forgotten);
+  }
   topics_moved_.insert(topic);
 }
 
@@ -213,7 +222,7 @@ void Snapshot::on_report(const SnapshotReport& report) {
 
 void Snapshot::compact_if_needed() {
   if (left_ || walk_) return;
-  const std::uint64_t rows = members_alive_ + previous_.size();
+  const std::uint64_t rows = members_alive_ + previous_.size() + topics_.size();
   const bool too_long =
       writer_->bytes() > std::max(2 * line_bytes_usual * rows, options_.compaction_bytes_min);
   if (!too_long && !incomplete_) return;

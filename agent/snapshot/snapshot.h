@@ -103,7 +103,7 @@ class Snapshot {
   std::string pending_;                                          // lines of this half second
   std::uint64_t clock_ = 0, event_clock_ = 0, query_clock_ = 0;  // as written last
   std::uint32_t incarnation_bound_ = 0;
-  std::map<std::string, std::uint64_t> topics_;
+  TopicPlaces topics_;
   std::set<std::string> topics_moved_;  // since they were written
   std::uint32_t members_alive_ = 0;
   bool left_ = false;

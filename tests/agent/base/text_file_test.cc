@@ -32,6 +32,15 @@ TEST(TextFile, TakesThePlaceOfNothingButAFile) {
   EXPECT_TRUE(std::filesystem::is_fifo(path));
 }
 
+TEST(TextFile, IsMadeWhereALinkLeads) {
+  const test::TemporaryFolder folder;
+  std::filesystem::create_directory(folder.path("volume"));
+  std::filesystem::create_symlink("volume/tags", folder.path("tags"));
+  ASSERT_TRUE(write_text_file(folder.path("tags"), "first"));
+  EXPECT_TRUE(std::filesystem::is_symlink(folder.path("tags")));
+  EXPECT_EQ(folder.read("volume/tags"), "first");
+}
+
 TEST(TextFile, ALinkStaysALink) {
   const test::TemporaryFolder folder;
   std::filesystem::create_directory(folder.path("real"));

@@ -135,12 +135,6 @@ TEST(SnapshotFile, AFailedCompactionLeavesTheOldFile) {
   EXPECT_EQ(folder.read("s"), "clock: 1\nclock: 2\nclock: 3\n");
 }
 
-TEST(SnapshotFile, IsNoDevice) {
-  const auto opened = SnapshotFile::open("/dev/null");
-  ASSERT_FALSE(opened);
-  EXPECT_EQ(opened.error(), "/dev/null is no plain file");
-}
-
 TEST(SnapshotFile, ALinkStaysALink) {
   const test::TemporaryFolder folder;
   folder.write("real", "old\n");

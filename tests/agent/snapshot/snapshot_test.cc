@@ -295,6 +295,32 @@ TEST(Snapshot, ANameThatWouldBreakTheLinesIsLeftOut) {
   EXPECT_TRUE(f.recovered().warnings.empty());
 }
 
+// A compaction would put a file in its place.
+TEST(Snapshot, IsNoDevice) {
+  SnapshotFixture f;
+  f.options.path = "/dev/zero";
+  const auto opened = Snapshot::open(f.loop, f.log, f.members, f.options);
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error(), "failed to open snapshot: /dev/zero is no plain file");
+}
+
+TEST(Snapshot, ForgetsTheQuietestOfTooManyTopics) {
+  SnapshotFixture f;
+  f.open();
+  for (std::uint64_t id = 1; id <= snapshot_topics_max; ++id) {
+    f.snapshot->on_ordered("old-" + std::to_string(id), id);
+  }
+  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.size() == snapshot_topics_max; }));
+  f.snapshot->on_ordered("old-1", 5'000);
+  f.snapshot->on_ordered("new", 5'001);
+  f.close();
+  TopicPlaces kept = f.recovered().topics;
+  EXPECT_EQ(kept.size(), snapshot_topics_max);
+  EXPECT_FALSE(kept.contains("old-2"));
+  EXPECT_EQ(kept["old-1"], 5'000u);
+  EXPECT_EQ(kept["new"], 5'001u);
+}
+
 TEST(Snapshot, CannotBeOpened) {
   SnapshotFixture f;
   f.options.path = f.folder.path("no/such/folder");
