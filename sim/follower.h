@@ -67,12 +67,15 @@ class Follower final : private order::Inbox::Reader {
     for (const auto& [topic, last] : inbox_->positions()) inbox_->doubt(topic);
   }
 
+  // Gaps, but for those before its first event: what a new member gets too late is told as one.
+  std::size_t holes() const { return holes_; }
   const order::Inbox& inbox() const { return *inbox_; }
   Instant next_due() const { return std::min(inbox_->next_due(), questions_.next_due()); }
   bool waits() const { return !inbox_->missing().empty(); }
 
  private:
   void on_event(const order::OrderedEvent& event) override {
+    if (first_ == Mark{}) first_ = event.stamp.mark;
     checker_->ordered({.member = name_,
                        .topic = std::string(event.stamp.topic),
                        .id = to_number(event.stamp.mark),
@@ -80,6 +83,7 @@ class Follower final : private order::Inbox::Reader {
                        .payload = std::string(as_text(event.payload))});
   }
   void on_gap(const order::Gap& gap) override {
+    if (gap.before > first_) ++holes_;
     checker_->gap({.member = name_,
                    .topic = std::string(gap.topic),
                    .after = to_number(gap.after),
@@ -90,6 +94,8 @@ class Follower final : private order::Inbox::Reader {
   order::TokenKeys* keys_;
   OrderChecker* checker_;
   bool hasty_;
+  Mark first_{};
+  std::size_t holes_ = 0;
   std::optional<order::Inbox> inbox_;
   order::Questions questions_;
   std::vector<std::pair<std::string, Mark>> saved_;

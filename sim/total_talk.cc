@@ -258,6 +258,7 @@ TotalTalk::Member* TotalTalk::member_of(NodeId node) {
     memory->follower.save();
     world_.report().add(Count::total_resumed);
   } else {
+    if (memory) holes_of_the_gone_ += memory->follower.holes();
     memory = std::make_unique<Memory>(node, checker_);
   }
   member = std::make_unique<Member>(*this, node, resumes);
@@ -290,7 +291,9 @@ std::vector<std::string> TotalTalk::broken() const {
   OrderChecker checker = checker_;
   for (const OrderedCall& call : calls_) checker.published(call);
   std::vector<std::string> all = checker.broken();
-  if (checker.gaps() > 0) all.emplace_back("a gap was told, though the journal has every event");
+  std::size_t holes = holes_of_the_gone_;
+  for (const auto& memory : memories_) holes += memory ? memory->follower.holes() : 0;
+  if (holes > 0) all.emplace_back("a gap was told, though the journal has every event");
   return all;
 }
 

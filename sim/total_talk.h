@@ -45,6 +45,7 @@ class TotalTalk {
   MemoryJournal journal_;
   OrderChecker checker_;
   std::vector<OrderedCall> calls_;
+  std::size_t holes_of_the_gone_ = 0;              // of followers that began anew
   std::vector<std::unique_ptr<Memory>> memories_;  // by node
   std::vector<std::unique_ptr<Member>> members_;   // by node; empty after the end
 };
