@@ -104,8 +104,12 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
   if (!sent_.contains({name, payload})) {
     violations_.add(Rule::foreign_event, now, observer, name);
   }
-  if (event.repeated) return;  // with the stamp that it lacked, and marked so
-  if (++delivered_[index_of(observer)][{name, payload, event.time}] > 1) {
+  // It may come again with the stamp that it lacked, and marked so; or with another stamp, where
+  // the key of its token has changed.
+  std::set<std::string>& stamps = delivered_[index_of(observer)][{name, payload, event.time}];
+  if (event.repeated) stamps.erase("");
+  const bool is_new = stamps.emplace(as_text(event.stamp)).second;
+  if (!event.repeated && (!is_new || (stamps.size() > 1 && stamps.contains("")))) {
     violations_.add(Rule::event_twice, now, observer,
                     name + " at " + std::to_string(to_number(event.time)));
   }
@@ -124,8 +128,8 @@ std::uint32_t SerfChecker::rows(NodeId observer, MemberStatus status) const {
 
 std::size_t SerfChecker::deliveries(NodeId node, std::string_view name) const {
   std::size_t times = 0;
-  for (const auto& [key, count] : delivered_[index_of(node)]) {
-    if (std::get<0>(key) == name) times += count;
+  for (const auto& [key, stamps] : delivered_[index_of(node)]) {
+    if (std::get<0>(key) == name) times += stamps.size();
   }
   return times;
 }

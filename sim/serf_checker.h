@@ -61,7 +61,9 @@ class SerfChecker {
   std::vector<std::vector<Endpoint>> endpoints_ever_;
   std::vector<bool> told_in_sums_;
   std::set<std::pair<std::string, std::string>> sent_;
-  std::vector<std::map<std::tuple<std::string, std::string, LamportTime>, std::size_t>> delivered_;
+  // The stamps with which each was told; "": none.
+  std::vector<std::map<std::tuple<std::string, std::string, LamportTime>, std::set<std::string>>>
+      delivered_;
 };
 
 }  // namespace starling::sim
