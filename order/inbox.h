@@ -98,8 +98,10 @@ class Inbox {
   void lost(std::string_view topic, Mark until);
   // No event of the topic is newer. Until somebody says so after resume(), some may be missing.
   void ends(std::string_view topic, Mark last);
-  // Something of the topic has come that could not be used: the sequencer is to be asked.
+  // Something of a known topic may have passed this member by: the sequencer is to be asked.
   void doubt(std::string_view topic);
+  // The same for an event that has come and could not be used, which may be the topic's first.
+  void refused(const Stamp& stamp);
   // Nobody wants to wait any longer for what the first event that is held needs.
   void skip(std::string_view topic);
   // Whether this event has come, delivered or not.

@@ -67,6 +67,12 @@ void Inbox::doubt(std::string_view topic) {
   note_missing(*chain);
 }
 
+// Nothing of such a stamp is proven, so it says only whether to ask, not from where.
+void Inbox::refused(const Stamp& stamp) {
+  if (total_chain(stamp.topic) != nullptr) return doubt(stamp.topic);
+  if (since_ && stamp.mark > *since_) resume(stamp.topic, std::max(*since_, forgotten_));
+}
+
 bool Inbox::has(std::string_view topic, Mark mark) const {
   const Chain* const chain = total_chain(topic);
   return chain != nullptr && (mark <= chain->done || chain->held.contains(mark));

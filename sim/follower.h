@@ -40,7 +40,7 @@ class Follower final : private order::Inbox::Reader {
     const auto stamp = decode_stamp(event.stamp);
     if (!stamp) return;
     // It may have the token of a key that is gone.
-    if (!keys_->check(*stamp, event.name, event.payload)) return inbox_->doubt(stamp->topic);
+    if (!keys_->check(*stamp, event.name, event.payload)) return inbox_->refused(*stamp);
     inbox_->take(
         now, clock,
         {.raw_stamp = event.stamp, .stamp = *stamp, .name = event.name, .payload = event.payload});

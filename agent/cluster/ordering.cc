@@ -129,7 +129,7 @@ bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
   const bool total = stamp.order == Order::total;
   const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);
   if (proven || (!total && !only_verified(stamp.topic))) return true;
-  if (total) inbox_.doubt(stamp.topic);
+  if (total) inbox_.refused(stamp);
   parts_.log.refused("order-token")
       .warn("agent: event {} of topic {} was dropped: {}", go_quote(event.name),
             go_quote(stamp.topic), total ? "its token is wrong" : "no sequencer has ordered it");

@@ -355,6 +355,21 @@ TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
   EXPECT_LE(small.topics().size(), 4u);
 }
 
+// Its token was made with a key that is gone by the time it comes.
+TEST_F(Reading, AsksForATopicsFirstEventThatWasRefused) {
+  const Mark joined = clock;
+  inbox.joined(joined);
+  pass(60s);
+  inbox.refused({.order = Order::total, .topic = "old", .mark = Mark{to_number(joined) - 1}});
+  EXPECT_TRUE(inbox.missing().empty());
+  inbox.refused({.order = Order::total, .topic = "bill", .mark = clock});
+  ASSERT_EQ(inbox.missing().size(), 1u);
+  EXPECT_EQ(inbox.missing()[0].after, joined);
+  take(to_number(clock), 0);
+  EXPECT_EQ(told, Told{text(to_number(clock))});
+  EXPECT_TRUE(inbox.missing().empty());
+}
+
 // The first event of its sender, in causal order.
 Stamp causal_by(std::string_view sender, Mark mark, std::vector<Dependency> seen = {}) {
   Stamp stamp{.order = Order::causal, .topic = "t", .sender = sender, .mark = mark, .first = mark};
