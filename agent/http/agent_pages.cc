@@ -58,7 +58,7 @@ void AgentPages::add_to(HttpRoutes& routes) {
   add("/v1/agent", "who this agent is: name, addresses, version, tags", &AgentPages::agent);
   routes.add({.method = "GET",
               .path = "/v1/stats",
-              .sentence = "what `starling top -format json` prints",
+              .sentence = "what `starling top -count 1 -format json` prints",
               .handler = [this](const HttpRequest&, const HttpDone& done) {
                 stats([done](const std::string& json) { done({.body = json + "\n"}); });
               }});
