@@ -57,8 +57,10 @@ lab_model_test = executable('lab_model_test',
 test('lab_model', lab_model_test, timeout: 120)
 
 # A fixed campaign: every kind of fault and behaviour must have been seen in it.
-test('sim_smoke', starling_sim, args: ['--seeds', '80', '--first', '1', '--quiet', '--demand-all'],
-  timeout: 300)
+# scripts/test runs it whole without sanitizers, and its beginning with them.
+whole = get_option('b_sanitize') == 'none'
+test('sim_smoke', starling_sim, timeout: 300,
+  args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
 # The same with nodes of several lanes.
-test('sim_smoke_lanes', starling_sim, args: ['--seeds', '25', '--first', '101', '--quiet', '--lanes', '3'],
-  timeout: 300)
+test('sim_smoke_lanes', starling_sim, timeout: 300,
+  args: ['--first', '101', '--quiet', '--lanes', '3', '--seeds', whole ? '25' : '10'])
