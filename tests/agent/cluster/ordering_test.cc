@@ -97,22 +97,16 @@ TEST(Ordering, ATopicThatWantsProofTakesNothingElse) {
   EXPECT_EQ(f.ordered[0].place->topic, "db");
 }
 
-// The first event of a topic that comes names one that was sent at `before`. Whether the agent then
-// asks the sequencer for that, instead of beginning with what has come.
-bool misses(OrderingFixture& f, Mark before, Mark mark) {
+// The first event of a topic comes with a wrong token. Whether the agent asks the sequencer for it,
+// as it does for what was sent since it joined.
+bool misses(OrderingFixture& f, Mark mark) {
   std::array<std::byte, stamp_bytes_max> room;
   Writer out(room);
-  encode_stamp({.order = Order::total,
-                .topic = "bill",
-                .sender = "b",
-                .mark = mark,
-                .before = before,
-                .submitted = mark},
-               out);
+  encode_stamp(
+      {.order = Order::total, .topic = "bill", .sender = "b", .mark = mark, .submitted = mark},
+      out);
   EXPECT_TRUE(f.commons.take(events::User{.name = "charge", .stamp = out.written()}));
-  EXPECT_TRUE(
-      f.run_until([&] { return !f.ordered.empty() || !f.commons.ordering().missing().empty(); }));
-  return f.ordered.empty();
+  return !f.commons.ordering().missing().empty();
 }
 
 // A moment of the wall clock, with others before and after it.
@@ -129,7 +123,7 @@ TEST(Ordering, WantsWhatWasSentSinceItFirstHadCompany) {
   const Mark sent = a_moment_between();
   f.commons.on_member({.status = MemberStatus::failed, .name = "b"});
   f.commons.on_member({.status = MemberStatus::alive, .name = "b"});
-  EXPECT_TRUE(misses(f, sent, wall_clock()));
+  EXPECT_TRUE(misses(f, sent));
 }
 
 TEST(Ordering, ItsOwnGuestsAreNoCompany) {
@@ -145,8 +139,7 @@ TEST(Ordering, ItsOwnGuestsAreNoCompany) {
   ASSERT_TRUE(f.run_until([&] { return seen; }));
   const Mark sent = a_moment_between();
   f.commons.on_member({.status = MemberStatus::alive, .name = "b"});
-  // Marked a little ahead, so that a pause of this test does not look like a slow clock.
-  EXPECT_FALSE(misses(f, sent, Mark{to_number(wall_clock()) + 5'000'000}));
+  EXPECT_FALSE(misses(f, sent));
 }
 
 TEST(Ordering, TheTopicOfASender) {

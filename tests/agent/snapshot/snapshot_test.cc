@@ -312,7 +312,9 @@ TEST(Snapshot, ForgetsTheQuietestOfTooManyTopics) {
   }
   EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.size() == snapshot_topics_max; }));
   f.snapshot->on_ordered("old-1", 5'000);
+  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics["old-1"] == 5'000; }));
   f.snapshot->on_ordered("new", 5'001);
+  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.contains("new"); }));
   f.close();
   TopicPlaces kept = f.recovered().topics;
   EXPECT_EQ(kept.size(), snapshot_topics_max);
