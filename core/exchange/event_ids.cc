@@ -65,11 +65,6 @@ void send_ids(Node& node, const Endpoint& to, std::span<const EventId> ids) {
   }
 }
 
-// Answers leave some packets to the timers.
-bool may_answer(const Node& node) {
-  return node.out.packets_left() > node.out.packets_reserved();
-}
-
 void note_list_sent(Node& node, Instant now, const Endpoint& peer) {
   EventLists& lists = node.event_lists;
   lists.sent[lists.sent_next++ % lists.sent.size()] = {peer, now + node.options.swim.probe_timeout};

@@ -157,7 +157,7 @@ bool send_gossip(Node& node, Slot to, Bytes from_another_lane) {
 bool Bundles::add(Bytes message) {
   const std::size_t bytes = builder_.size() + message.size() + 2 * compound_part_overhead_bytes;
   if (bytes > packet_room(node_) || builder_.parts() == compound_parts_max) send();
-  return node_.out.packets_left() > node_.out.packets_reserved() && builder_.add(message);
+  return may_answer(node_) && builder_.add(message);
 }
 
 void Bundles::send() {

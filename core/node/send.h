@@ -41,6 +41,11 @@ void send_message(Node& node, const Endpoint& to, const Message& message,
 // A Serf message, its type byte first, straight to a member, outside gossip.
 void send_user_message(Node& node, const Endpoint& to, Bytes message);
 
+// Answers leave some packets to the timers.
+inline bool may_answer(const Node& node) {
+  return node.out.packets_left() > node.out.packets_reserved();
+}
+
 // Messages for one peer in as few datagrams as hold them. Has node.packet_scratch until send().
 class Bundles {
  public:
