@@ -42,7 +42,7 @@ Repeats repeats_at(std::string_view text) {
 std::size_t work_of(std::string_view text) {
   constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
   // Repetitions that may be left out cost their square, and RE2 joins those that stand side by
-  // side: 8,000 were measured at 369 ms.
+  // side.
   constexpr std::size_t optional_pairs_per_work = 150;
   std::size_t optional = 0;
   const bool folds = may_fold(text);

@@ -90,7 +90,7 @@ class Ordering : private order::Inbox::Reader {
   // `chain`: the order under which the outbox keeps its chain.
   void send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
             Backend::PublishDone done);
-  // Of a causal event that could not name all that was seen.
+  // Logs it if this causal stamp could not name all that was seen.
   void warn_of_clocks(const Stamp& stamp) const;
   bool acceptable(const Stamp& stamp, const events::User& event);
 

@@ -214,7 +214,7 @@ void Snapshot::on_report(const SnapshotReport& report) {
     case SnapshotReport::Kind::not_written:
       log_.err("serf: Failed to compact snapshot: {}", report.error);
       end_compaction();
-      incomplete_ = true;  // as it may have been before
+      incomplete_ = true;  // so that it is tried again
       last_failure_ = EventLoop::now();
       return;
   }

@@ -42,7 +42,7 @@ Duration probe_cost(std::uint32_t members, bool encrypted, Duration rehearsed) {
   // Above some ten thousand members the rows no longer fit into the caches.
   const Duration plain = std::chrono::microseconds(members > 50'000 ? 12 : 10);
   const Duration fast = encrypted ? plain + std::chrono::microseconds(4) : plain;
-  // Those of a rehearsal do, and it has no tables to fill meanwhile.
+  // Twice a rehearsal's: its rows fit into the caches, and it has no tables to fill meanwhile.
   return std::max<Duration>(fast, std::chrono::ceil<std::chrono::microseconds>(2 * rehearsed));
 }
 

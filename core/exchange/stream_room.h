@@ -30,7 +30,8 @@ Session* in_the_way_of_frame(Node& node, Instant now, const Session& session, st
 // Whether one of the few images of our state is free for this session. The last one is for a source
 // that has none: who asks and does not read cannot hold them all.
 bool has_image_for(Node& node, const Session& session);
-// When a session that waits for one asks again.
+// When a session that waits for one asks again: after 5 ms with the usual time-out, and no later
+// than it is due.
 Instant next_try_for_image(const Node& node, Instant now, const Session& session);
 // Some bytes came. Those that drip are as good as none.
 void note_heard(Session& session, Instant now, Bytes bytes);

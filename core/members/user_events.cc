@@ -58,7 +58,7 @@ bool apply_user_event(Node& node, Instant now, const UserEvent& event, EventSour
     case EventBuffer::Verdict::duplicate:
       ++node.counters.user_events_duplicate;
       return false;
-    case EventBuffer::Verdict::before_minimum:  // of before we joined, which is no news
+    case EventBuffer::Verdict::before_minimum:  // sent before we joined: not worth a warning
       ++node.counters.user_events_old;
       return false;
     case EventBuffer::Verdict::too_old:
