@@ -3,38 +3,28 @@ order_rules_lib = static_library('starling_order_rules', 'order_checker.cc', 'or
   include_directories: root, dependencies: [dependency('nlohmann_json')])
 order_rules = declare_dependency(link_with: order_rules_lib, include_directories: root)
 
-sim_sources = files(
+# A simulated cluster and the lab's models: the part that the agent has, too.
+world_sources = files(
   'bounds.cc',
-  'campaign.cc',
-  'chaos.cc',
   'checkers.cc',
-  'command_line.cc',
   'convergence.cc',
-  'faults.cc',
   'forger.cc',
   'guests.cc',
   'host.cc',
   'key_rotation.cc',
   'links.cc',
-  'map_talk.cc',
   'network.cc',
-  'ordered_talk.cc',
   'owner_checker.cc',
-  'owner_post.cc',
   'probe.cc',
   'process.cc',
   'query_checker.cc',
-  'questions.cc',
   'report.cc',
   'serf_checker.cc',
-  'stalls.cc',
   'streams.cc',
   'summary.cc',
   'swim_checker.cc',
-  'total_talk.cc',
   'trace.cc',
   'violation.cc',
-  'weak_links.cc',
   'world.cc',
   'lab/engines.cc',
   'lab/experiment.cc',
@@ -43,10 +33,28 @@ sim_sources = files(
   'lab/theory.cc',
   'lab/wire_sizes.cc',
 )
-sim_lib = static_library('starling_sim_parts', sim_sources, include_directories: root,
-  dependencies: [core, order, order_rules], override_options: simulated_options)
-sim = declare_dependency(link_with: sim_lib, include_directories: root,
-  dependencies: [core, order, order_rules])
+world_lib = static_library('starling_world', world_sources, include_directories: root,
+  dependencies: [core], override_options: simulated_options)
+sim_world = declare_dependency(link_with: world_lib, include_directories: root, dependencies: [core])
+
+# What campaigns and studies do to it.
+campaign_sources = files(
+  'campaign.cc',
+  'chaos.cc',
+  'command_line.cc',
+  'faults.cc',
+  'map_talk.cc',
+  'ordered_talk.cc',
+  'owner_post.cc',
+  'questions.cc',
+  'stalls.cc',
+  'total_talk.cc',
+  'weak_links.cc',
+)
+campaigns_lib = static_library('starling_campaigns', campaign_sources, include_directories: root,
+  dependencies: [sim_world, order, order_rules], override_options: simulated_options)
+sim = declare_dependency(link_with: campaigns_lib, include_directories: root,
+  dependencies: [sim_world, order, order_rules])
 
 # Not a part of starling itself: the program behind scripts/sim.
 starling_sim = executable('starling_sim', 'main.cc', dependencies: [sim])

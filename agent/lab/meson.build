@@ -7,6 +7,6 @@ lab_sources = files(
   'table.cc',
 )
 lab_lib = static_library('starling_lab', lab_sources, include_directories: root,
-  dependencies: [agent, sim])
+  dependencies: [agent, sim_world])
 lab = declare_dependency(link_with: lab_lib, include_directories: root,
-  dependencies: [agent, sim])
+  dependencies: [agent, sim_world])

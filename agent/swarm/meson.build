@@ -20,6 +20,6 @@ swarm_sources = files(
   'watch.cc',
 )
 swarm_lib = static_library('starling_swarm', swarm_sources, include_directories: root,
-  dependencies: [agent, sim])
+  dependencies: [agent, sim_world])
 swarm = declare_dependency(link_with: swarm_lib, include_directories: root,
-  dependencies: [agent, sim])
+  dependencies: [agent, sim_world])
