@@ -41,6 +41,7 @@ agent_sources = files(
   'cluster/reunion.cc',
   'cluster/sequencers.cc',
   'cluster/total_order.cc',
+  'cluster/total_order_missing.cc',
   'config/changes.cc',
   'config/config.cc',
   'config/door.cc',

@@ -74,7 +74,8 @@ class Inbox {
   Inbox& operator=(const Inbox&) = delete;
 
   // The member has joined a cluster, or begun one, at `clock`: microseconds since 1970. Before the
-  // first call it owes its users nothing.
+  // first call it owes its users nothing. That the clock is set is noticed from the first turn()
+  // on.
   void joined(Mark clock) { since_ = clock; }
 
   // Delivers it, and what waited for it, or holds it.
@@ -91,6 +92,8 @@ class Inbox {
   struct Missing {
     std::string topic;
     Mark after{};  // delivered up to here
+    // Of a topic that was only heard of: when we joined. The sequencer is to say where it begins.
+    std::optional<Instant> since = {};
   };
   // What the sequencer is to be asked for.
   std::vector<Missing> missing() const;
@@ -100,8 +103,12 @@ class Inbox {
   void ends(std::string_view topic, Mark last);
   // Something of a known topic may have passed this member by: the sequencer is to be asked.
   void doubt(std::string_view topic);
-  // The same for an event that has come and could not be used, which may be the topic's first.
-  void refused(const Stamp& stamp);
+  // There is said to be such an event: another member has it, or it has come with a wrong token. It
+  // may be the topic's first. The sequencer is to be asked, unless it has come or is older than we.
+  void heard_of(Instant now, Mark clock, std::string_view topic, Mark mark);
+  // The sequencer's answer for a topic that was only heard of: what comes after this mark was sent
+  // since we joined. `last` 0: there is no such topic. Means nothing for other topics.
+  void begins(std::string_view topic, Mark after, Mark last);
   // Nobody wants to wait any longer for what the first event that is held needs.
   void skip(std::string_view topic);
   // Whether this event has come, delivered or not.
@@ -166,6 +173,7 @@ class Inbox {
     std::string sender;
     Mark done{};    // delivered up to here
     Mark seen{};    // the greatest that came
+    Mark begun{};   // where `done` was put for a topic that we had only heard of: no event's mark
     Mark silent{};  // up to here what was missing was not announced: it was sent before us, maybe
     // When we joined, by the clock of who marks the events, or earlier. 0: not known.
     Mark joined{};
@@ -238,7 +246,7 @@ class Inbox {
   std::unordered_map<ChainId, Chain> chains_;
   std::map<std::string, Topic, std::less<>> topics_;
   std::unordered_map<std::uint32_t, Topic*> topic_numbers_;
-  std::set<std::string> missing_;                               // topics in total order
+  std::set<std::string> missing_;  // topics in total order; without a chain: only heard of
   std::unordered_map<ChainId, std::set<ChainId>> waiting_for_;  // chains, by what they need
   std::set<Due> dues_;
   std::set<TimeDue> time_dues_;

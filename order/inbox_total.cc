@@ -20,6 +20,10 @@ std::vector<Inbox::Missing> Inbox::missing() const {
   for (const std::string& topic : missing_) {
     if (const Chain* const chain = total_chain(topic)) {
       all.push_back({.topic = topic, .after = chain->done});
+    } else {
+      const auto age = static_cast<std::int64_t>(to_number(clock_) - to_number(*since_));
+      all.push_back(
+          {.topic = topic, .after = forgotten_, .since = now_ - std::chrono::microseconds(age)});
     }
   }
   return all;
@@ -67,10 +71,23 @@ void Inbox::doubt(std::string_view topic) {
   note_missing(*chain);
 }
 
-// Nothing of such a stamp is proven, so it says only whether to ask, not from where.
-void Inbox::refused(const Stamp& stamp) {
-  if (total_chain(stamp.topic) != nullptr) return doubt(stamp.topic);
-  if (since_ && stamp.mark > *since_) resume(stamp.topic, std::max(*since_, forgotten_));
+// Nothing of it is proven and our clock may be wrong, so it says only whether to ask, not from
+// where.
+void Inbox::heard_of(Instant now, Mark clock, std::string_view topic, Mark mark) {
+  constexpr std::size_t missing_max = 1'024;
+  set_clock(now, clock);
+  if (has(topic, mark)) return;
+  if (total_chain(topic) != nullptr) return doubt(topic);
+  if (since_ && mark > std::max(*since_, forgotten_) && missing_.size() < missing_max) {
+    missing_.emplace(topic);
+  }
+}
+
+void Inbox::begins(std::string_view topic, Mark after, Mark last) {
+  if (total_chain(topic) != nullptr || missing_.erase(std::string(topic)) == 0) return;
+  if (last == Mark{} || after == Mark{}) return;
+  resume(topic, after);
+  total_chain(topic)->begun = after;
 }
 
 bool Inbox::has(std::string_view topic, Mark mark) const {
@@ -102,7 +119,7 @@ std::vector<std::pair<std::string, Mark>> Inbox::heads() const {
     const Chain* const chain = total_chain(name);
     if (chain == nullptr) continue;
     const Mark last = chain->held.empty() ? chain->done : chain->held.rbegin()->first;
-    if (last != Mark{}) all.emplace_back(name, std::max(last, chain->done));
+    if (last != chain->begun) all.emplace_back(name, std::max(last, chain->done));
   }
   return all;
 }

@@ -1,5 +1,6 @@
 # Order and shared data, made by the owners of engines on top of gossip.
 order_sources = files(
+  'anti_entropy.cc',
   'archive.cc',
   'early.cc',
   'inbox.cc',

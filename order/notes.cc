@@ -101,6 +101,8 @@ After read_after(Reader& in) {
   note.topic = take_topic(in);
   in.set_field("mark");
   note.mark = Mark{in.u64()};
+  in.set_field("age");
+  note.age = in.u64();
   return note;
 }
 
@@ -329,8 +331,9 @@ void put_after(const After& note, Writer& out) {
   put_kind(NoteKind::after, out);
   put_short(note.topic, out);
   out.u64(to_number(note.mark));
+  out.u64(note.age);
   // As long as an answer without events, which proves the address of whoever asks again.
-  for (int i = 0; i < 2; ++i) out.u64(0);
+  out.u64(0);
 }
 
 void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string, Mark>> positions,
@@ -339,9 +342,13 @@ void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string,
   for (const TopicHead& head : wanted.heads) known[head.topic] = head.last;
   std::vector<TopicHead> heads;
   for (const auto& [topic, last] : positions) {
-    if (last > known[topic]) heads.push_back({.topic = topic, .last = last});
+    const auto named = known.find(topic);
+    if (last > (named == known.end() ? Mark{} : named->second))
+      heads.push_back({.topic = topic, .last = last});
   }
-  std::ranges::sort(heads, std::greater(), &TopicHead::last);
+  std::ranges::sort(heads, std::greater(), [&](const TopicHead& head) {
+    return std::pair(known.contains(head.topic), head.last);
+  });
   begin_heads(NoteKind::heads, out);
   for (const TopicHead& head : heads) {
     if (!put(head, out)) return;

@@ -147,6 +147,10 @@ struct Refused {
 struct After {
   std::string_view topic;
   Mark mark{};
+  // Microseconds since the asker has joined, if it has only heard of the topic and its clock may be
+  // wrong. Then the answer has no events: its `after` and `until` say where the topic begins for
+  // it.
+  std::uint64_t age = 0;
 };
 // The answer. It can take several notes, each of which makes sense alone.
 struct Events {
@@ -158,7 +162,8 @@ struct Events {
   Items<StampedEvent> events;
 };
 
-// From a new sequencer, with how far it knows the topics: who has come further?
+// With how far the asker knows the topics: who has come further? From a new sequencer, and now and
+// then from every member (order/anti_entropy.h).
 struct HeadsWanted {
   Items<TopicHead> heads;
 };
@@ -204,7 +209,7 @@ bool put(const Item& item, Writer& out) {
   return false;
 }
 // The answer to `wanted` of a member that has come so far in its topics (Inbox::positions): where
-// it knows more, the newest first, as many as fit.
+// it knows more, as many as fit: the topics that were named first, and of each kind the newest.
 void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string, Mark>> positions,
                Writer& out);
 // Makes a question as long as its answer may be.

@@ -36,6 +36,15 @@ class Questions {
     }
   }
 
+  static After question(Instant now, const Inbox::Missing& lack) {
+    After after{.topic = lack.topic, .mark = lack.after};
+    if (lack.since) {
+      const std::int64_t age = (now - *lack.since) / std::chrono::microseconds(1);
+      after.age = static_cast<std::uint64_t>(std::max<std::int64_t>(age, 1));
+    }
+    return after;
+  }
+
   // An answer to nothing is to be ignored.
   bool is_open(std::string_view topic) const { return open_.contains(topic); }
   // Up to where an answer says that what it leaves out is lost; 0: it does not. It can take several
@@ -43,6 +52,24 @@ class Questions {
   static Mark lost_until(const Events& answer, const std::vector<Inbox::Missing>& missing) {
     const auto lack = std::ranges::find(missing, answer.topic, &Inbox::Missing::topic);
     return lack != missing.end() && answer.after <= lack->after ? answer.until : Mark{};
+  }
+  // Whether the rest of an answer counts, after its events were given to the inbox. One that has
+  // not come, by `has(topic, mark)`, had the token of a key that is gone by now, or found no room.
+  // It is not lost, unless the answers of half a minute were all so: then this member has the wrong
+  // keys.
+  template <class Has>
+  bool counts(Instant now, const Events& answer, Has&& has) {
+    const auto question = open_.find(answer.topic);
+    if (question == open_.end()) return true;  // its events were all that was missing
+    Instant& refused = question->second.refused;
+    for (const StampedEvent& event : answer.events) {
+      const auto stamp = decode_stamp(event.stamp);
+      if (stamp && has(answer.topic, stamp->mark)) continue;
+      refused = std::min(refused, now);
+      return now - refused >= refusing_max;
+    }
+    refused = Instant::max();
+    return true;
   }
   // Its events were taken. If there are more, whoever answers has the time.
   void answered(Instant now, const Events& answer) {
@@ -60,11 +87,13 @@ class Questions {
  private:
   static constexpr Duration first_wait = std::chrono::milliseconds(100);
   static constexpr Duration longest_wait = std::chrono::seconds(3);
+  static constexpr Duration refusing_max = std::chrono::seconds(30);
   struct Question {
     explicit Question(Instant at) : next(at) {}
     Instant next;
     Duration wait = first_wait;
     std::uint32_t attempts = 0;
+    Instant refused = Instant::max();  // since then no answer could be used
   };
   std::map<std::string, Question, std::less<>> open_;  // by topic
 };

@@ -144,7 +144,8 @@ bool Sequencer::on_note(Instant now, const Asker& asker, Bytes note) {
   } else if (const auto* const after = std::get_if<After>(&*read)) {
     answer_after(now, asker, *after, note.size());
   } else if (const auto* const heads = std::get_if<Heads>(&*read)) {
-    take_heads(asker, *heads);
+    // Later ones answer what this member has asked for itself (order/anti_entropy.h).
+    if (now <= heads_awaited_until_) take_heads(asker, *heads);
   } else {
     return false;
   }
@@ -340,7 +341,7 @@ void Sequencer::refuse_all(std::deque<Received>& all) {
 
 void Sequencer::answer_after(Instant now, const Asker& asker, const After& question,
                              std::size_t came) {
-  note_reached(question.topic, question.mark);
+  if (question.age == 0) note_reached(question.topic, question.mark);
   if (!serves(question.topic) || state_ != State::serving) {
     refuse(asker, came,
            {.topic = question.topic,
@@ -351,6 +352,7 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
   static const Archive::Topic nothing{};
   const Archive::Topic* const known = archive_.topic(question.topic);
   const Archive::Topic& topic = known == nullptr ? nothing : *known;
+  if (question.age != 0) return tell_beginning(now, asker, question, topic.last);
   auto next = std::ranges::upper_bound(topic.events, question.mark, {}, &MarkedEvent::mark);
   const std::size_t room_wanted = asker.proven ? note_bytes_max : std::min(came, note_bytes_max);
   Events events{.topic = question.topic, .after = question.mark, .last = topic.last};
@@ -382,10 +384,30 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
   }
 }
 
+// Marks are times by our clock. The answer is no longer than any question.
+void Sequencer::tell_beginning(Instant now, const Asker& asker, const After& question, Mark last) {
+  const auto since_turn = std::max<std::int64_t>((now - turned_) / std::chrono::microseconds(1), 0);
+  const std::uint64_t clock = to_number(clock_) + static_cast<std::uint64_t>(since_turn);
+  const Mark begin = std::max(question.mark, Mark{clock - std::min(clock, question.age)});
+  NoteBytes room;
+  Writer out(room);
+  begin_events({.topic = question.topic, .after = begin, .until = begin, .last = last}, out);
+  post_->answer(asker, out.written());
+}
+
+std::vector<std::pair<std::string, Mark>> Sequencer::with_journal(
+    std::vector<std::pair<std::string, Mark>> heads) const {
+  if (state_ != State::serving) return heads;
+  std::map<std::string, Mark> all(heads.begin(), heads.end());
+  for (const auto& [name, topic] : archive_.topics()) all[name] = std::max(all[name], topic.last);
+  return {all.begin(), all.end()};
+}
+
 // ---- time ---------------------------------------------------------------------------------------
 
 void Sequencer::turn(Instant now, Mark clock) {
   clock_ = clock;
+  turned_ = now;
   if (started_ == Mark{}) started_ = clock;
   if (const auto appended = std::exchange(appended_, std::nullopt)) finish_batch(now, *appended);
   if (std::exchange(news_of_waiting_, false) && state_ == State::waiting) {

@@ -86,6 +86,10 @@ class Sequencer final : private Journal::User {
   // Instant::max(): nothing waits for the time.
   Instant next_due() const;
 
+  // `heads` of this member (Inbox::heads), raised to what the journal has while it is ours.
+  std::vector<std::pair<std::string, Mark>> with_journal(
+      std::vector<std::pair<std::string, Mark>> heads) const;
+
   State state() const { return state_; }
   const Archive& archive() const { return archive_; }
 
@@ -132,6 +136,7 @@ class Sequencer final : private Journal::User {
   std::size_t refuse(const Asker& asker, std::size_t came, const Refused& refused);
   void refuse_all(std::deque<Received>& all);
   void answer_after(Instant now, const Asker& asker, const After& after, std::size_t came);
+  void tell_beginning(Instant now, const Asker& asker, const After& question, Mark last);
   void check_spread(Instant now);
 
   Options options_;
@@ -158,7 +163,7 @@ class Sequencer final : private Journal::User {
   std::vector<std::byte> room_;  // in which batches are written
 
   bool levelled_ = false;
-  Instant levelling_ends_{}, ask_next_{};
+  Instant levelling_ends_{}, ask_next_{}, heads_awaited_until_{};
   std::vector<Endpoint> levelled_by_;
   struct Rival {
     std::string name;
@@ -174,6 +179,7 @@ class Sequencer final : private Journal::User {
   std::deque<Check> checks_;  // by due
   TokenBucket answers_;       // to `after`
   Mark clock_{}, started_{};
+  Instant turned_{};  // when the clock showed that
 };
 
 std::string_view to_text(Sequencer::State state);

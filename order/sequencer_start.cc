@@ -11,6 +11,7 @@ namespace starling::order {
 namespace {
 
 constexpr Duration ask_again = std::chrono::milliseconds(200);
+constexpr Duration heads_answer_time = std::chrono::seconds(5);
 // How long a rival may go on before it has learnt of us.
 constexpr Duration rival_time = std::chrono::seconds(3);
 // What the last writer marked in its last seconds may never have been gossiped.
@@ -67,6 +68,7 @@ void Sequencer::ask_rival(Instant now) {
   begin_heads(NoteKind::heads_wanted, out);
   pad_to(note_bytes_max, out);
   post_->send(rival_.name, out.written());
+  heads_awaited_until_ = now + heads_answer_time;
   rival_.ask_next = now + ask_again < rival_.ask_until ? now + ask_again : Instant::max();
 }
 
@@ -90,6 +92,7 @@ void Sequencer::ask_for_heads(Instant now) {
     post_->send_to_anybody(out.written());
   }
   ask_next_ = now + ask_again;
+  heads_awaited_until_ = now + heads_answer_time;
 }
 
 void Sequencer::take_heads(const Asker& asker, const Heads& heads) {

@@ -48,7 +48,8 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
         sequencer_name_(name_of(talk.starlings_[0])),
         post_(world_, node, [this] { turn(); }),
         outbox_(name_of(node), static_cast<std::uint16_t>(world_.life(node))),
-        publisher_({.self = name_of(node)}, post_, *this) {
+        publisher_({.self = name_of(node)}, post_, *this),
+        anti_entropy_(post_, talk.random_.next()) {
     if (!resumes) talk_.checker_.lives(name_of(node), UINT64_MAX);  // it is owed nothing yet
     follower_.start(clock());
     if (node == talk.starlings_[0]) opens_ = world_.now() + sequencer_lonely_time;
@@ -92,14 +93,18 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
                           std::holds_alternative<order::Submission>(*decoded);
     if (!question && !note.proven) return;
     rekey();
+    if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
+      follower_.take(world_.now(), clock(), *heads, spread_time());
+    }
     if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
       const std::size_t before = talk_.checker_.deliveries();
       follower_.take(world_.now(), clock(), *events);
       if (talk_.checker_.deliveries() > before) world_.report().add(Count::total_fetched);
     } else if (wanted != nullptr) {
       std::array<std::byte, note_bytes_max> room;
-      Writer out(room);
-      order::put_heads(*wanted, follower_.inbox().heads(), out);
+      Writer out(MutableBytes(room).first(note.proven ? room.size() : note.content.size()));
+      const auto heads = follower_.inbox().heads();
+      order::put_heads(*wanted, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
       post_.answer(asker_of(note), out.written());
     } else if (!publisher_.on_note(world_.now(), note.content) && sequencer_) {
       sequencer_->on_note(world_.now(), asker_of(note), note.content);
@@ -147,8 +152,10 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
       order::pad_to(note_bytes_max, out);
       post_.send(sequencer_of(after.topic, attempt), out.written());
     });
-    post_.wake_at(std::min({publisher_.next_due(), follower_.next_due(), opens_, appended_,
-                            sequencer_ ? sequencer_->next_due() : Instant::max()}));
+    anti_entropy_.turn(now, [&] { return follower_.inbox().heads(); });
+    post_.wake_at(
+        std::min({publisher_.next_due(), follower_.next_due(), anti_entropy_.next_due(), opens_,
+                  appended_, sequencer_ ? sequencer_->next_due() : Instant::max()}));
   }
 
   void open_journal() {
@@ -212,6 +219,7 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
   OwnerPost post_;
   order::Outbox outbox_;
   order::Publisher publisher_;
+  order::AntiEntropy anti_entropy_;
   std::optional<std::uint64_t> key_changes_;
   bool in_company_ = false;
   bool sees_sequencer_ = false;

@@ -24,6 +24,8 @@ class TotalTalk {
   TotalTalk(const TotalTalk&) = delete;
   TotalTalk& operator=(const TotalTalk&) = delete;
 
+  // There has to be a starling.
+  NodeId sequencer() const { return starlings_.at(0); }
   // A dozen events or so, from now on for so long.
   void talk_for(Duration length);
   // Runs the world until all have what they are owed, has one more event marked, and judges. Once.

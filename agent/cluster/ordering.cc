@@ -41,6 +41,7 @@ Ordering::~Ordering() {
 }
 
 void Ordering::joined() {
+  inbox_.turn(EventLoop::now(), wall_clock());  // so that it notices when the clock is set
   inbox_.joined(wall_clock());
 }
 
@@ -112,6 +113,10 @@ void Ordering::send(const Stamp& stamp, Order chain, const PublishRequest& reque
   });
 }
 
+void Ordering::heard_of(std::string_view topic, Mark mark) {
+  inbox_.heard_of(EventLoop::now(), wall_clock(), topic, mark);
+}
+
 void Ordering::caught_up(std::string_view topic, Mark until, Mark last) {
   inbox_.lost(topic, until);
   inbox_.ends(topic, last);
@@ -129,7 +134,7 @@ bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
   const bool total = stamp.order == Order::total;
   const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);
   if (proven || (!total && !only_verified(stamp.topic))) return true;
-  if (total) inbox_.refused(stamp);
+  if (total) heard_of(stamp.topic, stamp.mark);
   parts_.log.refused("order-token")
       .warn("agent: event {} of topic {} was dropped: {}", go_quote(event.name),
             go_quote(stamp.topic), total ? "its token is wrong" : "no sequencer has ordered it");

@@ -48,6 +48,8 @@ class Sequencers {
   };
   Change learn(const events::Member& member, Instant now);
 
+  // Whether the cluster has none, not even one that has failed.
+  bool empty() const { return all_.empty(); }
   // Whether nobody has the topic rather than those with this list.
   bool may_order(const std::vector<std::string>& topics, std::string_view topic, Instant now) const;
   // One of those that have the topic and live; with each attempt another. Empty: there is none.

@@ -23,10 +23,6 @@ constexpr Duration return_time = Sequencers::tag_time;
 // Who has begun alone asks so often, return_time apart, who had the topics before: whoever it meets
 // first may know nobody either.
 constexpr int asks_alone = 6;
-// When a topic is asked about, the next doubt about it waits so long.
-constexpr Duration doubt_time = std::chrono::seconds(1);
-// Questions that a sequencer gets when it comes back, from all members together.
-constexpr double doubts_a_second = 2'000;
 constexpr Duration longest_timeout = std::chrono::hours(1);
 
 std::unique_ptr<order::Store> store_for(const Config& config, std::uint64_t seed) {
@@ -75,6 +71,7 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
       publisher_({.self = parts_.config.node_name}, parts_.notes, *this),
       early_({.self = parts_.config.node_name}, parts_.notes, *this, EventLoop::now()),
       hearsay_(parts_.config.sequencer, parts_.notes, sequencers_),
+      anti_entropy_(parts_.notes, parts_.seed + 2),
       rng_(parts_.seed + 1) {
   parts_.notes.read({NoteKind::submit, NoteKind::accepted, NoteKind::refused, NoteKind::after,
                      NoteKind::events, NoteKind::heads_wanted, NoteKind::heads, NoteKind::early,
@@ -269,7 +266,8 @@ void TotalOrder::on_company() {
 void TotalOrder::on_member(const events::Member& member, std::size_t living) {
   const bool ourselves = member.name == parts_.config.node_name;
   const Sequencers::Change change = sequencers_.learn(member, EventLoop::now());
-  if (change.came) doubt_topics_of(member.name, living);
+  living_ = living;
+  if (change.came) doubt_topics_of(member.name);
   if (!ourselves && !parts_.config.sequencer.empty()) {
     if (change.came) warn_of_overlap(member.name);
     if (change.is_one) compete();
@@ -293,20 +291,6 @@ void TotalOrder::warn_of_overlap(std::string_view name) {
           "agent: {} orders some of the topics of {}, by another list. Lists of sequencers have to "
           "be equal, or name nothing in common: the two do not replace each other",
           name, parts_.config.sequencer);
-}
-
-// It is new here, or we were cut off from it, and it has ordered events meanwhile. All members ask,
-// so that it takes a while.
-void TotalOrder::doubt_topics_of(std::string_view name, std::size_t living) {
-  std::vector<std::string> topics;
-  for (auto& [topic, last] : parts_.ordering.positions()) {
-    if (sequencers_.has(name, topic, EventLoop::now())) topics.push_back(topic);
-  }
-  const double seconds = static_cast<double>(living * topics.size()) / doubts_a_second;
-  for (std::string& topic : topics) {
-    const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
-    doubts_.emplace(EventLoop::now() + later, Doubt{std::move(topic), std::string(name)});
-  }
 }
 
 // There are two: the one that has begun later goes.
@@ -334,53 +318,6 @@ void TotalOrder::on_void(const order::Early::Event& event) {
   parts_.ordering.tell_early(early_event(HandlerEvent::Kind::voided, event));
 }
 
-// ---- what is missing here -----------------------------------------------------------------------
-
-void TotalOrder::ask_for_missing(Instant now) {
-  const auto ask = [this](const order::Inbox::Missing& lack, std::uint32_t attempt) {
-    std::array<std::byte, note_bytes_max> room;
-    Writer out(room);
-    order::put_after({.topic = lack.topic, .mark = lack.after}, out);
-    order::pad_to(note_bytes_max, out);  // as long as one answer
-    const auto first = asked_first_.find(lack.topic);
-    parts_.notes.send(attempt == 0 && first != asked_first_.end()
-                          ? std::string_view(first->second)
-                          : sequencer_of(lack.topic, attempt),
-                      out.written());
-  };
-  questions_.turn(now, parts_.ordering.missing(), ask);
-  std::erase_if(asked_first_, [&](const auto& who) { return !questions_.is_open(who.first); });
-}
-
-// One sequencer after the other: one that was replaced, and has not noticed, knows of no events.
-void TotalOrder::doubt(Instant now) {
-  while (!doubts_.empty() && doubts_.begin()->first <= now) {
-    auto next = doubts_.extract(doubts_.begin());
-    Doubt& doubt = next.mapped();
-    if (questions_.is_open(doubt.topic) || asked_first_.contains(doubt.topic)) {
-      next.key() = now + doubt_time;
-      doubts_.insert(std::move(next));
-      continue;
-    }
-    parts_.ordering.doubt(doubt.topic);
-    asked_first_.insert_or_assign(std::move(doubt.topic), std::move(doubt.sequencer));
-  }
-}
-
-void TotalOrder::take_missing(const order::Events& events) {
-  const std::uint64_t latest = to_number(wall_clock()) + order::head_lead_max;
-  if (!questions_.is_open(events.topic) || to_number(events.last) > latest) return;
-  const Mark lost_until = order::Questions::lost_until(events, parts_.ordering.missing());
-  for (const order::StampedEvent& event : events.events) {
-    parts_.ordering.take({.coalesce = event.coalesce,
-                          .name = event.name,
-                          .payload = event.payload,
-                          .stamp = event.stamp});
-  }
-  parts_.ordering.caught_up(events.topic, lost_until, events.last);
-  questions_.answered(EventLoop::now(), events);
-}
-
 // ---- notes --------------------------------------------------------------------------------------
 
 void TotalOrder::read(const order::Asker& from, Bytes note) {
@@ -398,7 +335,10 @@ void TotalOrder::read(const order::Asker& from, Bytes note) {
     return turn();
   }
   if (!question && !from.proven) return;
-  if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
+  if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
+    take_heads(*heads);
+    if (sequencer_) sequencer_->on_note(now, from, note);
+  } else if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
     take_missing(*events);
   } else if (const auto* const wanted = std::get_if<order::HeadsWanted>(&*decoded)) {
     tell_heads(from, *wanted, note.size());
@@ -416,16 +356,6 @@ void TotalOrder::read(const order::Asker& from, Bytes note) {
     if (!ours || !sequencer_ || !sequencer_->on_note(now, from, note)) refuse(from, note);
   }
   turn();
-}
-
-// How far this member has come in topics where it has come further.
-void TotalOrder::tell_heads(const order::Asker& from, const order::HeadsWanted& wanted,
-                            std::size_t came) {
-  std::array<std::byte, note_bytes_max> room;
-  Writer out(MutableBytes(room).first(from.proven ? room.size() : std::min(came, room.size())));
-  order::put_heads(wanted, parts_.ordering.heads(), out);
-  if (!out.ok()) return;
-  parts_.notes.answer(from, out.written());
 }
 
 // Somebody takes this agent for a sequencer. The answer is shorter than any question.
@@ -479,6 +409,10 @@ void TotalOrder::turn() {
   ask_for_missing(now);
   early_.turn(now);
   Instant due = std::min(publisher_.next_due(), early_.next_due());
+  if (!sequencers_.empty()) {
+    anti_entropy_.turn(now, [this] { return parts_.ordering.heads(); });
+    due = std::min(due, anti_entropy_.next_due());
+  }
   if (!doubts_.empty()) due = std::min(due, doubts_.begin()->first);
   if (sequencer_) due = std::min(due, sequencer_->next_due());
   due = std::min(due, questions_.next_due());

@@ -18,6 +18,7 @@
 #include "agent/cluster/ordering.h"
 #include "agent/cluster/sequencers.h"
 #include "core/base/rng.h"
+#include "order/anti_entropy.h"
 #include "order/early.h"
 #include "order/publisher.h"
 #include "order/questions.h"
@@ -65,6 +66,12 @@ class TotalOrder : private order::Publisher::Owner,
     Mark mark{};
     Backend::PublishDone done;
   };
+  struct Doubt {
+    std::string topic;
+    std::string sequencer;  // that may know more
+    Mark heard_of{};        // what another member has; 0: nothing is known
+  };
+
   // order::Publisher::Owner
   std::string_view sequencer_of(std::string_view topic, std::uint32_t attempt) override;
   void on_marked(std::uint64_t token, const order::StampedEvent& event) override;
@@ -87,12 +94,14 @@ class TotalOrder : private order::Publisher::Owner,
   void open_soon(Duration time);
   void open_journal();
   void give_way(const Sequencers::Rival& other);
-  void doubt_topics_of(std::string_view name, std::size_t living);
+  void doubt_topics_of(std::string_view name);
   void warn_of_overlap(std::string_view name);
   void compete();
+  void doubt_soon(Doubt doubt, std::size_t topics);
   void doubt(Instant now);
   void read(const order::Asker& from, Bytes note);
   void take_missing(const order::Events& events);
+  void take_heads(const order::Heads& heads);
   void tell_heads(const order::Asker& from, const order::HeadsWanted& wanted, std::size_t came);
   void refuse(const order::Asker& from, Bytes note);
   void ask_for_missing(Instant now);
@@ -107,12 +116,10 @@ class TotalOrder : private order::Publisher::Owner,
   Sequencers sequencers_;
   Hearsay hearsay_;
   order::Questions questions_;
-  struct Doubt {
-    std::string topic;
-    std::string sequencer;  // that may know more
-  };
+  order::AntiEntropy anti_entropy_;
   std::multimap<Instant, Doubt> doubts_;
   std::map<std::string, std::string, std::less<>> asked_first_;  // who, by topic
+  std::size_t living_ = 0;                                       // members
   Rng rng_;
   Claim claim_;
   std::uint64_t since_ = 0;                   // what we have claimed

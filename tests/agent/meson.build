@@ -77,6 +77,7 @@ agent_test_sources = files(
   'cluster/retry_join_test.cc',
   'cluster/reunion_test.cc',
   'cluster/sequencers_test.cc',
+  'cluster/total_order_missing_test.cc',
   'cluster/total_order_test.cc',
   'config/changes_test.cc',
   'config/config_test.cc',

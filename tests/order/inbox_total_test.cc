@@ -355,19 +355,49 @@ TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
   EXPECT_LE(small.topics().size(), 4u);
 }
 
-// Its token was made with a key that is gone by the time it comes.
-TEST_F(Reading, AsksForATopicsFirstEventThatWasRefused) {
+TEST_F(Reading, AsksForATopicsFirstEventThatItHasHeardOf) {
   const Mark joined = clock;
   inbox.joined(joined);
   pass(60s);
-  inbox.refused({.order = Order::total, .topic = "old", .mark = Mark{to_number(joined) - 1}});
+  inbox.heard_of(now, clock, "old", Mark{to_number(joined) - 1});
   EXPECT_TRUE(inbox.missing().empty());
-  inbox.refused({.order = Order::total, .topic = "bill", .mark = clock});
+  inbox.heard_of(now, clock, "bill", clock);
+  ASSERT_EQ(inbox.missing().size(), 1u);
+  EXPECT_EQ(inbox.missing()[0].since, now - 60s);
+  inbox.begins("bill", joined, clock);
   ASSERT_EQ(inbox.missing().size(), 1u);
   EXPECT_EQ(inbox.missing()[0].after, joined);
+  EXPECT_FALSE(inbox.missing()[0].since);
+  EXPECT_TRUE(inbox.heads().empty()) << "a new sequencer would take that for an event's mark";
   take(to_number(clock), 0);
   EXPECT_EQ(told, Told{text(to_number(clock))});
+  inbox.heard_of(now, clock, "bill", clock);
   EXPECT_TRUE(inbox.missing().empty());
+  inbox.heard_of(now, clock, "bill", Mark{to_number(clock) + 1});
+  EXPECT_EQ(inbox.missing().size(), 1u);
+}
+
+TEST_F(Reading, KeepsNothingOfATopicThatNoSequencerKnows) {
+  inbox.joined(clock);
+  pass(1s);
+  inbox.heard_of(now, clock, "bill", clock);
+  inbox.begins("bill", clock, Mark{});
+  inbox.begins("unasked", clock, clock);
+  EXPECT_TRUE(inbox.missing().empty());
+  EXPECT_TRUE(inbox.topics().empty());
+}
+
+// What its clock says must not decide where a topic begins: it would be told an hour of the past.
+TEST_F(Reading, KnowsItsAgeThoughTheClockIsSet) {
+  const Instant joined = now;
+  inbox.joined(clock);
+  pass(1s);
+  now += 1s;
+  clock = Mark{to_number(clock) + 3'600'000'000};
+  inbox.heard_of(now, clock, "past", Mark{to_number(clock) - 300'000'000});
+  inbox.heard_of(now, clock, "bill", clock);
+  ASSERT_EQ(inbox.missing().size(), 1u);
+  EXPECT_EQ(inbox.missing()[0].since, joined);
 }
 
 // The first event of its sender, in causal order.

@@ -1,5 +1,6 @@
 order_test = executable('order_test',
   files(
+    'anti_entropy_test.cc',
     'archive_test.cc',
     'early_test.cc',
     'inbox_test.cc',

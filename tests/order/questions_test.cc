@@ -40,5 +40,29 @@ TEST(Questions, APartOfAnAnswerSaysNothingOfThePartsBefore) {
   EXPECT_EQ(lost_until("web", 7), Mark{});
 }
 
+TEST(Questions, GoOnForHalfAMinuteWhileAnswersCannotBeUsed) {
+  std::array<std::byte, note_bytes_max> room, stamp_room;
+  Writer out(room), stamp(stamp_room);
+  encode_stamp({.order = Order::total,
+                .topic = "bill",
+                .sender = "a",
+                .mark = Mark{8},
+                .submitted = Mark{7}},
+               stamp);
+  begin_events({.topic = "bill", .until = Mark{8}, .last = Mark{8}}, out);
+  put(StampedEvent{.name = "charge", .stamp = stamp.written()}, out);
+  const auto answer = std::get<Events>(*decode_order_note(out.written()));
+  Questions questions;
+  questions.turn(Instant{}, {{.topic = "bill"}}, [](const Inbox::Missing&, std::uint32_t) {});
+  const auto counts = [&](Duration at, bool came) {
+    return questions.counts(Instant{at}, answer, [&](std::string_view, Mark) { return came; });
+  };
+  EXPECT_FALSE(counts(100s, false));
+  EXPECT_TRUE(counts(110s, true));
+  EXPECT_FALSE(counts(120s, false));
+  EXPECT_FALSE(counts(149s, false));
+  EXPECT_TRUE(counts(150s, false));
+}
+
 }  // namespace
 }  // namespace starling::order

@@ -189,5 +189,36 @@ TEST_F(Sequencers, LeaveAJournalThatTheyCannotRead) {
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::failed);
 }
 
+TEST_F(Sequencers, SayByTheirOwnClockWhereATopicBeginsForANewMember) {
+  begin_serving();
+  submit(submission("web", "a", {1}));
+  finish(Result::durable);
+  const Mark last = desk.accepted().at(0).mark;
+  std::array<std::byte, note_bytes_max> room;
+  Writer out(room);
+  put_after({.topic = "web", .age = 5'000'000}, out);
+  sequencer->on_note(start + 60s, unproven, out.written());
+  ASSERT_EQ(desk.answers.size(), 1u);
+  EXPECT_LE(desk.answers[0].size(), out.size());
+  const auto answer = std::get<Events>(*decode_order_note(desk.answers[0]));
+  EXPECT_EQ(answer.after, after_start(55s));
+  EXPECT_EQ(answer.last, last);
+  EXPECT_TRUE(answer.events.empty());
+  using Positions = std::vector<std::pair<std::string, Mark>>;
+  EXPECT_EQ(sequencer->with_journal({{"db", Mark{3}}}),
+            (Positions{{"db", Mark{3}}, {"web", last}}));
+}
+
+// The one of all topics would follow those that have some of them.
+TEST_F(Sequencers, AreNotLevelledByWhatTheyHaveNotAskedFor) {
+  begin_serving();
+  std::array<std::byte, note_bytes_max> room;
+  Writer out(room);
+  begin_heads(NoteKind::heads, out);
+  put(TopicHead{.topic = "billing/eu", .last = clock_start}, out);
+  sequencer->on_note(start + 10s, proven, out.written());
+  EXPECT_TRUE(sequencer->archive().topics().empty());
+}
+
 }  // namespace
 }  // namespace starling::order

@@ -37,6 +37,28 @@ TEST(TotalTalk, NoticesWhatDoesNotCome) {
   }
 }
 
+// Nobody has these events or knows their topic, and no later one shows what is missing.
+TEST(TotalTalk, WhatASequencerMarkedAloneIsFoundAfterItsRestart) {
+  World world(probed_world({.nodes = 4}, 1));
+  Random random(1);
+  settle(world, random);
+  TotalTalk talk(world, random);
+  world.run_until(world.now() + seconds(20));
+  std::vector<std::uint8_t> groups(4);
+  groups[index_of(talk.sequencer())] = 1;
+  world.links().split(1, groups);
+  talk.talk_for(seconds(1));
+  world.run_until(world.now() + seconds(2));
+  ASSERT_GT(world.report()[Count::total_acknowledged], 0U);
+  // The others' submissions end with their time, and the new process gossips into the void.
+  world.stop(talk.sequencer(), false);
+  world.start(talk.sequencer());
+  world.run_until(world.now() + seconds(8));
+  world.links().heal(1);
+  talk.expect_all();
+  EXPECT_TRUE(world.checkers().violations().kept().empty());
+}
+
 TEST(TotalTalk, NoticesThatNothingIsMarked) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);

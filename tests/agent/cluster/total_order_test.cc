@@ -1,47 +1,13 @@
 #include "agent/cluster/total_order.h"
 
 #include "agent/members/tag_text.h"
-#include "tests/agent/service_fixture.h"
+#include "tests/agent/cluster/total_order_fixture.h"
 #include "tests/support/temporary_folder.h"
 
 namespace starling::agent {
 namespace {
 
 using namespace std::chrono_literals;
-
-// An agent that is its own sequencer, if `journal` is a folder.
-struct TotalOrderFixture : ServiceFixture {
-  explicit TotalOrderFixture(const std::string& journal = "")
-      : ServiceFixture("a", [&](Config& config) {
-          config.journal = journal;
-          if (!journal.empty()) config.sequencer = "all";
-        }) {
-    on_event = [this](const Event& event) {
-      if (const auto* const user = event.as<events::User>()) commons.take(*user);
-      if (const auto* const note = event.as<events::Note>()) commons.take(*note);
-    };
-    // Its tag, as the engine would tell of it.
-    if (journal.empty()) return;
-    const auto meta = metadata_of({{"sequencer", "all"}}, 5);
-    commons.on_member({.status = MemberStatus::alive, .name = "a", .meta = as_bytes(*meta)});
-  }
-  std::pair<Published, std::string> publish(bool fallback = false, Duration timeout = 30s,
-                                            bool early = false) {
-    std::optional<std::pair<Published, std::string>> answer;
-    service.publish({.name = "charge",
-                     .payload = "42",
-                     .topic = "bill",
-                     .order = "total",
-                     .timeout_ns = timeout.count(),
-                     .fallback = fallback,
-                     .early = early},
-                    [&](const Published& published, const std::string& error) {
-                      answer = {published, error};
-                    });
-    EXPECT_TRUE(run_until([&] { return answer.has_value(); }));
-    return answer.value_or(std::pair<Published, std::string>{});
-  }
-};
 
 TEST(TotalOrder, WithoutASequencerItFailsOrFallsBack) {
   TotalOrderFixture f;
@@ -71,10 +37,6 @@ TEST(TotalOrder, AnAgentMayBeItsOwnSequencer) {
   Tags numbers;
   f.commons.add_numbers(numbers);
   EXPECT_EQ(numbers["sequencer"], "serving");
-}
-
-events::Member sequencer_called(std::string_view name, std::string_view meta) {
-  return {.status = MemberStatus::alive, .name = name, .meta = as_bytes(meta)};
 }
 
 // With a folder each has an order of its own.
@@ -157,23 +119,6 @@ TEST(TotalOrder, ASequencerGivesWayToOneThatItIsToldOf) {
   EXPECT_EQ(tell(to_number(wall_clock()), true), "serving") << "it has begun later";
   EXPECT_EQ(tell(5, false), "serving") << "anybody can say that";
   EXPECT_EQ(tell(5, true), "");
-}
-
-// Others have ordered events there, and the next one may come tomorrow.
-TEST(TotalOrder, ASequencerThatComesBackIsAskedWhicheverWorks) {
-  TotalOrderFixture f;
-  const std::string all = *metadata_of({{"sequencer", "all"}}, 5);
-  f.commons.on_member(sequencer_called("b", all));
-  events::Member other = sequencer_called("c", all);
-  other.status = MemberStatus::failed;
-  f.commons.on_member(other);
-  Ordering& ordering = f.commons.ordering();
-  ordering.resume("bill", Mark{5});
-  ordering.caught_up("bill", Mark{}, Mark{5});
-  EXPECT_TRUE(ordering.missing().empty());
-  other.status = MemberStatus::alive;
-  f.commons.on_member(other);
-  EXPECT_TRUE(f.run_until([&] { return !ordering.missing().empty(); }, 10s));
 }
 
 // The order of one list would go on where the other has stopped.

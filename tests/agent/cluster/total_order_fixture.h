@@ -1,0 +1,49 @@
+// An agent that takes part in total order, for tests.
+#pragma once
+
+#include "agent/cluster/total_order.h"
+#include "agent/members/tag_text.h"
+#include "tests/agent/service_fixture.h"
+
+namespace starling::agent {
+
+// An agent that is its own sequencer, if `journal` is a folder.
+struct TotalOrderFixture : ServiceFixture {
+  explicit TotalOrderFixture(const std::string& journal = "")
+      : ServiceFixture("a", [&](Config& config) {
+          config.journal = journal;
+          if (!journal.empty()) config.sequencer = "all";
+        }) {
+    on_event = [this](const Event& event) {
+      if (const auto* const user = event.as<events::User>()) commons.take(*user);
+      if (const auto* const note = event.as<events::Note>()) commons.take(*note);
+    };
+    // Its tag, as the engine would tell of it.
+    if (journal.empty()) return;
+    const auto meta = metadata_of({{"sequencer", "all"}}, 5);
+    commons.on_member({.status = MemberStatus::alive, .name = "a", .meta = as_bytes(*meta)});
+  }
+  std::pair<Published, std::string> publish(bool fallback = false,
+                                            Duration timeout = std::chrono::seconds(30),
+                                            bool early = false) {
+    std::optional<std::pair<Published, std::string>> answer;
+    service.publish({.name = "charge",
+                     .payload = "42",
+                     .topic = "bill",
+                     .order = "total",
+                     .timeout_ns = timeout.count(),
+                     .fallback = fallback,
+                     .early = early},
+                    [&](const Published& published, const std::string& error) {
+                      answer = {published, error};
+                    });
+    EXPECT_TRUE(run_until([&] { return answer.has_value(); }));
+    return answer.value_or(std::pair<Published, std::string>{});
+  }
+};
+
+inline events::Member sequencer_called(std::string_view name, std::string_view meta) {
+  return {.status = MemberStatus::alive, .name = name, .meta = as_bytes(meta)};
+}
+
+}  // namespace starling::agent
