@@ -14,10 +14,11 @@ constexpr Duration second_gossip_time = std::chrono::seconds(3);
 // others, and two of the longest name.
 constexpr std::size_t spare_bytes = 2 * (2 + topic_bytes_max + sizeof(Mark));
 constexpr std::size_t named_bytes_max = (note_bytes_max - spare_bytes) / 2;
+constexpr std::size_t awaited_max = 256;
 
 }  // namespace
 
-void AntiEntropy::ask(const std::vector<std::pair<std::string, Mark>>& heads) {
+void AntiEntropy::ask(const Positions& heads) {
   std::array<std::byte, note_bytes_max> room;
   Writer out(MutableBytes(room).first(named_bytes_max));
   begin_heads(NoteKind::heads_wanted, out);
@@ -28,17 +29,44 @@ void AntiEntropy::ask(const std::vector<std::pair<std::string, Mark>>& heads) {
   const std::size_t size = out.size();
   std::ranges::fill(MutableBytes(room).subspan(size), std::byte{});  // what did not fit
   post_->send_to_anybody(Bytes(room).first(2 * size + spare_bytes));
+  asked_ = true;
 }
 
-std::vector<TopicHead> AntiEntropy::overdue(const Heads& answer, Mark clock, Duration spread_time) {
-  const auto age =
-      static_cast<std::uint64_t>((spread_time + second_gossip_time) / std::chrono::microseconds(1));
-  const Mark spread{to_number(clock) - std::min(to_number(clock), age)};
-  std::vector<TopicHead> all;
+void AntiEntropy::take(Instant now, const Heads& answer, Duration spread_time,
+                       std::size_t members) {
+  if (!std::exchange(asked_, false)) return;
   for (const TopicHead& head : answer.heads) {
-    if (head.last <= spread) all.push_back(head);
+    if (awaited_.size() >= awaited_max) return;
+    // All members may lack the same, so each waits for a while.
+    const double seconds = static_cast<double>(members * (awaited_.size() + 1)) / doubts_a_second;
+    const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
+    const Instant due = now + spread_time + second_gossip_time + later;
+    if (awaited_.try_emplace(std::string(head.topic), Awaited{head.last, due}).second) {
+      next_head_ = std::min(next_head_, due);
+    }
   }
+}
+
+AntiEntropy::Positions AntiEntropy::overdue(Instant now) {
+  Positions all;
+  next_head_ = Instant::max();
+  for (const auto& [topic, head] : awaited_) {
+    if (head.due <= now) {
+      all.emplace_back(topic, head.last);
+    } else {
+      next_head_ = std::min(next_head_, head.due);
+    }
+  }
+  for (const auto& [topic, last] : all) awaited_.erase(topic);
   return all;
+}
+
+AntiEntropy::Positions AntiEntropy::turn(Instant now, const std::function<Positions()>& heads) {
+  if (now >= next_round_) ask(heads());
+  if (now >= next_round_ || next_round_ == Instant::max()) {
+    next_round_ = now + interval / 2 + Duration(rng_.below(interval.count()));
+  }
+  return now >= next_head_ ? overdue(now) : Positions{};
 }
 
 }  // namespace starling::order

@@ -3,16 +3,19 @@
 // An event names the one before it, so the next event shows what is missing. But the next may come
 // tomorrow, and gossip may have died with its sender, cut off from everybody. So about every ten
 // seconds a member asks a random other one where it has come further; one that is a sequencer
-// answers for its journal, too. What the answer shows is fetched from the sequencer as usual.
-// Those who have it double with each round, and nobody works more in a larger cluster.
+// answers for its journal, too. What gossip has not brought some seconds later is fetched from the
+// sequencer as usual. Those who have it double with each round. No wall clock has a say.
 //
 // A question names some dozen topics, the next question the next ones. Of the others, and of those
-// that the member does not know, the answer has some dozen with the newest events.
+// that the member does not know, the answer has the few with the newest events.
 //
 // Owned by whoever owns the inbox, used by its thread. The owner gives it turns only while it knows
-// of a sequencer: other clusters pay nothing. Nothing fails.
+// of a sequencer: other clusters pay nothing. At most 256 heads wait. Nothing fails.
 #pragma once
 
+#include <algorithm>
+#include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,33 +27,38 @@
 
 namespace starling::order {
 
+// Questions that a sequencer gets from all members together, when all have the same doubt.
+inline constexpr double doubts_a_second = 2'000;
+
 class AntiEntropy {
  public:
   static constexpr Duration interval = std::chrono::seconds(10);  // on average
+  using Positions = std::vector<std::pair<std::string, Mark>>;
 
   AntiEntropy(Post& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
 
-  // Calls `heads()` for how far this member has come (Inbox::heads) when it is time to ask.
-  template <class HeadsHere>
-  void turn(Instant now, HeadsHere&& heads) {
-    if (due_ != Instant::max() && now < due_) return;
-    if (due_ != Instant::max()) ask(heads());
-    due_ = now + interval / 2 + Duration(rng_.below(interval.count()));
-  }
+  // Calls `heads` for how far this member has come (Inbox::heads) when it is time to ask. Returns
+  // the heads of others that gossip should have brought by now, for Inbox::heard_of.
+  Positions turn(Instant now, const std::function<Positions()>& heads);
+  // One answer to each question counts. `spread_time`: how long gossip takes to reach everybody.
+  void take(Instant now, const Heads& answer, Duration spread_time, std::size_t members);
   // Instant::max() before the first turn.
-  Instant next_due() const { return due_; }
-
-  // The heads of an answer that gossip, which takes `spread_time`, should have brought by `clock`.
-  // For younger ones all members of a busy topic would ask the sequencer. Views of the answer.
-  static std::vector<TopicHead> overdue(const Heads& answer, Mark clock, Duration spread_time);
+  Instant next_due() const { return std::min(next_round_, next_head_); }
 
  private:
-  void ask(const std::vector<std::pair<std::string, Mark>>& heads);
+  struct Awaited {
+    Mark last{};
+    Instant due{};
+  };
+  void ask(const Positions& heads);
+  Positions overdue(Instant now);
 
   Post* post_;
   Rng rng_;
-  std::size_t next_topic_ = 0;  // by its place among the heads
-  Instant due_ = Instant::max();
+  std::map<std::string, Awaited> awaited_;  // by topic
+  std::size_t next_topic_ = 0;              // by its place among the heads
+  bool asked_ = false;
+  Instant next_round_ = Instant::max(), next_head_ = Instant::max();
 };
 
 }  // namespace starling::order

@@ -91,9 +91,7 @@ class Inbox {
 
   struct Missing {
     std::string topic;
-    Mark after{};  // delivered up to here
-    // Of a topic that was only heard of: when we joined. The sequencer is to say where it begins.
-    std::optional<Instant> since = {};
+    Mark after{};  // delivered up to here, or mark_of_the_clock (order/notes.h)
   };
   // What the sequencer is to be asked for.
   std::vector<Missing> missing() const;
@@ -104,11 +102,11 @@ class Inbox {
   // Something of a known topic may have passed this member by: the sequencer is to be asked.
   void doubt(std::string_view topic);
   // There is said to be such an event: another member has it, or it has come with a wrong token. It
-  // may be the topic's first. The sequencer is to be asked, unless it has come or is older than we.
-  void heard_of(Instant now, Mark clock, std::string_view topic, Mark mark);
-  // The sequencer's answer for a topic that was only heard of: what comes after this mark was sent
-  // since we joined. `last` 0: there is no such topic. Means nothing for other topics.
-  void begins(std::string_view topic, Mark after, Mark last);
+  // may be the topic's first. Unless it has come, the sequencer is to be asked.
+  void heard_of(std::string_view topic, Mark mark);
+  // A sequencer's clock shows `there`, and the topic has come as far as `last`. One that was only
+  // heard of begins where we joined, by that clock. Means nothing for other topics.
+  void begins(Instant now, Mark clock, std::string_view topic, Mark there, Mark last);
   // Nobody wants to wait any longer for what the first event that is held needs.
   void skip(std::string_view topic);
   // Whether this event has come, delivered or not.
@@ -246,7 +244,8 @@ class Inbox {
   std::unordered_map<ChainId, Chain> chains_;
   std::map<std::string, Topic, std::less<>> topics_;
   std::unordered_map<std::uint32_t, Topic*> topic_numbers_;
-  std::set<std::string> missing_;  // topics in total order; without a chain: only heard of
+  std::set<std::string> missing_;                               // topics in total order
+  std::map<std::string, Mark, std::less<>> heard_of_;           // of such topics that had no chain
   std::unordered_map<ChainId, std::set<ChainId>> waiting_for_;  // chains, by what they need
   std::set<Due> dues_;
   std::set<TimeDue> time_dues_;

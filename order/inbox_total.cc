@@ -4,6 +4,7 @@
 
 #include "order/inbox.h"
 #include "order/marks.h"
+#include "order/notes.h"
 
 namespace starling::order {
 
@@ -20,12 +21,13 @@ std::vector<Inbox::Missing> Inbox::missing() const {
   for (const std::string& topic : missing_) {
     if (const Chain* const chain = total_chain(topic)) {
       all.push_back({.topic = topic, .after = chain->done});
-    } else {
-      const auto age = static_cast<std::int64_t>(to_number(clock_) - to_number(*since_));
-      all.push_back(
-          {.topic = topic, .after = forgotten_, .since = now_ - std::chrono::microseconds(age)});
     }
   }
+  if (heard_of_.empty()) return all;
+  for (const auto& [topic, mark] : heard_of_) {
+    if (total_chain(topic) == nullptr) all.push_back({.topic = topic, .after = mark_of_the_clock});
+  }
+  std::ranges::sort(all, {}, &Missing::topic);
   return all;
 }
 
@@ -71,23 +73,32 @@ void Inbox::doubt(std::string_view topic) {
   note_missing(*chain);
 }
 
-// Nothing of it is proven and our clock may be wrong, so it says only whether to ask, not from
-// where.
-void Inbox::heard_of(Instant now, Mark clock, std::string_view topic, Mark mark) {
-  constexpr std::size_t missing_max = 1'024;
-  set_clock(now, clock);
+// Nothing of it is proven, so it says only whether to ask, not from where.
+void Inbox::heard_of(std::string_view topic, Mark mark) {
+  constexpr std::size_t heard_of_max = 256;
   if (has(topic, mark)) return;
   if (total_chain(topic) != nullptr) return doubt(topic);
-  if (since_ && mark > std::max(*since_, forgotten_) && missing_.size() < missing_max) {
-    missing_.emplace(topic);
-  }
+  if (!since_ || mark <= forgotten_) return;
+  // Nobody may order them. Of those that are real we hear again.
+  if (heard_of_.size() >= heard_of_max) heard_of_.clear();
+  heard_of_.insert_or_assign(std::string(topic), mark);
 }
 
-void Inbox::begins(std::string_view topic, Mark after, Mark last) {
-  if (total_chain(topic) != nullptr || missing_.erase(std::string(topic)) == 0) return;
-  if (last == Mark{} || after == Mark{}) return;
-  resume(topic, after);
-  total_chain(topic)->begun = after;
+// An answer that was delayed makes the topic begin earlier, which loses nothing.
+void Inbox::begins(Instant now, Mark clock, std::string_view topic, Mark there, Mark last) {
+  const auto heard = heard_of_.find(topic);
+  if (heard == heard_of_.end()) return;
+  // Not beyond what was marked: the sequencer's clock may be set back. One that was replaced does
+  // not know the last events.
+  const Mark marked = std::max(last, heard->second);
+  heard_of_.erase(heard);
+  if (last == Mark{} || total_chain(topic) != nullptr) return;
+  set_clock(now, clock);
+  const std::uint64_t age = to_number(clock) - std::min(to_number(clock), to_number(*since_));
+  const Mark joined{to_number(there) - std::min(to_number(there), age)};
+  const Mark begin = std::max({std::min(joined, marked), forgotten_, Mark{1}});
+  resume(topic, begin);
+  if (begin != last) total_chain(topic)->begun = begin;
 }
 
 bool Inbox::has(std::string_view topic, Mark mark) const {

@@ -101,8 +101,6 @@ After read_after(Reader& in) {
   note.topic = take_topic(in);
   in.set_field("mark");
   note.mark = Mark{in.u64()};
-  in.set_field("age");
-  note.age = in.u64();
   return note;
 }
 
@@ -331,9 +329,8 @@ void put_after(const After& note, Writer& out) {
   put_kind(NoteKind::after, out);
   put_short(note.topic, out);
   out.u64(to_number(note.mark));
-  out.u64(note.age);
   // As long as an answer without events, which proves the address of whoever asks again.
-  out.u64(0);
+  for (int i = 0; i < 2; ++i) out.u64(0);
 }
 
 void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string, Mark>> positions,

@@ -143,14 +143,14 @@ struct Refused {
   std::string_view sequencer;  // the member to ask instead; empty: not known
 };
 
+// A member that has only heard of a topic wants what was sent since it joined, and its own clock
+// may be wrong. So it asks for what follows this mark. The answer has no events, and the
+// sequencer's clock for `after` and `until`.
+inline constexpr Mark mark_of_the_clock{UINT64_MAX};
 // What follows this mark?
 struct After {
   std::string_view topic;
   Mark mark{};
-  // Microseconds since the asker has joined, if it has only heard of the topic and its clock may be
-  // wrong. Then the answer has no events: its `after` and `until` say where the topic begins for
-  // it.
-  std::uint64_t age = 0;
 };
 // The answer. It can take several notes, each of which makes sense alone.
 struct Events {
@@ -208,7 +208,7 @@ bool put(const Item& item, Writer& out) {
   out.rewind(before);
   return false;
 }
-// The answer to `wanted` of a member that has come so far in its topics (Inbox::positions): where
+// The answer to `wanted` of a member that has come so far in its topics (Inbox::heads): where
 // it knows more, as many as fit: the topics that were named first, and of each kind the newest.
 void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string, Mark>> positions,
                Writer& out);

@@ -36,22 +36,14 @@ class Questions {
     }
   }
 
-  static After question(Instant now, const Inbox::Missing& lack) {
-    After after{.topic = lack.topic, .mark = lack.after};
-    if (lack.since) {
-      const std::int64_t age = (now - *lack.since) / std::chrono::microseconds(1);
-      after.age = static_cast<std::uint64_t>(std::max<std::int64_t>(age, 1));
-    }
-    return after;
-  }
-
   // An answer to nothing is to be ignored.
   bool is_open(std::string_view topic) const { return open_.contains(topic); }
   // Up to where an answer says that what it leaves out is lost; 0: it does not. It can take several
   // datagrams, and the ones before this may still come.
   static Mark lost_until(const Events& answer, const std::vector<Inbox::Missing>& missing) {
     const auto lack = std::ranges::find(missing, answer.topic, &Inbox::Missing::topic);
-    return lack != missing.end() && answer.after <= lack->after ? answer.until : Mark{};
+    if (lack == missing.end() || lack->after == mark_of_the_clock) return Mark{};
+    return answer.after <= lack->after ? answer.until : Mark{};
   }
   // Whether the rest of an answer counts, after its events were given to the inbox. One that has
   // not come, by `has(topic, mark)`, had the token of a key that is gone by now, or found no room.
@@ -74,7 +66,10 @@ class Questions {
   // Its events were taken. If there are more, whoever answers has the time.
   void answered(Instant now, const Events& answer) {
     const auto question = open_.find(answer.topic);
-    if (question != open_.end() && answer.last > answer.until) question->second = Question(now);
+    if (question == open_.end() || answer.last <= answer.until) return;
+    const Instant refused = question->second.refused;
+    question->second = Question(now);
+    question->second.refused = refused;
   }
 
   // Instant::max(): nothing is to be asked.

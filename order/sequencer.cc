@@ -341,7 +341,8 @@ void Sequencer::refuse_all(std::deque<Received>& all) {
 
 void Sequencer::answer_after(Instant now, const Asker& asker, const After& question,
                              std::size_t came) {
-  if (question.age == 0) note_reached(question.topic, question.mark);
+  const bool wants_clock = question.mark == mark_of_the_clock;
+  if (!wants_clock) note_reached(question.topic, question.mark);
   if (!serves(question.topic) || state_ != State::serving) {
     refuse(asker, came,
            {.topic = question.topic,
@@ -352,7 +353,7 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
   static const Archive::Topic nothing{};
   const Archive::Topic* const known = archive_.topic(question.topic);
   const Archive::Topic& topic = known == nullptr ? nothing : *known;
-  if (question.age != 0) return tell_beginning(now, asker, question, topic.last);
+  if (wants_clock) return tell_clock(now, asker, {.topic = question.topic, .last = topic.last});
   auto next = std::ranges::upper_bound(topic.events, question.mark, {}, &MarkedEvent::mark);
   const std::size_t room_wanted = asker.proven ? note_bytes_max : std::min(came, note_bytes_max);
   Events events{.topic = question.topic, .after = question.mark, .last = topic.last};
@@ -384,14 +385,13 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
   }
 }
 
-// Marks are times by our clock. The answer is no longer than any question.
-void Sequencer::tell_beginning(Instant now, const Asker& asker, const After& question, Mark last) {
+// The answer is no longer than any question.
+void Sequencer::tell_clock(Instant now, const Asker& asker, Events answer) {
   const auto since_turn = std::max<std::int64_t>((now - turned_) / std::chrono::microseconds(1), 0);
-  const std::uint64_t clock = to_number(clock_) + static_cast<std::uint64_t>(since_turn);
-  const Mark begin = std::max(question.mark, Mark{clock - std::min(clock, question.age)});
+  answer.after = answer.until = Mark{to_number(clock_) + static_cast<std::uint64_t>(since_turn)};
   NoteBytes room;
   Writer out(room);
-  begin_events({.topic = question.topic, .after = begin, .until = begin, .last = last}, out);
+  begin_events(answer, out);
   post_->answer(asker, out.written());
 }
 

@@ -136,7 +136,7 @@ class Sequencer final : private Journal::User {
   std::size_t refuse(const Asker& asker, std::size_t came, const Refused& refused);
   void refuse_all(std::deque<Received>& all);
   void answer_after(Instant now, const Asker& asker, const After& after, std::size_t came);
-  void tell_beginning(Instant now, const Asker& asker, const After& question, Mark last);
+  void tell_clock(Instant now, const Asker& asker, Events answer);
   void check_spread(Instant now);
 
   Options options_;

@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "order/anti_entropy.h"
 #include "order/inbox.h"
 #include "order/questions.h"
 #include "order/token.h"
@@ -42,14 +41,14 @@ class Follower final : private order::Inbox::Reader {
     if (!stamp) return;
     // It may have the token of a key that is gone.
     if (!keys_->check(*stamp, event.name, event.payload))
-      return inbox_->heard_of(now, clock, stamp->topic, stamp->mark);
+      return inbox_->heard_of(stamp->topic, stamp->mark);
     inbox_->take(
         now, clock,
         {.raw_stamp = event.stamp, .stamp = *stamp, .name = event.name, .payload = event.payload});
   }
   void take(Instant now, Mark clock, const order::Events& answer) {
     if (!questions_.is_open(answer.topic)) return;
-    if (answer.events.empty()) inbox_->begins(answer.topic, answer.after, answer.last);
+    if (answer.events.empty()) inbox_->begins(now, clock, answer.topic, answer.after, answer.last);
     const Mark lost_until = order::Questions::lost_until(answer, inbox_->missing());
     for (const order::StampedEvent& event : answer.events) take(now, clock, event);
     const auto has = [&](std::string_view topic, Mark mark) { return inbox_->has(topic, mark); };
@@ -58,17 +57,13 @@ class Follower final : private order::Inbox::Reader {
     inbox_->ends(answer.topic, answer.last);
     questions_.answered(now, answer);
   }
-  void take(Instant now, Mark clock, const order::Heads& answer, Duration spread_time) {
-    for (const order::TopicHead& head : order::AntiEntropy::overdue(answer, clock, spread_time)) {
-      inbox_->heard_of(now, clock, head.topic, head.last);
-    }
-  }
+  void heard_of(std::string_view topic, Mark mark) { inbox_->heard_of(topic, mark); }
   // Calls `send(attempt, question)` for what is to be asked now.
   template <class Send>
   void turn(Instant now, Mark clock, Send&& send) {
     inbox_->turn(now, clock);
     const auto ask = [&](const order::Inbox::Missing& lack, std::uint32_t attempt) {
-      send(attempt, order::Questions::question(now, lack));
+      send(attempt, order::After{.topic = lack.topic, .mark = lack.after});
     };
     questions_.turn(now, inbox_->missing(), ask);
   }

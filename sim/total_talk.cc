@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "order/anti_entropy.h"
 #include "order/outbox.h"
 #include "order/publisher.h"
 #include "order/sequencer.h"
@@ -94,7 +95,7 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
     if (!question && !note.proven) return;
     rekey();
     if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
-      follower_.take(world_.now(), clock(), *heads, spread_time());
+      anti_entropy_.take(world_.now(), *heads, spread_time(), world_.options().nodes);
     }
     if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
       const std::size_t before = talk_.checker_.deliveries();
@@ -145,6 +146,9 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
     publisher_.turn(now);
     if (now >= opens_) open_journal();
     if (sequencer_) turn_sequencer();
+    const auto heads = [&] { return follower_.inbox().heads(); };
+    for (const auto& [topic, last] : anti_entropy_.turn(now, heads))
+      follower_.heard_of(topic, last);
     follower_.turn(now, clock(), [&](std::uint32_t attempt, const order::After& after) {
       std::array<std::byte, note_bytes_max> room;
       Writer out(room);
@@ -152,7 +156,6 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
       order::pad_to(note_bytes_max, out);
       post_.send(sequencer_of(after.topic, attempt), out.written());
     });
-    anti_entropy_.turn(now, [&] { return follower_.inbox().heads(); });
     post_.wake_at(
         std::min({publisher_.next_due(), follower_.next_due(), anti_entropy_.next_due(), opens_,
                   appended_, sequencer_ ? sequencer_->next_due() : Instant::max()}));

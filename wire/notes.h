@@ -17,7 +17,7 @@ enum class NoteKind : std::uint8_t {
   refused = 3,       // it has not, and why
   after = 4,         // what follows this mark?
   events = 5,        // marked events
-  heads_wanted = 6,  // from the sequencer: how far have you come?
+  heads_wanted = 6,  // how far have you come?
   heads = 7,
   early = 8,           // an event that the sequencer has not marked yet
   withdrawn = 9,       // and will not

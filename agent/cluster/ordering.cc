@@ -113,8 +113,8 @@ void Ordering::send(const Stamp& stamp, Order chain, const PublishRequest& reque
   });
 }
 
-void Ordering::heard_of(std::string_view topic, Mark mark) {
-  inbox_.heard_of(EventLoop::now(), wall_clock(), topic, mark);
+void Ordering::begins(std::string_view topic, Mark there, Mark last) {
+  inbox_.begins(EventLoop::now(), wall_clock(), topic, there, last);
 }
 
 void Ordering::caught_up(std::string_view topic, Mark until, Mark last) {
@@ -134,7 +134,7 @@ bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
   const bool total = stamp.order == Order::total;
   const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);
   if (proven || (!total && !only_verified(stamp.topic))) return true;
-  if (total) heard_of(stamp.topic, stamp.mark);
+  if (total) inbox_.heard_of(stamp.topic, stamp.mark);
   parts_.log.refused("order-token")
       .warn("agent: event {} of topic {} was dropped: {}", go_quote(event.name),
             go_quote(stamp.topic), total ? "its token is wrong" : "no sequencer has ordered it");

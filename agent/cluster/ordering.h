@@ -79,8 +79,8 @@ class Ordering : private order::Inbox::Reader {
   // Something of the topic may have passed us by: its sequencer is to be asked.
   void doubt(std::string_view topic) { inbox_.doubt(topic); }
   // See order::Inbox.
-  void heard_of(std::string_view topic, Mark mark);
-  void begins(std::string_view topic, Mark after, Mark last) { inbox_.begins(topic, after, last); }
+  void heard_of(std::string_view topic, Mark mark) { inbox_.heard_of(topic, mark); }
+  void begins(std::string_view topic, Mark there, Mark last);
   // In order of its sender, because no sequencer has answered.
   void publish_unordered(Mark mark, const PublishRequest& request, StopRule gossip,
                          Backend::PublishDone done);

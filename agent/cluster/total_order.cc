@@ -336,7 +336,7 @@ void TotalOrder::read(const order::Asker& from, Bytes note) {
   }
   if (!question && !from.proven) return;
   if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
-    take_heads(*heads);
+    anti_entropy_.take(now, *heads, spread_time(), living_);
     if (sequencer_) sequencer_->on_note(now, from, note);
   } else if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
     take_missing(*events);
@@ -405,14 +405,12 @@ void TotalOrder::turn() {
   const Instant now = EventLoop::now();
   publisher_.turn(now);
   doubt(now);
+  if (!sequencers_.empty()) compare_heads(now);
   if (sequencer_) sequencer_->turn(now, wall_clock());
   ask_for_missing(now);
   early_.turn(now);
   Instant due = std::min(publisher_.next_due(), early_.next_due());
-  if (!sequencers_.empty()) {
-    anti_entropy_.turn(now, [this] { return parts_.ordering.heads(); });
-    due = std::min(due, anti_entropy_.next_due());
-  }
+  if (!sequencers_.empty()) due = std::min(due, anti_entropy_.next_due());
   if (!doubts_.empty()) due = std::min(due, doubts_.begin()->first);
   if (sequencer_) due = std::min(due, sequencer_->next_due());
   due = std::min(due, questions_.next_due());

@@ -69,7 +69,6 @@ class TotalOrder : private order::Publisher::Owner,
   struct Doubt {
     std::string topic;
     std::string sequencer;  // that may know more
-    Mark heard_of{};        // what another member has; 0: nothing is known
   };
 
   // order::Publisher::Owner
@@ -97,11 +96,10 @@ class TotalOrder : private order::Publisher::Owner,
   void doubt_topics_of(std::string_view name);
   void warn_of_overlap(std::string_view name);
   void compete();
-  void doubt_soon(Doubt doubt, std::size_t topics);
   void doubt(Instant now);
   void read(const order::Asker& from, Bytes note);
   void take_missing(const order::Events& events);
-  void take_heads(const order::Heads& heads);
+  void compare_heads(Instant now);
   void tell_heads(const order::Asker& from, const order::HeadsWanted& wanted, std::size_t came);
   void refuse(const order::Asker& from, Bytes note);
   void ask_for_missing(Instant now);

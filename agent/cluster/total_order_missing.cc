@@ -9,35 +9,28 @@ namespace {
 
 // When a topic is asked about, the next doubt about it waits so long.
 constexpr Duration doubt_time = std::chrono::seconds(1);
-// Questions that a sequencer gets from all members together, when all have a doubt.
-constexpr double doubts_a_second = 2'000;
-// While so many wait, what other members say makes no more.
-constexpr std::size_t doubts_max = 1'024;
 
 }  // namespace
 
-// It is new here, or we were cut off from it, and it has ordered events meanwhile.
+// It is new here, or we were cut off from it, and it has ordered events meanwhile. All members ask,
+// so that it takes a while.
 void TotalOrder::doubt_topics_of(std::string_view name) {
   std::vector<std::string> topics;
   for (auto& [topic, last] : parts_.ordering.positions()) {
     if (sequencers_.has(name, topic, EventLoop::now())) topics.push_back(topic);
   }
-  for (std::string& topic : topics)
-    doubt_soon({std::move(topic), std::string(name)}, topics.size());
-}
-
-// All members may have the same doubt about so many topics, so each waits for a while.
-void TotalOrder::doubt_soon(Doubt doubt, std::size_t topics) {
-  const double seconds = static_cast<double>(living_ * topics) / doubts_a_second;
-  const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
-  doubts_.emplace(EventLoop::now() + later, std::move(doubt));
+  const double seconds = static_cast<double>(living_ * topics.size()) / order::doubts_a_second;
+  for (std::string& topic : topics) {
+    const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
+    doubts_.emplace(EventLoop::now() + later, Doubt{std::move(topic), std::string(name)});
+  }
 }
 
 void TotalOrder::ask_for_missing(Instant now) {
-  const auto ask = [this, now](const order::Inbox::Missing& lack, std::uint32_t attempt) {
+  const auto ask = [this](const order::Inbox::Missing& lack, std::uint32_t attempt) {
     std::array<std::byte, note_bytes_max> room;
     Writer out(room);
-    order::put_after(order::Questions::question(now, lack), out);
+    order::put_after({.topic = lack.topic, .mark = lack.after}, out);
     order::pad_to(note_bytes_max, out);  // as long as one answer
     const auto first = asked_first_.find(lack.topic);
     parts_.notes.send(attempt == 0 && first != asked_first_.end()
@@ -59,11 +52,7 @@ void TotalOrder::doubt(Instant now) {
       doubts_.insert(std::move(next));
       continue;
     }
-    if (doubt.heard_of == Mark{}) {
-      parts_.ordering.doubt(doubt.topic);
-    } else {
-      parts_.ordering.heard_of(doubt.topic, doubt.heard_of);
-    }
+    parts_.ordering.doubt(doubt.topic);
     asked_first_.insert_or_assign(std::move(doubt.topic), std::move(doubt.sequencer));
   }
 }
@@ -86,17 +75,13 @@ void TotalOrder::take_missing(const order::Events& events) {
 
 // Any of the topic's sequencers is asked first: one that was replaced, and has not noticed, would
 // say each time that there is nothing.
-void TotalOrder::take_heads(const order::Heads& heads) {
-  for (const order::TopicHead& head :
-       order::AntiEntropy::overdue(heads, wall_clock(), spread_time())) {
-    const std::string_view sequencer =
-        sequencer_of(head.topic, static_cast<std::uint32_t>(rng_.next()));
-    const auto same = [&](const auto& waiting) { return waiting.second.topic == head.topic; };
-    if (sequencer.empty() || has(head.topic, head.last) || doubts_.size() >= doubts_max ||
-        std::ranges::any_of(doubts_, same)) {
-      continue;
-    }
-    doubt_soon({std::string(head.topic), std::string(sequencer), head.last}, 1);
+void TotalOrder::compare_heads(Instant now) {
+  const auto heads = [this] { return parts_.ordering.heads(); };
+  for (const auto& [topic, last] : anti_entropy_.turn(now, heads)) {
+    const std::string_view sequencer = sequencer_of(topic, static_cast<std::uint32_t>(rng_.next()));
+    if (sequencer.empty() || has(topic, last)) continue;
+    parts_.ordering.heard_of(topic, last);
+    asked_first_.try_emplace(topic, sequencer);
   }
 }
 

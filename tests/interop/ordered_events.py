@@ -48,6 +48,21 @@ def ids(agent, count):
     return [(event["id"], event["payload"]) for event in map(json.loads, lines)]
 
 
+@check(90)
+def a_newcomer_finds_a_quiet_topic(stage):
+    """Members compare the heads of topics. A newcomer learns of one that has no more events, and is told nothing of its past."""
+    first = stage.started("starling", "starling-1", config={"sequencer": "all", "journal": str(stage.folder / "journal")})
+    first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "past")
+    newcomer = stage.started("starling", "starling-2", join=[first])
+
+    def topics():
+        return json.loads(newcomer.do("topics", "-format=json"))
+    stage.wait("the newcomer knows the topic", lambda: (bool(topics()), topics()), 45)
+    first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "present")
+    stage.wait("it is told the next event", lambda: (("charge", "present;") in user_events(newcomer), user_events(newcomer)), 10)
+    expect_equal(user_events(newcomer), [("charge", "present;")], "what the newcomer was told")
+
+
 @check(120)
 def one_order_for_all(stage):
     """A sequencer is killed and started again while three starlings publish: one order everywhere, and nothing that was acknowledged is missing."""

@@ -6,7 +6,7 @@ namespace starling::order {
 namespace {
 
 using namespace std::chrono_literals;
-using Positions = std::vector<std::pair<std::string, Mark>>;
+using Positions = AntiEntropy::Positions;
 
 struct Comparing : testing::Test, Post {
   void send(std::string_view, Bytes) override { ADD_FAILURE(); }
@@ -19,12 +19,9 @@ struct Comparing : testing::Test, Post {
     std::vector<std::byte> room(sent.back().size());
     Writer out(room);
     put_heads(std::get<HeadsWanted>(*decode_order_note(sent.back())), there, out);
-    Positions told;
-    const auto answer = std::get<Heads>(*decode_order_note(out.written()));
-    for (const TopicHead& head : AntiEntropy::overdue(answer, Mark{60'000'000}, 2s)) {
-      told.emplace_back(head.topic, head.last);
-    }
-    return told;
+    rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0);
+    EXPECT_EQ(rounds.turn(now += 4s, [&] { return here; }), Positions{}) << "gossip may bring it";
+    return rounds.turn(now += 1s, [&] { return here; });
   }
 
   AntiEntropy rounds{*this, 1};
@@ -41,22 +38,30 @@ TEST_F(Comparing, GoesOnEveryTenSecondsOrSo) {
 
 TEST_F(Comparing, ShowsWhatGossipShouldHaveBrought) {
   const std::string unknown(topic_bytes_max, 'u');
-  const Positions here{{"ahead", Mark{9}}, {"behind", Mark{5}}, {"busy", Mark{5}}};
-  const Positions there{
-      {"ahead", Mark{8}}, {"behind", Mark{7}}, {"busy", Mark{59'000'000}}, {unknown, Mark{6}}};
+  const Positions here{{"ahead", Mark{9}}, {"behind", Mark{5}}};
+  const Positions there{{"ahead", Mark{8}}, {"behind", Mark{7}}, {unknown, Mark{6}}};
   EXPECT_EQ(further(here, there), (Positions{{"behind", Mark{7}}, {unknown, Mark{6}}}));
 }
 
-TEST_F(Comparing, ComesToAQuietTopicAmongThousandsOfBusyOnes) {
+TEST_F(Comparing, ComesToAnOldTopicAmongThousands) {
   Positions here;
-  for (int i = 0; i < 4'096; ++i) here.emplace_back("t" + std::to_string(i), Mark{58'000'000});
+  for (int i = 0; i < 4'096; ++i) here.emplace_back("t" + std::to_string(i), Mark{9});
   Positions there = here;
-  for (auto& [topic, last] : there) last = Mark{59'000'000};
   here[4'000].second = Mark{1};
   there[4'000].second = Mark{2};
-  Positions found;
-  for (int round = 0; round < 130 && found.empty(); ++round) found = further(here, there);
-  EXPECT_EQ(found, Positions{there[4'000]});
+  bool found = false;
+  for (int round = 0; round < 130 && !found; ++round)
+    found = std::ranges::count(further(here, there), there[4'000]) == 1;
+  EXPECT_TRUE(found);
+}
+
+TEST_F(Comparing, TakesNoAnswerToNothing) {
+  std::array<std::byte, note_bytes_max> room;
+  Writer out(room);
+  begin_heads(NoteKind::heads, out);
+  put(TopicHead{.topic = "bill", .last = Mark{9}}, out);
+  rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0);
+  EXPECT_EQ(rounds.next_due(), Instant::max());
 }
 
 }  // namespace

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "order/notes.h"
+
 #include "tests/order/order_world.h"
 
 namespace starling::order {
@@ -355,49 +357,49 @@ TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
   EXPECT_LE(small.topics().size(), 4u);
 }
 
-TEST_F(Reading, AsksForATopicsFirstEventThatItHasHeardOf) {
-  const Mark joined = clock;
-  inbox.joined(joined);
+TEST_P(WrongClocks, DoNotSayWhereATopicBeginsThatWasHeardOf) {
   pass(60s);
-  inbox.heard_of(now, clock, "old", Mark{to_number(joined) - 1});
-  EXPECT_TRUE(inbox.missing().empty());
-  inbox.heard_of(now, clock, "bill", clock);
+  const Mark joined{there}, last{there + 30'000'000}, there_now{there + 60'000'000};
+  inbox.joined(Mark{to_number(clock) - 60'000'000});
+  inbox.heard_of("bill", last);
   ASSERT_EQ(inbox.missing().size(), 1u);
-  EXPECT_EQ(inbox.missing()[0].since, now - 60s);
-  inbox.begins("bill", joined, clock);
+  EXPECT_EQ(inbox.missing()[0].after, mark_of_the_clock);
+  inbox.begins(now, clock, "bill", there_now, last);
   ASSERT_EQ(inbox.missing().size(), 1u);
   EXPECT_EQ(inbox.missing()[0].after, joined);
-  EXPECT_FALSE(inbox.missing()[0].since);
   EXPECT_TRUE(inbox.heads().empty()) << "a new sequencer would take that for an event's mark";
-  take(to_number(clock), 0);
-  EXPECT_EQ(told, Told{text(to_number(clock))});
-  inbox.heard_of(now, clock, "bill", clock);
+  take(to_number(last), 0);
+  EXPECT_EQ(told, Told{text(to_number(last))});
+  inbox.heard_of("bill", last);
   EXPECT_TRUE(inbox.missing().empty());
-  inbox.heard_of(now, clock, "bill", Mark{to_number(clock) + 1});
+  inbox.heard_of("bill", there_now);
   EXPECT_EQ(inbox.missing().size(), 1u);
 }
 
-TEST_F(Reading, KeepsNothingOfATopicThatNoSequencerKnows) {
-  inbox.joined(clock);
-  pass(1s);
-  inbox.heard_of(now, clock, "bill", clock);
-  inbox.begins("bill", clock, Mark{});
-  inbox.begins("unasked", clock, clock);
-  EXPECT_TRUE(inbox.missing().empty());
-  EXPECT_TRUE(inbox.topics().empty());
-}
-
-// What its clock says must not decide where a topic begins: it would be told an hour of the past.
-TEST_F(Reading, KnowsItsAgeThoughTheClockIsSet) {
-  const Instant joined = now;
+// It is set an hour ahead, and the sequencer that answers was replaced before the last event.
+TEST_F(Reading, AClockThatIsSetBringsNothingOfATopicsPast) {
   inbox.joined(clock);
   pass(1s);
   now += 1s;
   clock = Mark{to_number(clock) + 3'600'000'000};
-  inbox.heard_of(now, clock, "past", Mark{to_number(clock) - 300'000'000});
-  inbox.heard_of(now, clock, "bill", clock);
+  const Mark last{to_number(clock) - 300'000'000};
+  inbox.heard_of("bill", last);
+  inbox.begins(now, clock, "bill", clock, Mark{5});
   ASSERT_EQ(inbox.missing().size(), 1u);
-  EXPECT_EQ(inbox.missing()[0].since, joined);
+  EXPECT_EQ(inbox.missing()[0].after, last);
+}
+
+TEST_F(Reading, KeepsLittleOfTopicsThatNoSequencerKnows) {
+  inbox.joined(clock);
+  inbox.heard_of("bill", clock);
+  inbox.begins(now, clock, "bill", clock, Mark{});
+  inbox.begins(now, clock, "unasked", clock, clock);
+  EXPECT_TRUE(inbox.missing().empty());
+  EXPECT_TRUE(inbox.topics().empty());
+  for (int i = 0; i < 1'000; ++i) inbox.heard_of("made up " + std::to_string(i), clock);
+  inbox.heard_of("bill", clock);
+  EXPECT_LE(inbox.missing().size(), 256u);
+  EXPECT_EQ(inbox.missing().at(0).topic, "bill");
 }
 
 // The first event of its sender, in causal order.

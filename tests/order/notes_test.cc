@@ -139,11 +139,10 @@ TEST(OrderNotes, AnswersAreReadAsTheyWereWritten) {
 
 TEST(OrderNotes, QuestionsForEventsAndTheirAnswers) {
   const ByteVector question =
-      note_of([](Writer& out) { put_after({.topic = "web", .mark = Mark{9}, .age = 7}, out); });
+      note_of([](Writer& out) { put_after({.topic = "web", .mark = Mark{9}}, out); });
   const auto after = read_note<After>(question);
   EXPECT_EQ(after.topic, "web");
   EXPECT_EQ(after.mark, Mark{9});
-  EXPECT_EQ(after.age, 7u);
 
   const ByteVector stamp = note_hex("0102030405");
   const Events head{.topic = "web", .after = Mark{9}, .until = Mark{20}, .last = Mark{30}};
@@ -268,8 +267,7 @@ TEST(OrderNotes, RefuseWhatCannotBe) {
   EXPECT_EQ(wrong_field("01 00 00 00 01"), "padding");
   EXPECT_EQ(wrong_field("02 00 01 0000000000000001 0000000000000002 02 00 00"), "back");
   EXPECT_EQ(wrong_field("05 00 0000000000000002 0000000000000001 0000000000000003"), "after");
-  EXPECT_EQ(wrong_field("04 00 0000000000000002 0000000000000000"), "")
-      << "questions need no padding";
+  EXPECT_EQ(wrong_field("04 00 0000000000000002"), "") << "questions need no padding";
 }
 
 TEST(Refusals, HaveASentence) {

@@ -62,6 +62,8 @@ TEST(Questions, GoOnForHalfAMinuteWhileAnswersCannotBeUsed) {
   EXPECT_FALSE(counts(120s, false));
   EXPECT_FALSE(counts(149s, false));
   EXPECT_TRUE(counts(150s, false));
+  questions.answered(Instant{150s}, {.topic = "bill", .until = Mark{8}, .last = Mark{9}});
+  EXPECT_TRUE(counts(150s, false)) << "nor does each note of the answer take so long";
 }
 
 }  // namespace

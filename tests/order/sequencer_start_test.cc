@@ -189,19 +189,19 @@ TEST_F(Sequencers, LeaveAJournalThatTheyCannotRead) {
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::failed);
 }
 
-TEST_F(Sequencers, SayByTheirOwnClockWhereATopicBeginsForANewMember) {
+TEST_F(Sequencers, TellTheirClockAndTheirHeads) {
   begin_serving();
   submit(submission("web", "a", {1}));
   finish(Result::durable);
   const Mark last = desk.accepted().at(0).mark;
   std::array<std::byte, note_bytes_max> room;
   Writer out(room);
-  put_after({.topic = "web", .age = 5'000'000}, out);
+  put_after({.topic = "web", .mark = mark_of_the_clock}, out);
   sequencer->on_note(start + 60s, unproven, out.written());
   ASSERT_EQ(desk.answers.size(), 1u);
   EXPECT_LE(desk.answers[0].size(), out.size());
   const auto answer = std::get<Events>(*decode_order_note(desk.answers[0]));
-  EXPECT_EQ(answer.after, after_start(55s));
+  EXPECT_EQ(answer.after, after_start(60s));
   EXPECT_EQ(answer.last, last);
   EXPECT_TRUE(answer.events.empty());
   using Positions = std::vector<std::pair<std::string, Mark>>;

@@ -106,7 +106,10 @@ bool misses(OrderingFixture& f, Mark mark) {
       {.order = Order::total, .topic = "bill", .sender = "b", .mark = mark, .submitted = mark},
       out);
   EXPECT_TRUE(f.commons.take(events::User{.name = "charge", .stamp = out.written()}));
-  return !f.commons.ordering().missing().empty();
+  Ordering& ordering = f.commons.ordering();
+  ordering.begins("bill", wall_clock(), mark);
+  ordering.caught_up("bill", Mark{}, mark);
+  return !ordering.missing().empty();
 }
 
 // A moment of the wall clock, with others before and after it.

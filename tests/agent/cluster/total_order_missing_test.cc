@@ -33,16 +33,6 @@ struct LackingFixture : TotalOrderFixture {
   Writer out{room};
 };
 
-TEST(TotalOrder, WhatAnotherMemberHasIsAskedFor) {
-  LackingFixture f;
-  f.commons.ordering().caught_up("bill", Mark{}, Mark{5});
-  ASSERT_TRUE(f.commons.ordering().missing().empty());
-  order::begin_heads(NoteKind::heads, f.out);
-  order::put(order::TopicHead{.topic = "bill", .last = Mark{9}}, f.out);
-  f.hear();
-  EXPECT_EQ(f.commons.ordering().missing().size(), 1u);
-}
-
 // The key of its token was removed while the answer was on its way.
 TEST(TotalOrder, AnEventOfAnAnswerThatIsRefusedIsNotLost) {
   LackingFixture f;
