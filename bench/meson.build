@@ -45,7 +45,8 @@ endif
 digest_bench = executable('digest_bench',
   files('counters.cc', 'digest_bench.cc', 'sync_bench.cc', '../tests/support/member_bag.cc',
     '../tests/support/sync_link.cc'),
-  dependencies: [core, benchmark_library, benchmark_main], build_by_default: false)
+  dependencies: [core, benchmark_library, benchmark_main], build_by_default: false,
+  override_options: ['unity=off'])
 benchmark('digest', digest_bench, timeout: 600)
 # What order costs: journals in files of some hundred megabytes and in etcd, inboxes, a cluster.
 order_bench = executable('order_bench',

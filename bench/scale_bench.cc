@@ -98,7 +98,7 @@ class World {
     node_->out.lend(blanks_);
     while (reader_->drain(100'000, [](const Event&) {}) > 0) {
     }
-    node_->report.flush(now, node_->members, node_->serf);
+    node_->report.flush(now, node_->members, node_->serf, [](Slot) {});
   }
   void fill(std::uint32_t members) {
     for (std::uint32_t i = 0; i < members; ++i) {

@@ -286,7 +286,7 @@ class Rounds {
       const auto other = static_cast<std::uint32_t>(changes++ * 7919 % options_.members);
       const std::optional<agent::MemberView> row = mirror.find(members_.samples[other].name());
       const bool gone = row && row->status == MemberStatus::failed;
-      const Event event =
+      const events::Member event =
           members_.event(other, gone ? MemberEventKind::join : MemberEventKind::failed);
       mirror.apply(event);
       snapshot->on_member(event);

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """Every header compiles alone: whoever includes one needs nothing else before it.
 
-    scripts/checks/headers.py --cache FOLDER [--root ROOT] [--jobs N] [--skip PREFIX]... [--all]
+    scripts/checks/headers.py --cache FOLDER [--root ROOT] [--jobs N] [--skip PREFIX]... [--all] [--benchmarks]
 
 A header passes if a file holding only its #include compiles with the project's warnings as errors. One that its own .cc or
 _test.cc includes before anything else is proved by a build of each source alone (scripts/build), and
 is compiled here only with --all. What passed is
 remembered in the cache by the content of the header and of every project header it includes, so that a repeated run costs
 nothing. Headers of the DPDK port are left out where DPDK is not installed.
+
+With --benchmarks it looks at the sources of bench/ instead, which no other test builds.
 """
 import argparse
 import concurrent.futures
@@ -52,6 +54,10 @@ def proved_by_build(root, header):
     return False
 
 
+def installed(package):
+    return subprocess.run(["pkg-config", "--exists", package], capture_output=True, check=False).returncode == 0
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--root", default=str(pathlib.Path(__file__).parents[2]))
@@ -59,17 +65,25 @@ def main():
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--skip", action="append", default=[], help="leave out headers whose path starts so")
     parser.add_argument("--all", action="store_true", help="also those that the build proves")
+    parser.add_argument("--benchmarks", action="store_true", help="the sources of bench/ instead")
     options = parser.parse_args()
     root = pathlib.Path(options.root).resolve()
     cache = pathlib.Path(options.cache)
     cache.mkdir(parents=True, exist_ok=True)
     compiler = os.environ.get("HEADERS_CXX", "g++")
-    if subprocess.run(["pkg-config", "--exists", "libdpdk"], capture_output=True, check=False).returncode != 0:
+    if not installed("libdpdk"):
         options.skip.append("io/dpdk/")
+    if options.benchmarks and not installed("benchmark"):
+        print("Google Benchmark is not installed")
+        return 77
     version = subprocess.run([compiler, "--version"], capture_output=True, text=True).stdout
 
     texts = {}
     headers = sorted(path.relative_to(root).as_posix() for folder in FOLDERS for path in (root / folder).rglob("*.h"))
+    if options.benchmarks:
+        options.all = True
+        options.skip.append("bench/dpdk_")  # wants DPDK's own flags
+        headers = sorted(path.relative_to(root).as_posix() for path in (root / "bench").glob("*.cc"))
     headers = [name for name in headers if not any(name.startswith(prefix) for prefix in options.skip)]
     everything = len(headers)
     if not options.all:
@@ -83,6 +97,8 @@ def main():
         if passed.exists():
             return name, None, True
         source = f'#include "{name}"\n#include "{name}"  // twice: needs its guard\n'
+        if options.benchmarks:
+            source = texts[name]
         run = subprocess.run([compiler, *FLAGS, f"-I{root}", "-xc++", "-"], input=source, capture_output=True,
                              text=True, cwd=root)
         if run.returncode == 0:
@@ -97,7 +113,7 @@ def main():
             if error is not None:
                 failed += 1
                 print(f"{name} does not compile alone:\n" + "\n".join(error.splitlines()[:12]))
-    print(f"{everything} headers, {everything - len(headers)} proved by the build, {cached} known from before, "
+    print(f"{everything} {'sources' if options.benchmarks else 'headers'}, {everything - len(headers)} proved by the build, {cached} known from before, "
           f"{failed} do not compile alone")
     return 1 if failed else 0
 

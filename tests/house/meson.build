@@ -10,6 +10,8 @@ test('picture', python, args: [scripts / 'plot-beside-serf', '--check'], suite: 
 test('format', find_program(scripts / 'format'), args: ['--check'], suite: 'house', timeout: 600)
 test('headers', python, suite: 'house', timeout: 3600, is_parallel: false,
   args: [scripts / 'checks/headers.py', '--cache', meson.current_build_dir() / 'headers'])
+test('benchmarks', python, suite: 'house', timeout: 3600,
+  args: [scripts / 'checks/headers.py', '--benchmarks', '--cache', meson.current_build_dir() / 'headers'])
 test('compatibility', python, args: [files('compatibility_test.py'), starling_program], suite: 'house', timeout: 600)
 test('install', python, args: [files('install_test.py'), meson.project_build_root()], suite: 'house', timeout: 1800)
 test('house_scripts', python, args: [files('house_test.py')], suite: 'house', timeout: 1800)
