@@ -32,11 +32,12 @@ void AntiEntropy::ask(const Positions& heads) {
   asked_ = true;
 }
 
-void AntiEntropy::take(Instant now, const Heads& answer, Duration spread_time,
-                       std::size_t members) {
+void AntiEntropy::take(Instant now, const Heads& answer, Duration spread_time, std::size_t members,
+                       const Has& has) {
   if (!std::exchange(asked_, false)) return;
   for (const TopicHead& head : answer.heads) {
     if (awaited_.size() >= awaited_max) return;
+    if (has(head.topic, head.last)) continue;
     // All members may lack the same, so each waits for a while.
     const double seconds = static_cast<double>(members * (awaited_.size() + 1)) / doubts_a_second;
     const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));

@@ -34,6 +34,7 @@ class AntiEntropy {
  public:
   static constexpr Duration interval = std::chrono::seconds(10);  // on average
   using Positions = std::vector<std::pair<std::string, Mark>>;
+  using Has = std::function<bool(std::string_view topic, Mark mark)>;
 
   AntiEntropy(Post& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
 
@@ -41,7 +42,9 @@ class AntiEntropy {
   // the heads of others that gossip should have brought by now, for Inbox::heard_of.
   Positions turn(Instant now, const std::function<Positions()>& heads);
   // One answer to each question counts. `spread_time`: how long gossip takes to reach everybody.
-  void take(Instant now, const Heads& answer, Duration spread_time, std::size_t members);
+  // `has`: Inbox::has. In a large cluster heads wait longer, so that few ask at once.
+  void take(Instant now, const Heads& answer, Duration spread_time, std::size_t members,
+            const Has& has);
   // Instant::max() before the first turn.
   Instant next_due() const { return std::min(next_round_, next_head_); }
 

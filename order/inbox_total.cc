@@ -41,6 +41,7 @@ void Inbox::note_missing(const Chain& chain) {
 }
 
 void Inbox::skip(std::string_view topic) {
+  heard_of_.erase(std::string(topic));
   const Chain* const chain = total_chain(topic);
   if (chain != nullptr && !chain->held.empty()) go_on(chain->id, chain->held.begin()->first);
 }

@@ -346,6 +346,9 @@ void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string,
   std::ranges::sort(heads, std::greater(), [&](const TopicHead& head) {
     return std::pair(known.contains(head.topic), head.last);
   });
+  // A new sequencer has to learn the greatest mark of all.
+  const auto newest = std::ranges::max_element(heads, {}, &TopicHead::last);
+  if (newest != heads.end()) std::rotate(heads.begin(), newest, newest + 1);
   begin_heads(NoteKind::heads, out);
   for (const TopicHead& head : heads) {
     if (!put(head, out)) return;

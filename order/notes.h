@@ -209,7 +209,8 @@ bool put(const Item& item, Writer& out) {
   return false;
 }
 // The answer to `wanted` of a member that has come so far in its topics (Inbox::heads): where
-// it knows more, as many as fit: the topics that were named first, and of each kind the newest.
+// it knows more, as many as fit: the newest of all, the topics that were named, then the others by
+// their age.
 void put_heads(const HeadsWanted& wanted, std::span<const std::pair<std::string, Mark>> positions,
                Writer& out);
 // Makes a question as long as its answer may be.

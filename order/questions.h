@@ -49,11 +49,14 @@ class Questions {
   // not come, by `has(topic, mark)`, had the token of a key that is gone by now, or found no room.
   // It is not lost, unless the answers of half a minute were all so: then this member has the wrong
   // keys.
+  // `lost_until`: what that said before; a note that does not join on tells nothing of the first
+  // event.
   template <class Has>
-  bool counts(Instant now, const Events& answer, Has&& has) {
+  bool counts(Instant now, const Events& answer, Mark lost_until, Has&& has) {
     const auto question = open_.find(answer.topic);
     if (question == open_.end()) return true;  // its events were all that was missing
     Instant& refused = question->second.refused;
+    if (lost_until == Mark{} && refused != Instant::max()) return false;
     for (const StampedEvent& event : answer.events) {
       const auto stamp = decode_stamp(event.stamp);
       if (stamp && has(answer.topic, stamp->mark)) continue;

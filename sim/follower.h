@@ -52,7 +52,7 @@ class Follower final : private order::Inbox::Reader {
     const Mark lost_until = order::Questions::lost_until(answer, inbox_->missing());
     for (const order::StampedEvent& event : answer.events) take(now, clock, event);
     const auto has = [&](std::string_view topic, Mark mark) { return inbox_->has(topic, mark); };
-    if (!questions_.counts(now, answer, has)) return;
+    if (!questions_.counts(now, answer, lost_until, has)) return;
     inbox_->lost(answer.topic, hasty_ ? answer.until : lost_until);
     inbox_->ends(answer.topic, answer.last);
     questions_.answered(now, answer);

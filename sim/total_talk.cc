@@ -1,6 +1,7 @@
 #include "sim/total_talk.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "order/anti_entropy.h"
 #include "order/outbox.h"
@@ -95,7 +96,8 @@ class TotalTalk::Member final : order::Publisher::Owner, order::Sequencer::Owner
     if (!question && !note.proven) return;
     rekey();
     if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
-      anti_entropy_.take(world_.now(), *heads, spread_time(), world_.options().nodes);
+      anti_entropy_.take(world_.now(), *heads, spread_time(), world_.options().nodes,
+                         std::bind_front(&Member::has, this));
     }
     if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
       const std::size_t before = talk_.checker_.deliveries();

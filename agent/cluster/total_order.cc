@@ -1,6 +1,7 @@
 #include "agent/cluster/total_order.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 
 #include "agent/base/go_text.h"
@@ -336,7 +337,8 @@ void TotalOrder::read(const order::Asker& from, Bytes note) {
   }
   if (!question && !from.proven) return;
   if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
-    anti_entropy_.take(now, *heads, spread_time(), living_);
+    anti_entropy_.take(now, *heads, spread_time(), living_,
+                       std::bind_front(&TotalOrder::has, this));
     if (sequencer_) sequencer_->on_note(now, from, note);
   } else if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
     take_missing(*events);

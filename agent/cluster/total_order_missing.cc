@@ -68,7 +68,9 @@ void TotalOrder::take_missing(const order::Events& events) {
                           .payload = event.payload,
                           .stamp = event.stamp});
   }
-  if (!questions_.counts(EventLoop::now(), events, std::bind_front(&TotalOrder::has, this))) return;
+  if (!questions_.counts(EventLoop::now(), events, lost_until,
+                         std::bind_front(&TotalOrder::has, this)))
+    return;
   parts_.ordering.caught_up(events.topic, lost_until, events.last);
   questions_.answered(EventLoop::now(), events);
 }

@@ -53,6 +53,7 @@ def a_newcomer_finds_a_quiet_topic(stage):
     """Members compare the heads of topics. A newcomer learns of one that has no more events, and is told nothing of its past."""
     first = stage.started("starling", "starling-1", config={"sequencer": "all", "journal": str(stage.folder / "journal")})
     first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "past")
+    time.sleep(3)  # what was sent just before a member joined may be told
     newcomer = stage.started("starling", "starling-2", join=[first])
 
     def topics():

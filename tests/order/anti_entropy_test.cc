@@ -19,7 +19,11 @@ struct Comparing : testing::Test, Post {
     std::vector<std::byte> room(sent.back().size());
     Writer out(room);
     put_heads(std::get<HeadsWanted>(*decode_order_note(sent.back())), there, out);
-    rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0);
+    const auto has = [&](std::string_view topic, Mark mark) {
+      return std::ranges::any_of(
+          here, [&](const auto& head) { return head.first == topic && head.second >= mark; });
+    };
+    rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0, has);
     EXPECT_EQ(rounds.turn(now += 4s, [&] { return here; }), Positions{}) << "gossip may bring it";
     return rounds.turn(now += 1s, [&] { return here; });
   }
@@ -49,10 +53,9 @@ TEST_F(Comparing, ComesToAnOldTopicAmongThousands) {
   Positions there = here;
   here[4'000].second = Mark{1};
   there[4'000].second = Mark{2};
-  bool found = false;
-  for (int round = 0; round < 130 && !found; ++round)
-    found = std::ranges::count(further(here, there), there[4'000]) == 1;
-  EXPECT_TRUE(found);
+  Positions found;
+  for (int round = 0; round < 130 && found.empty(); ++round) found = further(here, there);
+  EXPECT_EQ(found, Positions{there[4'000]});
 }
 
 TEST_F(Comparing, TakesNoAnswerToNothing) {
@@ -60,7 +63,8 @@ TEST_F(Comparing, TakesNoAnswerToNothing) {
   Writer out(room);
   begin_heads(NoteKind::heads, out);
   put(TopicHead{.topic = "bill", .last = Mark{9}}, out);
-  rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0);
+  rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0,
+              [](std::string_view, Mark) { return false; });
   EXPECT_EQ(rounds.next_due(), Instant::max());
 }
 

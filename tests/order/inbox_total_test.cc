@@ -400,6 +400,8 @@ TEST_F(Reading, KeepsLittleOfTopicsThatNoSequencerKnows) {
   inbox.heard_of("bill", clock);
   EXPECT_LE(inbox.missing().size(), 256u);
   EXPECT_EQ(inbox.missing().at(0).topic, "bill");
+  inbox.skip("bill");
+  EXPECT_NE(inbox.missing().at(0).topic, "bill");
 }
 
 // The first event of its sender, in causal order.

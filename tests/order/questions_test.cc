@@ -54,12 +54,14 @@ TEST(Questions, GoOnForHalfAMinuteWhileAnswersCannotBeUsed) {
   const auto answer = std::get<Events>(*decode_order_note(out.written()));
   Questions questions;
   questions.turn(Instant{}, {{.topic = "bill"}}, [](const Inbox::Missing&, std::uint32_t) {});
-  const auto counts = [&](Duration at, bool came) {
-    return questions.counts(Instant{at}, answer, [&](std::string_view, Mark) { return came; });
+  const auto counts = [&](Duration at, bool came, Mark lost_until = Mark{8}) {
+    return questions.counts(Instant{at}, answer, lost_until,
+                            [&](std::string_view, Mark) { return came; });
   };
   EXPECT_FALSE(counts(100s, false));
   EXPECT_TRUE(counts(110s, true));
   EXPECT_FALSE(counts(120s, false));
+  EXPECT_FALSE(counts(121s, true, Mark{})) << "a later note, of events that gossip has brought";
   EXPECT_FALSE(counts(149s, false));
   EXPECT_TRUE(counts(150s, false));
   questions.answered(Instant{150s}, {.topic = "bill", .until = Mark{8}, .last = Mark{9}});
