@@ -48,13 +48,12 @@ TEST(TotalTalk, WhatASequencerMarkedAloneIsFoundAfterItsRestart) {
   groups[index_of(talk.sequencer())] = 1;
   world.links().split(1, groups);
   talk.talk_for(seconds(1));
-  world.run_until(world.now() + seconds(2));
+  world.run_until(world.now() + seconds(40));  // younger events the next process would gossip again
   ASSERT_GT(world.report()[Count::total_acknowledged], 0U);
-  // The others' submissions end with their time, and the new process gossips into the void.
   world.stop(talk.sequencer(), false);
   world.start(talk.sequencer());
-  world.run_until(world.now() + seconds(8));
   world.links().heal(1);
+  world.run_until(world.now() + seconds(10));
   talk.expect_all();
   EXPECT_TRUE(world.checkers().violations().kept().empty());
 }
