@@ -10,9 +10,9 @@ namespace starling::agent {
 // An agent that is its own sequencer, if `journal` is a folder.
 struct TotalOrderFixture : ServiceFixture {
   explicit TotalOrderFixture(const std::string& journal = "")
-      : ServiceFixture("a", [&](Config& config) {
-          config.journal = journal;
-          if (!journal.empty()) config.sequencer = "all";
+      : ServiceFixture("a", [&](Config& given) {
+          given.journal = journal;
+          if (!journal.empty()) given.sequencer = "all";
         }) {
     on_event = [this](const Event& event) {
       if (const auto* const user = event.as<events::User>()) commons.take(*user);
