@@ -27,7 +27,7 @@ void AntiEntropy::ask(const Positions& heads) {
     if (!put(TopicHead{.topic = topic, .last = last}, out)) break;
   }
   const std::size_t size = out.size();
-  std::ranges::fill(MutableBytes(room).subspan(size), std::byte{});  // what did not fit
+  std::ranges::fill(MutableBytes(room).subspan(size), std::byte{});  // the padding
   post_->send_to_anybody(Bytes(room).first(2 * size + spare_bytes));
   asked_ = true;
 }

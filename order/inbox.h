@@ -102,12 +102,15 @@ class Inbox {
   // Something of a known topic may have passed this member by: the sequencer is to be asked.
   void doubt(std::string_view topic);
   // There is said to be such an event: another member has it, or it has come with a wrong token. It
-  // may be the topic's first. Unless it has come, the sequencer is to be asked.
+  // may be the topic's first. Unless it has come, the sequencer is to be asked. Of unknown topics
+  // 256 are kept; one more makes the inbox forget them.
   void heard_of(std::string_view topic, Mark mark);
   // A sequencer's clock shows `there`, and the topic has come as far as `last`. One that was only
-  // heard of begins where we joined, by that clock. Means nothing for other topics.
+  // heard of begins where we joined, by that clock. Means nothing for other topics. Clocks are in
+  // microseconds since 1970; `last` 0: the sequencer does not know the topic.
   void begins(Instant now, Mark clock, std::string_view topic, Mark there, Mark last);
-  // Nobody wants to wait any longer for what the first event that is held needs.
+  // Nobody wants to wait any longer for what the first event that is held needs, or for a topic
+  // that was only heard of.
   void skip(std::string_view topic);
   // Whether this event has come, delivered or not.
   bool has(std::string_view topic, Mark mark) const;
