@@ -225,6 +225,7 @@ struct Node {
   Suspicions suspicions;
   Juries juries;
   WatchList watched;
+  Following following;
   Urgency urgency;
   Addresses addresses;
   QuietDeaths quiet_deaths;

@@ -87,6 +87,16 @@ struct Urgency {
   std::array<Said, 256> said{};
 };
 
+// What holds from one reading of our followers to the next: rounds/followers.
+struct Following {
+  std::uint32_t looks_left_out = 0;  // before the list is read again; some only if it is long
+  std::uint64_t reach = 0;           // how far behind our hash it ended
+  Duration least_time{};             // shorter detection times are stretched to this
+  // Who has come with a detection time since the last look. More in a second wait for the reading.
+  std::array<Slot, 64> newcomers{};
+  std::uint32_t count = 0;  // of them
+};
+
 // Addresses at which somebody has failed, for the sake of the others there: rounds/fallen.
 struct FallenPlace {
   enum class Phase : std::uint8_t {

@@ -24,6 +24,18 @@ void make_urgent(Node& node, Instant now, Subject subject) {
   if (urgency.count < urgency.news.size()) urgency.news[urgency.count++] = subject;
 }
 
+void meet_soon(Node& node, Slot slot) {
+  Following& following = node.following;
+  if (following.looks_left_out == 0 || following.count == following.newcomers.size()) return;
+  const DetectTime time = detect_time_of(node.members.meta(slot));
+  if (!time || node.is_self(slot)) return;
+  const NameHash hash = node.members.hash(slot);
+  if (to_number(hash) - to_number(node.hosted.at(0).hash) > following.reach) return;
+  const Watched* const row = node.watched.find(slot);
+  if (row != nullptr && row->hash == hash && row->counted && row->time == time) return;
+  following.newcomers[following.count++] = slot;
+}
+
 void watch_again(Node& node, Instant now, Slot slot) {
   // Somebody lives there after all: who has not fallen yet is spared.
   for (FallenPlace& place : node.fallen.places) {

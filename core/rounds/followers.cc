@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <span>
+#include <utility>
 
 #include "core/node/send.h"
 #include "core/rounds/watch.h"
@@ -129,22 +131,21 @@ bool is_followed(const Node& node, Instant now, Slot slot) {
          node.serf.status(slot) == MemberStatus::failed;
 }
 
-}  // namespace
-
-void look_for_followers(Node& node, Instant now) {
-  // A gateway may have a hundred thousand to look after: that takes some milliseconds.
-  const std::uint32_t seconds = 1 + node.watched.size() / rows_a_second;
-  node.wheel.arm(timer(FixedTimer::followers), now + seconds * look_interval);
-  // The engine's first member watches for all: the others would fail with it.
+// The engine's first member watches for all: the others would fail with it. nullptr: nobody does.
+const Hosted* our_watcher(const Node& node) {
   const Hosted& first = node.hosted.at(0);
   const bool watches = (node.options.versions.abilities & ability_watches) != 0 && first.used &&
                        first.leave == LeaveStage::none;
+  return watches ? &first : nullptr;
+}
+
+void read_followers(Node& node, Instant now) {
   node.watched.begin();
-  if (watches) {
+  if (const Hosted* const us = our_watcher(node)) {
     Nearest nearest{};
-    const Distance end = find_watchers(node, first.hash, nearest);
+    const Distance end = find_watchers(node, us->hash, nearest);
     walk(
-        node, first.hash, [&](Distance start) { return start <= end; },
+        node, us->hash, [&](Distance start) { return start <= end; },
         [&](Slot slot, Distance distance) {
           if (distance > end || !is_followed(node, now, slot) ||
               !is_ours(node, nearest, slot, distance)) {
@@ -152,9 +153,35 @@ void look_for_followers(Node& node, Instant now) {
           }
           node.watched.follow(slot, node.members.hash(slot));
         });
+    node.following.reach = end;
   }
   node.watched.end([&](const Watched& row) { stop_watching(node, row); });
   watch_followers(node, now);
+}
+
+// We may be its fourth watcher, until the list is read again.
+void meet_newcomer(Node& node, Instant now, Slot slot) {
+  if (our_watcher(node) == nullptr || !node.members.occupied(slot)) return;
+  if (!is_exposed(node.members.state(slot)) || !is_followed(node, now, slot)) return;
+  Watched* const row = node.watched.follow(slot, node.members.hash(slot));
+  if (row != nullptr) watch_newcomer(node, now, *row);
+}
+
+}  // namespace
+
+bool look_for_followers(Node& node, Instant now) {
+  node.wheel.arm(timer(FixedTimer::followers), now + look_interval);
+  Following& following = node.following;
+  const auto newcomers = std::span(following.newcomers).first(std::exchange(following.count, 0));
+  if (following.looks_left_out > 0) {
+    --following.looks_left_out;
+    for (const Slot slot : newcomers) meet_newcomer(node, now, slot);
+    return !newcomers.empty();
+  }
+  // A gateway may have a hundred thousand to look after: that takes some milliseconds.
+  following.looks_left_out = node.watched.size() / rows_a_second;
+  read_followers(node, now);
+  return true;
 }
 
 }  // namespace starling

@@ -6,7 +6,9 @@
 // of whatever kind, has exactly three watchers, in places that chance has chosen; members at its
 // own address do not count: they would fail together. While tables differ somebody has two or four
 // of them, which does no harm. The member table lies in that order, bucket by bucket, so there is
-// nothing to maintain: once a second the rows behind our own hash are read again.
+// nothing to maintain: once a second the rows behind our own hash are read again. A long list is
+// read more rarely; in between only those are added who have come with a detection time of their
+// own.
 //
 // Of several lanes each looks after the rows that it owns, and shows the others where its first
 // starlings are.
@@ -16,7 +18,7 @@
 
 namespace starling {
 
-// The timer: reads who follows us.
-void look_for_followers(Node& node, Instant now);
+// The timer: reads who follows us. False: the list is as it was.
+bool look_for_followers(Node& node, Instant now);
 
 }  // namespace starling

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <optional>
 
 #include "core/node/keep_up.h"
 #include "core/node/route.h"
@@ -44,12 +45,12 @@ bool gets_tether(const Node& node, const Watched& row) {
          speaks_rumours(node.members.versions(row.slot));
 }
 
+// Must be quick however long the list is: a lane that is late because of it begins its verdict
+// again.
 Watched* watched_member(Node& node, NameHash member) {
-  for (std::uint32_t place = 0; place < node.watched.end(); ++place) {
-    Watched& row = node.watched.at(place);
-    if (row.used && row.hash == member) return &row;
-  }
-  return nullptr;
+  const std::optional<Slot> slot = node.members.find(member);
+  Watched* const row = slot ? node.watched.find(*slot) : nullptr;
+  return row != nullptr && row->hash == member ? row : nullptr;
 }
 
 void look_into(Node& node, Instant now, Refusal& refusal) {
@@ -172,7 +173,9 @@ void choose_tethers(Node& node, Instant now) {
   if (!node.options.swim.streams) return;
   std::array<TetherWish, Tethers::own_max> wishes;
   std::size_t count = 0;
-  for (std::uint32_t place = 0; place < node.watched.end() && count < wishes.size(); ++place) {
+  for (std::uint32_t place = node.watched.next_speaker(0);
+       place < node.watched.end() && count < wishes.size();
+       place = node.watched.next_speaker(place + 1)) {
     const Watched& row = node.watched.at(place);
     if (!gets_tether(node, row)) continue;
     wishes[count++] = {.member = row.hash, .at = node.members.endpoint(row.slot)};

@@ -49,7 +49,7 @@ Packed pack(Node& node) {
 // Sends the body to the followers from `next` on; false when the blanks ran out.
 bool tell_followers(Node& node, Bytes body, std::uint32_t& next, bool lone = false) {
   const std::uint64_t bytes_before = node.counters.bytes_out;
-  for (; next < node.watched.end(); ++next) {
+  for (; (next = node.watched.next_speaker(next)) < node.watched.end(); ++next) {
     const Watched& follower = node.watched.at(next);
     if ((lone && !follower.lone()) || !hears(node, follower)) continue;
     if (node.out.packets_left() <= node.out.packets_reserved()) break;

@@ -252,28 +252,43 @@ void ask_the_unheard(Node& node, Instant now, Watched& row) {
   look(node, row, now + (soon ? first_answer_soon : first_answer_interval));
 }
 
+void take_time(Node& node, Instant now, Watched& row) {
+  const TimerId due = node.watch_timer(node.watched.place_of(row));
+  const Duration before = row.time.within;
+  row.time = detect_time(node, row.slot);
+  if (!row.time) {
+    row.judged = false;
+    return node.wheel.cancel(due);
+  }
+  row.time.within = std::max(row.time.within, node.following.least_time);
+  const bool sooner = row.time.within < before;
+  if (!row.judged && (sooner || !node.wheel.armed(due))) look_soon(node, now, row);
+}
+
+auto living_in(const Node& node) {
+  return [&node](const Watched& row) {
+    return still_there(node, row) && is_exposed(node.members.state(row.slot));
+  };
+}
+
+auto endpoints_of(const Node& node) {
+  return [&node](Slot slot) -> const Endpoint& { return node.members.endpoint(slot); };
+}
+
 }  // namespace
 
 void watch_followers(Node& node, Instant now) {
-  node.watched.choose_speakers(
-      [&](Slot slot) { return is_exposed(node.members.state(slot)); },
-      [&](Slot slot) -> const Endpoint& { return node.members.endpoint(slot); });
-  const Duration least = least_time(node);
+  node.watched.choose_speakers(living_in(node), endpoints_of(node));
+  node.following.least_time = least_time(node);
   for (std::uint32_t place = 0; place < node.watched.end(); ++place) {
     Watched& row = node.watched.at(place);
-    const TimerId due = node.watch_timer(place);
-    if (!row.used) continue;
-    const Duration before = row.time.within;
-    row.time = detect_time(node, row.slot);
-    if (!row.time) {
-      row.judged = false;
-      node.wheel.cancel(due);
-      continue;
-    }
-    row.time.within = std::max(row.time.within, least);
-    const bool sooner = row.time.within < before;
-    if (!row.judged && (sooner || !node.wheel.armed(due))) look_soon(node, now, row);
+    if (row.used) take_time(node, now, row);
   }
+}
+
+void watch_newcomer(Node& node, Instant now, Watched& row) {
+  node.watched.count_at_address(row, living_in(node), endpoints_of(node));
+  take_time(node, now, row);
 }
 
 void stop_watching(Node& node, const Watched& row) {

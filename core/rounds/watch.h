@@ -27,6 +27,8 @@ inline constexpr std::uint32_t watchers_of_each = 3;
 
 // The list of followers was read anew: times may have changed, and some are new.
 void watch_followers(Node& node, Instant now);
+// The same for one living member, between two readings.
+void watch_newcomer(Node& node, Instant now, Watched& row);
 // The member is no longer followed.
 void stop_watching(Node& node, const Watched& row);
 // Something says that the member may be gone: it is asked at once.

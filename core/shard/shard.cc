@@ -286,8 +286,8 @@ void Shard::fire_fixed(Instant now, FixedTimer id) {
     case FixedTimer::cells:
       return cells_due(node_, now);
     case FixedTimer::followers:
-      look_for_followers(node_, now);
-      return choose_tethers(node_, now);
+      if (look_for_followers(node_, now)) choose_tethers(node_, now);
+      return;
     case FixedTimer::fallen:
       return fallen_due(node_, now);
     case FixedTimer::comeback:

@@ -27,6 +27,7 @@ namespace starling {
 struct Watched {
   bool used = false;
   bool seen = false;     // when followers were looked for last
+  bool counted = false;  // among those at its address
   bool speaks = false;   // the first at its address: what it is told all others there know as well
   bool judged = false;   // a jury sits
   bool weighed = false;  // ... that counts: single answers do not end it
@@ -67,12 +68,14 @@ class WatchList {
         number_bits_(sequence_bits - static_cast<std::uint32_t>(std::bit_width(rows_max - 1))),
         rows_(arena.make_zeroed<Watched>(rows_max)),
         row_of_(arena.make_zeroed<std::uint32_t>(members_max)),
-        speakers_(arena.make_zeroed<std::uint32_t>(speaker_places(rows_max))) {}
+        speakers_(arena.make_zeroed<std::uint32_t>(speaker_places(rows_max))),
+        speaking_(arena.make_zeroed<std::uint64_t>(speaking_words(rows_max))) {}
   static std::size_t footprint(std::uint32_t rows_max, std::uint32_t members_max) {
     Footprint sum;
     sum.make_zeroed<Watched>(rows_max);
     sum.make_zeroed<std::uint32_t>(members_max);
     sum.make_zeroed<std::uint32_t>(speaker_places(rows_max));
+    sum.make_zeroed<std::uint64_t>(speaking_words(rows_max));
     return sum.total();
   }
 
@@ -110,35 +113,58 @@ class WatchList {
     while (end_ > 0 && !rows_[end_ - 1].used) --end_;
   }
 
-  // Notes who speaks for its address, of those that live. `endpoint_of(Slot)` says where.
+  // Notes who speaks for its address, of those that live: `lives(const Watched&)`.
+  // `endpoint_of(Slot)` says where, and is only asked about them.
   template <class Lives, class EndpointOf>
   void choose_speakers(const Lives& lives, const EndpointOf& endpoint_of) {
     std::ranges::fill(speakers_, 0u);
+    std::ranges::fill(speaking_, 0u);
     living_ = lone_ = addresses_ = 0;
-    const std::size_t mask = speakers_.size() - 1;
-    for (std::uint32_t place = 0; place < end_; ++place) {
-      Watched& row = rows_[place];
-      row.speaks = false;
-      if (!row.used || !lives(row.slot)) continue;
-      const Endpoint& at = endpoint_of(row.slot);
-      // At most half of the places are taken.
-      std::size_t look = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
-      while (speakers_[look] != 0 && !(endpoint_of(rows_[speakers_[look] - 1].slot) == at)) {
-        look = (look + 1) & mask;
-      }
-      row.speaks = speakers_[look] == 0;
-      ++living_;
-      if (row.speaks) {
-        speakers_[look] = place + 1;
-        row.beside = 0;
-        ++addresses_;
-        ++lone_;
-      } else if (Watched& speaker = rows_[speakers_[look] - 1]; speaker.lone()) {
-        lone_ -= ++speaker.beside == Watched::crowd;
-      }
+    for (Watched& row : rows_.first(end_)) {
+      row.counted = row.speaks = false;
+      if (row.used && lives(row)) count_at_address(row, lives, endpoint_of);
     }
   }
-  // As of that call: followers that live, their addresses, and those of them with only a few.
+  // The same for one that has come to live since.
+  template <class Lives, class EndpointOf>
+  void count_at_address(Watched& row, const Lives& lives, const EndpointOf& endpoint_of) {
+    // One place at least stays free, so that the search ends.
+    if (row.counted || addresses_ + 1 == speakers_.size()) return;
+    const std::uint32_t place = place_of(row);
+    const std::size_t mask = speakers_.size() - 1;
+    const Endpoint& at = endpoint_of(row.slot);
+    std::size_t look = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
+    // It follows a speaker that has died since, or whose row it has taken.
+    const auto is_free = [&] {
+      return speakers_[look] == 0 || speakers_[look] == place + 1 ||
+             !lives(rows_[speakers_[look] - 1]);
+    };
+    while (!is_free() && !(endpoint_of(rows_[speakers_[look] - 1].slot) == at))
+      look = (look + 1) & mask;
+    row.counted = true;
+    row.speaks = is_free();
+    ++living_;
+    if (row.speaks) {
+      speakers_[look] = place + 1;
+      speaking_[place / 64] |= std::uint64_t{1} << place % 64;
+      row.beside = 0;
+      ++addresses_;
+      ++lone_;
+    } else if (Watched& speaker = rows_[speakers_[look] - 1]; speaker.lone()) {
+      lone_ -= ++speaker.beside == Watched::crowd;
+    }
+  }
+  // The first place from `place` on whose row was chosen to speak; end() if there is none. Among
+  // gateways a few of a million rows speak, and to read all takes longer than a turn may.
+  std::uint32_t next_speaker(std::uint32_t place) const {
+    for (; place < end_; place = (place | 63) + 1) {
+      const std::uint64_t ahead = speaking_[place / 64] >> place % 64;
+      if (ahead != 0)
+        return std::min(end_, place + static_cast<std::uint32_t>(std::countr_zero(ahead)));
+    }
+    return end_;
+  }
+  // As they were counted: followers that live, their addresses, and those of them with only a few.
   std::uint32_t living() const { return living_; }
   std::uint32_t addresses() const { return addresses_; }
   std::uint32_t lone() const { return lone_; }
@@ -189,12 +215,14 @@ class WatchList {
   static constexpr std::size_t speaker_places(std::uint32_t rows_max) {
     return std::bit_ceil(2 * std::size_t{rows_max});
   }
+  static constexpr std::size_t speaking_words(std::uint32_t rows_max) { return rows_max / 64 + 1; }
 
   std::uint64_t seed_;
   std::uint32_t number_bits_;  // what the place leaves
   std::span<Watched> rows_;
   std::span<std::uint32_t> row_of_;    // place + 1, by slot; 0: none
   std::span<std::uint32_t> speakers_;  // place + 1, open addressing by address; 0: none
+  std::span<std::uint64_t> speaking_;  // a bit for each place
   std::uint32_t size_ = 0;
   std::uint32_t end_ = 0;
   std::uint32_t living_ = 0, addresses_ = 0, lone_ = 0;

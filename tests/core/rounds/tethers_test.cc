@@ -152,6 +152,31 @@ TEST(Tethers, AreHeldToStarlingsThatHaveATime) {
   EXPECT_EQ(cluster.dials[2].size(), 1u) << "it stays";
 }
 
+// So long a list of followers is read only every fourth second.
+TEST(Tethers, AreHeldToANewcomerSoonHoweverManyAreLookedAfter) {
+  constexpr std::uint32_t crowd = 50'000;
+  EngineOptions options = watching_options();
+  options.capacity.members_max = options.capacity.watched_max = crowd + 64;
+  LoneNode node(options);
+  Vicinity cluster(node, {});
+  for (std::uint32_t i = 0; i < crowd; ++i) {
+    cluster.come({.name = "guest-" + std::to_string(i), .host = 2, .detect = ""}, 1);
+    if (i % 64 == 0) cluster.answer();
+  }
+  cluster.come({.name = "old", .host = 3, .detect = ""}, 1);
+  cluster.run(3s);
+  // One of them comes just after a reading.
+  for (std::uint8_t host = 3; host < 8; ++host) {
+    const std::string name = host == 3 ? "old" : "new-" + std::to_string(host);
+    cluster.come({.name = name, .host = host}, 2);
+    cluster.run(2500ms);
+    cluster.kill(host);
+    cluster.run(500ms);
+    EXPECT_TRUE(cluster.ended.contains(name)) << name;
+  }
+  EXPECT_EQ(cluster.failed.size(), 5u);
+}
+
 TEST(Tethers, AProcessThatEndsHasFailedSomeMillisecondsLater) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}, {.name = "b", .host = 3}});
