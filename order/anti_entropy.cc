@@ -35,6 +35,8 @@ void AntiEntropy::ask(const Positions& heads) {
 void AntiEntropy::take(Instant now, const Heads& answer, Duration spread_time, std::size_t members,
                        const Has& has) {
   if (!std::exchange(asked_, false)) return;
+  // What gossip has brought since is no reason for others to wait.
+  std::erase_if(awaited_, [&](const auto& head) { return has(head.first, head.second.last); });
   for (const TopicHead& head : answer.heads) {
     if (awaited_.size() >= awaited_max) return;
     if (has(head.topic, head.last)) continue;

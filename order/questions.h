@@ -2,7 +2,8 @@
 //
 // Gossip may still bring it, so the first question of a topic waits for 100 ms. Each later one
 // waits twice as long as the one before, up to 3 s, and says how many there were, so that another
-// sequencer can be asked. Owned by whoever owns the inbox, used by its thread; there is one for
+// sequencer can be asked. An answer may take several notes: what follows it is asked for once, when
+// they have stopped coming. Owned by whoever owns the inbox, used by its thread; there is one for
 // each topic that the inbox lacks something of. Nothing fails.
 #pragma once
 
@@ -10,6 +11,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "core/base/time.h"
@@ -32,6 +34,8 @@ class Questions {
       if (question.next > now) continue;
       question.wait = std::min(2 * question.wait, longest_wait);
       question.next = now + question.wait;
+      question.reached = lack.after == mark_of_the_clock ? Mark{} : lack.after;
+      if (std::exchange(question.answered, false) && question.attempts > 0) --question.attempts;
       send(lack, question.attempts++);
     }
   }
@@ -66,13 +70,16 @@ class Questions {
     refused = Instant::max();
     return true;
   }
-  // Its events were taken. If there are more, whoever answers has the time.
+  // Its events were taken. If there are more, whoever was asked last has the time.
   void answered(Instant now, const Events& answer) {
-    const auto question = open_.find(answer.topic);
-    if (question == open_.end() || answer.last <= answer.until) return;
-    const Instant refused = question->second.refused;
-    question->second = Question(now);
-    question->second.refused = refused;
+    const auto open = open_.find(answer.topic);
+    if (open == open_.end() || answer.last <= answer.until) return;
+    Question& question = open->second;
+    if (answer.until <= question.reached) return;  // a copy: the first one has led to a question
+    question.reached = answer.until;
+    question.next = now + between_notes;
+    question.wait = first_wait;
+    question.answered = true;
   }
 
   // Instant::max(): nothing is to be asked.
@@ -85,12 +92,15 @@ class Questions {
  private:
   static constexpr Duration first_wait = std::chrono::milliseconds(100);
   static constexpr Duration longest_wait = std::chrono::seconds(3);
+  static constexpr Duration between_notes = std::chrono::milliseconds(5);
   static constexpr Duration refusing_max = std::chrono::seconds(30);
   struct Question {
     explicit Question(Instant at) : next(at) {}
     Instant next;
     Duration wait = first_wait;
     std::uint32_t attempts = 0;
+    bool answered = false;             // the last attempt
+    Mark reached{};                    // by the last question, or the notes since
     Instant refused = Instant::max();  // since then no answer could be used
   };
   std::map<std::string, Question, std::less<>> open_;  // by topic

@@ -58,6 +58,20 @@ TEST_F(Comparing, ComesToAnOldTopicAmongThousands) {
   EXPECT_EQ(found, Positions{there[4'000]});
 }
 
+TEST_F(Comparing, AHeadThatHasComeShutsOutNoNewerOne) {
+  std::array<std::byte, note_bytes_max> room;
+  // Gossip is so slow that the first is still awaited when the second is told.
+  for (const Mark head : {Mark{8}, Mark{9}}) {
+    for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [] { return Positions{}; });
+    Writer out(room);
+    begin_heads(NoteKind::heads, out);
+    put(TopicHead{.topic = "bill", .last = head}, out);
+    rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 1min, 0,
+                [&](std::string_view, Mark mark) { return mark < head; });
+  }
+  EXPECT_EQ(rounds.turn(now + 2min, [] { return Positions{}; }), (Positions{{"bill", Mark{9}}}));
+}
+
 TEST_F(Comparing, TakesNoAnswerToNothing) {
   std::array<std::byte, note_bytes_max> room;
   Writer out(room);

@@ -21,12 +21,41 @@ TEST(Questions, AreAskedLessAndLessOften) {
   EXPECT_EQ(asked,
             (std::vector<Duration>{100ms, 300ms, 700ms, 1500ms, 3100ms, 6100ms, 9100ms, 12100ms}));
   EXPECT_EQ(questions.next_due(), Instant{15100ms});
-  // There is more: at once.
+  // There is more: in a moment.
   questions.answered(Instant{15s}, {.topic = "bill", .until = Mark{8}, .last = Mark{9}});
-  EXPECT_EQ(questions.next_due(), Instant{15s});
+  EXPECT_EQ(questions.next_due(), Instant{15005ms});
   questions.turn(Instant{15s}, {}, [](const Inbox::Missing&, std::uint32_t) { ADD_FAILURE(); });
   EXPECT_FALSE(questions.is_open("bill"));
   EXPECT_EQ(questions.next_due(), Instant::max());
+}
+
+TEST(Questions, OneFollowsAnAnswerOfManyNotesAndGoesToWhoHasAnswered) {
+  Questions questions;
+  std::vector<Inbox::Missing> missing{{.topic = "bill", .after = Mark{100}}};
+  std::vector<std::uint32_t> attempts;
+  Instant now{};
+  const auto pass = [&](Duration time) {
+    for (const Instant end = now + time; now < end;) {
+      questions.turn(now += 100us, missing, [&](const Inbox::Missing&, std::uint32_t attempt) {
+        attempts.push_back(attempt);
+      });
+    }
+  };
+  const auto answer = [&] {
+    for (std::uint64_t until = 101; until <= 116; ++until) {
+      missing[0].after = std::max(missing[0].after, Mark{until});
+      questions.answered(now, {.topic = "bill", .until = Mark{until}, .last = Mark{999}});
+      pass(100us);
+    }
+    pass(20ms);
+  };
+  pass(750ms);  // the third sequencer is the one that works
+  answer();
+  EXPECT_EQ(attempts, (std::vector<std::uint32_t>{0, 1, 2, 2}));
+  answer();
+  EXPECT_EQ(attempts.size(), 4u) << "the same notes again";
+  pass(200ms);
+  EXPECT_EQ(attempts.back(), 3u) << "it has fallen silent";
 }
 
 TEST(Questions, APartOfAnAnswerSaysNothingOfThePartsBefore) {
