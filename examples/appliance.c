@@ -23,6 +23,7 @@
 
 enum { BURST = 64, ROOM = 2048, MEMBERS = 1000 };
 
+static int status; /* of the program */
 static volatile sig_atomic_t stopped;
 static void stop(int signal) {
   (void)signal;
@@ -67,7 +68,11 @@ static void print_back_ends(void) {
 }
 
 static void apply(const starling_event *event) {
-  if (event->kind == STARLING_JOIN_FAILED) fail("join", event->name);
+  if (event->kind == STARLING_JOIN_FAILED) { /* somebody may have heard of us all the same: leave */
+    fprintf(stderr, "appliance: join: %s\n", event->name);
+    stopped = status = 1;
+  }
+  if (event->kind == STARLING_JOINED) print_back_ends();
   if (event->kind > STARLING_MEMBER_REAP) return;
   char port[sizeof back_ends->port];
   const int there = event->kind == STARLING_MEMBER_JOIN || event->kind == STARLING_MEMBER_UPDATE;
@@ -154,5 +159,5 @@ int main(int count, char **words) {
   starling_destroy(self);
   munmap(memory, bytes);
   close(udp);
-  return 0;
+  return status;
 }

@@ -145,26 +145,39 @@ void on_standing(Node& node, Instant now, Instant asked, const Endpoint& peer,
   if (theirs.events != node.events.digest()) exchange_events(node, now, peer, theirs.events);
 }
 
+// The question is open from now on, and ends at `due`. nullptr: too many are.
+SyncState::Ask* note_question(Node& node, const SyncState::Ask& question, Instant due) {
+  const auto free = std::ranges::find(node.sync->asks, false, &SyncState::Ask::used);
+  if (free == node.sync->asks.end()) return nullptr;
+  *free = question;
+  free->used = true;
+  free->sequence = node.next_sequence();
+  free->due = due;
+  return &*free;
+}
+
 // Notes the question and sends it; false when too many are open. `name` may be empty: whoever is
 // there answers. It names no address of ours: the answer and its cookie are for the one that the
 // exchange will be seen to come from.
-bool ask(Node& node, Instant now, std::string_view name, SyncState::Ask question) {
+bool ask(Node& node, Instant now, std::string_view name, const SyncState::Ask& question) {
   const Hosted* speaker = node.hosted.speaker();
-  SyncState& sync = *node.sync;
-  const auto free = std::ranges::find(sync.asks, false, &SyncState::Ask::used);
-  if (free == sync.asks.end() || speaker == nullptr) return false;
-  question.used = true;
-  question.sequence = node.next_sequence();
-  question.due = now + node.options.swim.probe_timeout;
-  *free = question;
+  if (speaker == nullptr) return false;
+  const Instant due = now + node.options.swim.probe_timeout;
+  const SyncState::Ask* const open = note_question(node, question, due);
+  if (open == nullptr) return false;
+  // A join that only a starling can answer tells nothing of us: a member of Serf's would take us
+  // in, and call us failed when we give up. Its ack may still lead to that: then the owner has to
+  // leave.
+  const bool silent = !open->periodic && !node.options.swim.streams;
   StandingRoom room;
-  send_message(node, question.peer,
-               Ping{.sequence = question.sequence,
+  send_message(node, open->peer,
+               Ping{.sequence = open->sequence,
                     .node = name,
                     .source = {.address = {}, .node = node.hosted.name(*speaker)},
-                    .standing = own_standing(node, room)});
+                    .standing = own_standing(node, room)},
+               silent ? 0 : SIZE_MAX);
   const TimerId id = timer(FixedTimer::sync_ask);
-  if (!node.wheel.armed(id)) node.wheel.arm(id, question.due);
+  if (!node.wheel.armed(id)) node.wheel.arm(id, due);
   return true;
 }
 
@@ -186,8 +199,9 @@ void join_without_streams(Node& node, Instant now, SyncState::Ask& question,
     question.standing = theirs;
     question.tries_left = join_tries_more;
   } else if (question.tries_left == 0) {
-    return node.report.done(now, question.dial.token, CommandResult::timed_out, 0,
-                            "no starling answers there, and others need streams for a join");
+    return node.report.done(
+        now, question.dial.token, CommandResult::timed_out, 0,
+        "no starling with our key and label answers there, and others need streams for a join");
   } else {
     --question.tries_left;
   }
@@ -280,9 +294,12 @@ void dial_join(Node& node, Instant now, const Endpoint& peer, const DialOptions&
 }
 
 void sync_ask_due(Node& node, Instant now) {
-  Instant next = Instant::max();
   for (SyncState::Ask& question : node.sync->asks) {
     if (question.used && question.due <= now) answered(node, now, question, std::nullopt);
+  }
+  // Afterwards: a new question may have taken any place.
+  Instant next = Instant::max();
+  for (const SyncState::Ask& question : node.sync->asks) {
     if (question.used) next = std::min(next, question.due);
   }
   if (next != Instant::max()) node.wheel.arm(timer(FixedTimer::sync_ask), next);
@@ -370,7 +387,10 @@ bool take_clocks_of_join(Node& node, Instant now, SyncCookie cookie, const Rumou
 void go_on_by_digests(Node& node, Instant now, const Endpoint& peer) {
   if (!node.sync || node.sync->exchange.running()) return;
   if (!digests_complete(node) || now < node.sync->quiet_until) return;
-  ask(node, now, {}, {.periodic = true, .tries_left = 3, .peer = peer});
+  // While streams are heard there are no blanks: the timer asks, as if a first ping had been lost.
+  if (note_question(node, {.periodic = true, .tries_left = 4, .peer = peer}, now) != nullptr) {
+    node.wheel.arm(timer(FixedTimer::sync_ask), now);
+  }
 }
 
 Bytes own_standing(Node& node, StandingRoom& room, const Endpoint* to) {

@@ -1,8 +1,9 @@
 // Everything one turn of a shard produces: filled packets and stream operations, as plain arrays.
 //
 // The runner lends blank packets, the shard fills them from the front, the runner sends them. The
-// production loop, an embedder, the simulator and the tests all read the same arrays.
-// Owned by the shard; one thread.
+// production loop, an embedder, the simulator and the tests all read the same arrays. Between two
+// turns there are no blanks: what a stream event has to say by datagram it leaves to a timer. Owned
+// by the shard; one thread.
 #pragma once
 
 #include <algorithm>

@@ -143,6 +143,7 @@ PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPa
   PollResult result;
   result.taken = static_cast<std::uint32_t>(taken);
   result.filled = static_cast<std::uint32_t>(node_.out.filled());
+  node_.out.lend({});  // they are the caller's again: stream events have no blanks
   result.mailed = node_.mail.take_written();
   result.news = node_.report.take_sent() || commands.taken > 0;
   const bool more = more_mail || !all_fired || taken < rx.size() || commands.more;

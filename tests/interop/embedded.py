@@ -49,3 +49,14 @@ def an_appliance_follows_its_back_ends(stage):
     stage.expect_status([starling], "lamp", "left", 20)
     expect(appliance.wait(20) == 0, f"the appliance ended with {appliance.returncode}")
     return f"a killed back end was out of the table after {took:.1f} s"
+
+
+@check(60)
+def an_appliance_that_cannot_join_is_no_failure(stage):
+    """Without streams it cannot join through serf, which may hear of it all the same."""
+    needs(APPLIANCE.exists(), f"no program at {APPLIANCE}")
+    serf = stage.started("serf", "serf")
+    appliance = stage.spawn([APPLIANCE, "lamp", f"{stage.addresses.take()}:7946", f"{serf.address}:7946"], "appliance")
+    expect(appliance.wait(30) == 1, f"the appliance ended with {appliance.returncode}")
+    listed = [line for line in serf.cli("members").stdout.splitlines() if line.startswith("lamp")]
+    expect(all(" left" in line for line in listed), f"serf lists {listed}")

@@ -87,6 +87,15 @@ TEST_P(LanesOfPair, AJoinBringsEverybodyOfALargeTable) {
   EXPECT_EQ(pair.b.stats().members_alive, 1'502u);
 }
 
+TEST(SyncTurn, FollowsAJoinWithoutWaitingForAProbeTimeout) {
+  NodePair pair({.streams = true, .acquainted = false, .push_pull_interval = Duration::zero()});
+  NodePair::teach(pair.a, 0, 1'500);
+  pair.b.command({.token = 1, .what = commands::Join{.at = pair.a.options().advertise}});
+  pair.run(pair.b.options().swim.probe_timeout / 2);
+  EXPECT_EQ(pair.b.stats().counters.syncs_started, 1u);
+  EXPECT_EQ(pair.b.stats().counters.packets_not_sent, 0u);
+}
+
 class LossyPair : public testing::TestWithParam<std::tuple<double, std::uint32_t>> {};
 
 TEST_P(LossyPair, ThousandsOfRowsOfAStrangerAreStreamed) {
@@ -216,6 +225,18 @@ TEST(JoinByDigests, WaitsForItsTurnWithoutAFloodOfPings) {
 }
 
 // The past of a member's events is not known yet, and its members are the same as ours.
+TEST(JoinByDigests, ItsPingsTellNothingOfUs) {
+  EngineOptions options = NodePair::options_at("a", 1);
+  options.swim.streams = false;
+  LoneNode node(options);
+  node.command({.token = 1, .what = commands::Join{.at = Peer{.name = ""}.endpoint()}});
+  node.advance(seconds(5));
+  const std::vector<SentPacket> packets = node.take_packets();
+  EXPECT_EQ(packets.size(), 4u);
+  for (const SentPacket& packet : packets)
+    EXPECT_EQ(packet.messages.size(), 1u) << "the ping alone";
+}
+
 TEST(SyncWithoutStreams, OtherEventsAreNoReasonToAskForEver) {
   EngineOptions options = NodePair::options_at("a", 1);
   options.swim.streams = false;
