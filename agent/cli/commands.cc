@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 
 namespace starling::agent::cli {
@@ -77,6 +78,7 @@ int run(std::span<const std::string> arguments, Console& console) {
       name == arguments.end() ? commands.end() : std::ranges::find(commands, *name, &Command::name);
   if (command == commands.end()) {
     print_usage(commands, console.err);
+    if (name != arguments.end()) console.err << "There is no command " << go_quote(*name) << ".\n";
     return help && name == arguments.end() ? 0 : 127;
   }
   if (help) {

@@ -1,4 +1,5 @@
 #include "agent/base/durations.h"
+#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/config/event_rules.h"
 
@@ -85,6 +86,15 @@ int publish(RpcClient& client, const EventRequest& event, const EventFlags& opti
   return 0;
 }
 
+// It is sent all the same, as by Serf.
+void warn_if_option(std::string_view payload, const FlagSet& flags, Console& console) {
+  const std::size_t dashes = payload.find_first_not_of('-');
+  if (dashes != 1 && dashes != 2) return;
+  if (!flags.value(payload.substr(dashes, payload.find('=') - dashes))) return;
+  console.err << "Warning: " << go_quote(payload)
+              << " is the payload. Options come before the name.\n";
+}
+
 int run_event(std::span<const std::string> arguments, Console& console) {
   EventFlags options;
   FlagSet flags = options.flags();
@@ -99,7 +109,10 @@ int run_event(std::span<const std::string> arguments, Console& console) {
                        .payload = {},
                        .coalesce = options.coalesce,
                        .gossip = options.gossip};
-  if (positional->size() == 2) request.payload = positional->back();
+  if (positional->size() == 2) {
+    request.payload = positional->back();
+    warn_if_option(positional->back(), flags, console);
+  }
 
   if (const auto problem = options.format.problem()) return console.fail(*problem);
   // Here, because an agent of Serf's would pass over it without a word.

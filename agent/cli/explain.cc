@@ -57,8 +57,8 @@ void print_detection(const Stats& answer, std::ostream& out) {
     if (of("jurors") == "0") {
       out << "there was no need to ask others\n";
     } else {
-      out << "nobody of " << of("jurors") << " others reached it; " << of("jurors_there")
-          << " of them were there\n";
+      out << "nobody else reached it: " << of("jurors") << " asked, " << of("jurors_there")
+          << " answered us\n";
     }
   }
 }

@@ -77,7 +77,9 @@ int run_follow(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, follow_help(), console);
   if (!positional) return positional.error();
-  if (positional->size() > 1) return refuse("There is one topic at most.", follow_help(), console);
+  if (positional->size() > 1)
+    return refuse("There is one topic at most, and options come before it.", follow_help(),
+                  console);
   if (const auto problem = options.format.problem()) return console.fail(*problem);
   FollowRequest request{.topic = positional->empty() ? "" : positional->front(),
                         .early = options.early};

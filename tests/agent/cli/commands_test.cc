@@ -29,6 +29,7 @@ TEST(Commands, NothingOrUnknownIsUsageAnd127) {
     EXPECT_EQ(ran.status, 127);
     EXPECT_EQ(ran.out, "");
     EXPECT_TRUE(ran.err.starts_with("Usage: starling [--version] [--help] <command> [<args>]\n"));
+    EXPECT_EQ(ran.err.ends_with("There is no command \"nonsense\".\n"), !arguments.empty());
   }
 }
 

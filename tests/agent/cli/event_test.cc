@@ -17,6 +17,16 @@ TEST(EventCommand, WrongArguments) {
       "Too many command line arguments. Only a name and payload must be specified.\n\nUsage: "));
 }
 
+TEST(EventCommand, WarnsOfAnOptionThatBecomesThePayload) {
+  const auto warns = [](const char* payload) {
+    return run_command(event_command(), {"-rpc-addr=127.0.0.1:1", "deploy", payload})
+        .err.contains("Options come before the name");
+  };
+  for (const char* payload : {"-order=fifo", "--early"}) EXPECT_TRUE(warns(payload)) << payload;
+  for (const char* payload : {"", "-", "--", "-1", "-=", "order"})
+    EXPECT_FALSE(warns(payload)) << payload;
+}
+
 TEST(EventCommand, PublishesInOrder) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});

@@ -43,11 +43,11 @@ TEST(ExplainCommand, TellsHowSoonAFailureIsKnown) {
       {"answered_s", "0.100"}, {"round_trip_ms", "0.3"}, {"longest_silence_ms", "180"},
       {"verdict_s", "2.000"},  {"jurors", "16"},         {"jurors_there", "15"}};
   const std::string out = explained(watched, "", {}).out;
-  EXPECT_NE(out.find("  detection    within 1s, on trial, watched by a, k\n"
-                     "               answered us 0.100 s ago, in 0.3 ms; longest silence 180 ms\n"
-                     "               2.000 s ago nobody of 16 others reached it; 15 of them were "
-                     "there\n"),
-            std::string::npos)
+  EXPECT_NE(
+      out.find("  detection    within 1s, on trial, watched by a, k\n"
+               "               answered us 0.100 s ago, in 0.3 ms; longest silence 180 ms\n"
+               "               2.000 s ago nobody else reached it: 16 asked, 15 answered us\n"),
+      std::string::npos)
       << out;
 }
 
