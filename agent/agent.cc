@@ -289,7 +289,7 @@ bool Agent::start_rpc() {
   auto server = RpcServer::listen(
       config_.rpc_addr, loop_, *service_,
       {.access = {.token = config_.rpc_auth,
-                  .request_bytes_max = static_cast<std::size_t>(config_.rpc_request_size_limit)},
+                  .request_bytes_max = static_cast<std::size_t>(config_.rpc_request_bytes_max)},
        .clients_max = static_cast<std::size_t>(config_.rpc_clients_max),
        .handshake_timeout = config_.rpc_handshake_timeout,
        .request_timeout = config_.rpc_request_timeout,

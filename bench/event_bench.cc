@@ -121,7 +121,7 @@ void compare_known(int rounds) {
       ratios.push_back(of_ids.back() / of_events.back());
     }
     const Counters counted = node.stats().counters;
-    CHECK(counted.event_ids_known > 0 && counted.events_asked == 0);
+    CHECK(counted.event_ids_known > 0 && counted.user_events_asked == 0);
     CHECK(counted.user_events == packets_per_turn * each);
     std::printf("%3zu in a packet   the event %5.0f ns   its id %5.1f ns   ratio %.2f\n", each,
                 middle(of_events), middle(of_ids), middle(ratios));
@@ -182,7 +182,7 @@ class BusyCluster {
         "%4.2f asked   %5.3f lists   50 %% have it after %.2f s, 99.9 %% after %.2f s\n",
         std::string(name).c_str(), bytes, more(&Counters::packets_out),
         more(&Counters::serf_messages_out), more(&Counters::serf_message_bytes_out),
-        more(&Counters::event_ids_out), more(&Counters::events_asked),
+        more(&Counters::event_ids_out), more(&Counters::user_events_asked),
         more(&Counters::event_lists_out), after_share(took, all, 0.5),
         after_share(took, all, 0.999));
     std::fflush(stdout);
@@ -223,8 +223,8 @@ class BusyCluster {
       CHECK(one.packets_out > 0);
       for (std::uint64_t Counters::*const counter :
            {&Counters::bytes_out, &Counters::packets_out, &Counters::serf_messages_out,
-            &Counters::serf_message_bytes_out, &Counters::event_ids_out, &Counters::events_asked,
-            &Counters::event_lists_out}) {
+            &Counters::serf_message_bytes_out, &Counters::event_ids_out,
+            &Counters::user_events_asked, &Counters::event_lists_out}) {
         sum.*counter += one.*counter;
       }
     }

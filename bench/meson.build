@@ -8,10 +8,6 @@ executable('starling_bench',
   # Each source registers its benchmarks under the same name.
   override_options: ['unity=off'])
 
-io_bench = executable('io_bench', files('io_bench.cc'),
-  dependencies: [io, benchmark_library], build_by_default: false)
-benchmark('io', io_bench)
-
 # Two processes and a core each; see the file. With Go: --go bench/peers/bin/node.
 answer_bench = executable('answer_bench', files('answer_bench.cc', 'bench_node.cc', 'samples.cc'),
   dependencies: [core, io], build_by_default: false)

@@ -105,7 +105,6 @@ std::expected<MapEntry, std::string> MapSync::write(const SharedMap::Write& writ
 }
 
 void MapSync::take(const Asker& from, Bytes note, Time time) {
-  ++counters_.notes_in;
   const auto decoded = decode_map_note(note);
   if (!decoded) {
     ++counters_.notes_garbled;
@@ -207,10 +206,7 @@ Duration MapSync::pause_after_question() {
 }
 
 bool MapSync::answer(const Asker& to, Bytes note, Instant now) {
-  if (budget_.allowance(now) < note.size()) {
-    ++counters_.notes_held_back;
-    return false;
-  }
+  if (budget_.allowance(now) < note.size()) return false;
   budget_.spend(note.size());
   post_.answer(to, note);
   ++counters_.notes_out;

@@ -70,11 +70,9 @@ class MapSync {
   const Others& others() const { return others_; }
 
   struct Counters {
-    std::uint64_t notes_in = 0;
     std::uint64_t notes_out = 0;
     std::uint64_t bytes_out = 0;
     std::uint64_t notes_garbled = 0;
-    std::uint64_t notes_held_back = 0;  // answers beyond the rate
     std::uint64_t entries_in = 0;       // that were news
     std::uint64_t entries_refused = 0;  // no room
   };

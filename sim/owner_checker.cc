@@ -77,10 +77,10 @@ void OwnerChecker::on_stats(Instant now, NodeId node, const Stats& stats,
   same("members failed", stats.members_failed, expected.members_failed);
   same("members left", stats.members_left, expected.members_left);
 
-  if (stats.counters.traces_lost != 0 || stats.counters.events_deferred != 0) {
+  if (stats.counters.traces_lost != 0 || stats.counters.member_events_deferred != 0) {
     violations_.add(Rule::reports_lost, now, node,
                     std::to_string(stats.counters.traces_lost) + " traces, " +
-                        std::to_string(stats.counters.events_deferred) + " rows");
+                        std::to_string(stats.counters.member_events_deferred) + " rows");
   }
 }
 

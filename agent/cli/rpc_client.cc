@@ -396,10 +396,6 @@ std::expected<std::uint64_t, std::string> RpcClient::query(const QueryRequest& r
   return subscribe("query", request);
 }
 
-std::expected<void, std::string> RpcClient::respond(const RespondRequest& request) {
-  return call_plain("respond", request);
-}
-
 std::expected<void, std::string> RpcClient::stop(std::uint64_t subscription) {
   return call_plain("stop", StopRequest{.stop = subscription});
 }

@@ -73,7 +73,6 @@ class RpcClient {
   std::expected<std::uint64_t, std::string> monitor(const MonitorRequest& request);
   // Its records are QueryRecords, the last one of type "done".
   std::expected<std::uint64_t, std::string> query(const QueryRequest& request);
-  std::expected<void, std::string> respond(const RespondRequest& request);
   std::expected<void, std::string> stop(std::uint64_t subscription);
 
   struct Record {

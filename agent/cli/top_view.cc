@@ -78,7 +78,7 @@ std::vector<std::string> top_frame(const TopFigures& top, const TopSize& size, b
       "events",
       fmt::format("{} came, {:.2f} copies and {:.1f} ids of each, {} repaired, {} lists",
                   grouped(top.user_events), each_event(top.event_copies), each_event(top.event_ids),
-                  grouped(top.events_repaired), grouped(top.event_lists))));
+                  grouped(top.user_events_repaired), grouped(top.event_lists))));
   lines.push_back(row("suspicions", fmt::format("{}, {} refuted here so far",
                                                 alarm(top.suspicions, "running", coloured),
                                                 grouped(top.refutations))));

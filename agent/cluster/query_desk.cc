@@ -271,8 +271,6 @@ void QueryDesk::on_event(const events::Query& event) {
   SeenQuery query{.number = event.number,
                   .time = event.time,
                   .id = event.id,
-                  .source = event.asker,
-                  .source_node = std::string(event.from),
                   .deadline = event.deadline,
                   .name = std::string(event.name),
                   .payload = std::string(as_text(event.payload)),

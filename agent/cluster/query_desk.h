@@ -60,8 +60,6 @@ struct SeenQuery {
   std::uint64_t number = 0;  // what the engine knows it by
   LamportTime time{};
   std::uint32_t id = 0;
-  Endpoint source;  // who asks, and where the answer goes
-  std::string source_node;
   Instant deadline{};
   std::string name;
   std::string payload;

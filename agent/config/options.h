@@ -33,7 +33,7 @@ struct Config {
   std::string rpc_socket_mode = "0600";  // of a UNIX socket
   std::string rpc_auth;
   int rpc_clients_max = 128;
-  int rpc_request_size_limit = 1 << 20;
+  int rpc_request_bytes_max = 1 << 20;
   // See RpcOptions; zero: never.
   Duration rpc_handshake_timeout = std::chrono::seconds(10);
   Duration rpc_request_timeout = std::chrono::seconds(10);
@@ -197,8 +197,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"", "", "RPC clients at a time, 1 to 900; more are closed at once."},
      {.least = 1, .most = 900}},
     // Events and queries of every permitted size must fit; a request is held in memory whole.
-    {"rpc_request_size_limit",
-     &Config::rpc_request_size_limit,
+    {"rpc_request_bytes_max",
+     &Config::rpc_request_bytes_max,
      {"", "",
       "Bytes of one header or body of an RPC request, 16 KiB to\n"
       "64 MiB."},

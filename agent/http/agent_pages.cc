@@ -107,15 +107,15 @@ void AgentPages::history(const HttpRequest&, const HttpDone& done) const {
   const Duration age = EventLoop::now() - parts_.readings.last_point_at();
   std::string body = fmt::format(
       "{{\"every_s\": {:.0f}, \"last_s_ago\": {:.1f}, \"columns\": [\"alive\", \"leaving\", "
-      "\"left\", \"failed\", \"suspicions\", \"oldest_queued_ms\", \"bytes_in\", \"bytes_out\"], "
+      "\"left\", \"failed\", \"suspicions\", \"queue_age_ms\", \"bytes_in\", \"bytes_out\"], "
       "\"points\": [",
       in_seconds(Readings::point_interval), parts_.readings.points().empty() ? 0 : in_seconds(age));
   bool first = true;
   for (const Readings::Point& point : parts_.readings.points()) {
     fmt::format_to(std::back_inserter(body), "{}[{},{},{},{},{},{},{},{}]",
                    std::exchange(first, false) ? "\n" : ",\n", point.alive, point.leaving,
-                   point.left, point.failed, point.suspicions, point.oldest_queued_ms,
-                   point.bytes_in, point.bytes_out);
+                   point.left, point.failed, point.suspicions, point.queue_age_ms, point.bytes_in,
+                   point.bytes_out);
   }
   done({.body = body + "\n]}\n"});
 }

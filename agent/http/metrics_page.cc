@@ -110,7 +110,7 @@ void append_state(std::string& page, const starling::Stats& stats, const MemberC
       .with("intent", stats.intent_queue)
       .with("event", stats.event_queue)
       .with("query", stats.query_queue);
-  family(page, "starling_queue_oldest_seconds", "queue", "gauge",
+  family(page, "starling_queue_age_seconds", "queue", "gauge",
          "for how long the oldest news of a queue has waited")
       .with("membership", seconds(stats.membership_age_ms))
       .with("intent", seconds(stats.intent_age_ms))

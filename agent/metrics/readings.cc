@@ -15,8 +15,8 @@ void Readings::add(Instant now, const starling::Stats& stats) {
                        .left = stats.members_left,
                        .failed = stats.members_failed,
                        .suspicions = stats.suspicions,
-                       .oldest_queued_ms = std::max({stats.membership_age_ms, stats.intent_age_ms,
-                                                     stats.event_age_ms, stats.query_age_ms}),
+                       .queue_age_ms = std::max({stats.membership_age_ms, stats.intent_age_ms,
+                                                 stats.event_age_ms, stats.query_age_ms}),
                        .bytes_in = counters.bytes_in - then.bytes_in,
                        .bytes_out = counters.bytes_out - then.bytes_out});
     last_point_ = *last_;

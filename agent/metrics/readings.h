@@ -26,7 +26,7 @@ class Readings {
   };
   struct Point {
     std::uint32_t alive = 0, leaving = 0, left = 0, failed = 0, suspicions = 0;
-    std::uint32_t oldest_queued_ms = 0;         // of all queues
+    std::uint32_t queue_age_ms = 0;             // of all queues
     std::uint64_t bytes_in = 0, bytes_out = 0;  // since the point before
   };
 

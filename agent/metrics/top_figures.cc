@@ -62,7 +62,7 @@ TopFigures top_figures(const Stats& now, const std::optional<Stats>& before, Dur
   top.syncs_differing = own.number("syncs_differing");
   top.syncs_failed = own.number("syncs_failed");
   top.user_events = own.number("user_events");
-  top.events_repaired = own.number("events_repaired");
+  top.user_events_repaired = own.number("user_events_repaired");
   top.event_copies = top.user_events + own.number("user_events_duplicate");
   top.event_ids = own.number("event_ids_out");
   top.event_lists = own.number("event_lists_out");
@@ -107,7 +107,7 @@ nlohmann::ordered_json top_json(const TopFigures& top) {
             {"intent", top.intent_queue},
             {"event", top.event_queue},
             {"query", top.query_queue}}},
-          {"oldest_queued_ms",
+          {"queue_age_ms",
            {{"membership", top.membership_age_ms},
             {"intent", top.intent_age_ms},
             {"event", top.event_age_ms},
@@ -119,7 +119,7 @@ nlohmann::ordered_json top_json(const TopFigures& top) {
             {"failed", top.syncs_failed}}},
           {"events",
            {{"delivered", top.user_events},
-            {"repaired", top.events_repaired},
+            {"repaired", top.user_events_repaired},
             {"copies", top.event_copies},
             {"ids", top.event_ids},
             {"lists", top.event_lists}}},

@@ -32,7 +32,7 @@ struct TopFigures {
   std::uint64_t syncs_equal = 0, syncs_converged = 0, syncs_differing = 0, syncs_failed = 0;
   // User events that came, those of them that gossip had missed, copies of them, ids told to
   // others, lists sent because of a difference.
-  std::uint64_t user_events = 0, events_repaired = 0, event_copies = 0, event_ids = 0,
+  std::uint64_t user_events = 0, user_events_repaired = 0, event_copies = 0, event_ids = 0,
                 event_lists = 0;
   // Each second since the sample before; zero in the first.
   double probes = 0, acks = 0, packets_in = 0, packets_out = 0, bytes_in = 0, bytes_out = 0;

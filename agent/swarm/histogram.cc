@@ -45,15 +45,6 @@ void Histogram::record(Duration value) {
   ++count_;
 }
 
-void Histogram::merge(const Histogram& other) {
-  if (other.count_ == 0) return;
-  for (std::size_t i = 0; i < buckets_.size(); ++i) buckets_[i] += other.buckets_[i];
-  min_us_ = count_ == 0 ? other.min_us_ : std::min(min_us_, other.min_us_);
-  max_us_ = std::max(max_us_, other.max_us_);
-  sum_us_ += other.sum_us_;
-  count_ += other.count_;
-}
-
 Duration Histogram::min() const {
   return from_us(min_us_);
 }

@@ -21,7 +21,6 @@ class Histogram {
 
   // A negative duration counts as zero.
   void record(Duration value);
-  void merge(const Histogram& other);
 
   std::uint64_t count() const { return count_; }
   // Zero while nothing is recorded.

@@ -17,7 +17,6 @@ void Observer::on_event(const Event& event) {
   }
   if (!suspicion) return on_member(event.at, *member, *number);
   ++sightings_.suspected;
-  if (!population_->excused(*number)) ++sightings_.false_suspicions;
   if (watch_ != nullptr) watch_->suspected(*number, event.at);
 }
 
@@ -31,22 +30,9 @@ void Observer::on_user_event(Instant at, std::string_view name) {
 
 void Observer::on_member(Instant at, const events::Member& event, std::uint32_t member) {
   if (!event.change) return;
-  switch (*event.change) {
-    case MemberEventKind::join:
-      ++sightings_.joined;
-      break;
-    case MemberEventKind::failed:
-      ++sightings_.failed;
-      if (!population_->excused(member)) ++sightings_.false_failures;
-      break;
-    case MemberEventKind::leave:
-      ++sightings_.left;
-      break;
-    case MemberEventKind::update:
-      ++sightings_.updated;
-      break;
-    case MemberEventKind::reap:
-      break;
+  if (*event.change == MemberEventKind::failed) {
+    ++sightings_.failed;
+    if (!population_->excused(member)) ++sightings_.false_failures;
   }
   if (watch_ != nullptr) watch_->reported(engine_, member, *event.change, at);
 }

@@ -15,11 +15,10 @@ namespace starling::agent::swarm {
 
 struct Sightings {
   std::uint64_t events = 0;
-  std::uint64_t joined = 0, failed = 0, left = 0, updated = 0;
+  std::uint64_t failed = 0;
   std::uint64_t false_failures = 0;  // of members that no act has touched
   std::uint64_t suspected = 0;       // suspicions that began
-  std::uint64_t false_suspicions = 0;
-  std::uint64_t strangers = 0;  // members whose name is not ours: a bug
+  std::uint64_t strangers = 0;       // members whose name is not ours: a bug
 };
 
 class Observer {

@@ -110,22 +110,11 @@ FlagSet SwarmFlags::flags() {
                options_.detect = *time;
                return std::nullopt;
              });
-  set.text({"kill", "K", "End K random members without a word."}, kill_);
-  set.boolean({"kill-engine", "", "End an engine and all it hosts."}, kill_engine_);
-  set.text({"partition", "duration", "Cut the engines into halves for so long."}, partition_);
-  set.text({"churn", "R/s:duration", "R members a second end and come back for so long."}, churn_);
-  set.text({"loss", "P%[:duration]",
-            "Lose datagrams with this probability for so long.\n"
-            "Default: 20 probe intervals."},
-           loss_);
-  set.text({"starve", "P%:duration", "Others take this share of the processors' time for so long."},
-           starve_);
   set.text({"acts", "script",
             "Acts in this order: \"kill K; wait 10s; partition 1m;\n"
             "churn R/s:20s; loss 5%:30s; starve 50%:5m; update K; leave K;\n"
             "event K RULE; kill-engine\". RULE as in starling event -gossip."},
            acts_);
-  set.list({"act", "act", "One act; may be given several times."}, act_list_);
   set.text({"json", "file", "Write the results there; docs/swarm-json.md explains them."},
            options_.json_path);
   set.boolean({"no-view", "", "Plain lines of progress even on a terminal."}, no_view_);
@@ -141,19 +130,7 @@ FlagSet SwarmFlags::flags() {
 }
 
 std::expected<SwarmOptions, std::string> SwarmFlags::finish() {
-  std::string script;
-  const auto add = [&](std::string_view word, const std::string& argument) {
-    if (!argument.empty()) script += std::string(word) + argument + ";";
-  };
-  add("kill ", kill_);
-  if (kill_engine_) script += "kill-engine;";
-  add("partition ", partition_);
-  add("churn ", churn_);
-  add("loss ", loss_);
-  add("starve ", starve_);
-  add("", acts_);
-  for (const std::string& act : act_list_) add("", act);
-  auto acts = parse_acts(script);
+  auto acts = parse_acts(acts_);
   if (!acts) return std::unexpected(acts.error());
   options_.acts = std::move(*acts);
   options_.view = !no_view_;

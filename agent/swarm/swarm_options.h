@@ -45,8 +45,7 @@ struct SwarmOptions {
   Size size() const { return {members, engines}; }
 };
 
-// The flags of the command. Acts stand in the order kill, kill-engine, partition, churn, loss, then
-// those of -acts and -act: call finish() after parsing.
+// The flags of the command: call finish() after parsing.
 class SwarmFlags {
  public:
   FlagSet flags();
@@ -55,10 +54,8 @@ class SwarmFlags {
 
  private:
   SwarmOptions options_;
-  std::string kill_, partition_, churn_, loss_, starve_, acts_;
-  bool kill_engine_ = false;
+  std::string acts_;
   bool no_view_ = false;
-  std::vector<std::string> act_list_;
 };
 
 // A sentence that names the option and its bound; nullopt when the swarm can run.

@@ -112,7 +112,7 @@ struct RumourIn {
       const Bytes text = event_message(node, *event);
       if (!packets.add(text)) break;
       count_up(event->story->answers);
-      ++node.counters.events_answered;
+      ++node.counters.user_events_answered;
       ++node.counters.user_events_out;
       ++node.counters.serf_messages_out;
       node.counters.serf_message_bytes_out += text.size() - 1;
@@ -339,7 +339,7 @@ void ask_for_events(Node& node, Instant now) {
   while (may_answer(node)) {
     const std::size_t count = node.wanted_events.take_due(now, again, teller, ids);
     if (count == 0) break;
-    node.counters.events_asked += count;
+    node.counters.user_events_asked += count;
     send_message_of_ids<RumourWanted>(node, teller.at, teller.cookie, std::span(ids).first(count));
   }
   arm(node, now);

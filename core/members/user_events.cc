@@ -70,7 +70,7 @@ bool apply_user_event(Node& node, Instant now, const UserEvent& event, EventSour
       return false;
   }
   ++node.counters.user_events;
-  if (source == EventSource::repaired) ++node.counters.events_repaired;
+  if (source == EventSource::repaired) ++node.counters.user_events_repaired;
   if (const auto held = node.events.find(id)) {
     held->story->came = now;
     held->story->source = source;

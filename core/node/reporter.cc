@@ -72,7 +72,7 @@ void Reporter::member(Instant now, const MemberTable& members, const SerfMembers
   if (queued) return;
   queue_[(queue_head_ + queue_count_) % queue_.size()] = slot;
   ++queue_count_;
-  ++counters.events_deferred;
+  ++counters.member_events_deferred;
 }
 
 bool Reporter::flush_answers() {

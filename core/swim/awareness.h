@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "core/base/time.h"
 #include "wire/base/check.h"
 
 namespace starling {
@@ -25,9 +24,6 @@ class Awareness {
     return score_;
   }
   std::int32_t score() const { return score_; }
-
-  // Stretches a probe interval.
-  Duration scale(Duration interval) const { return interval * (score_ + 1); }
 
  private:
   std::int32_t score_max_;

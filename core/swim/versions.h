@@ -38,11 +38,6 @@ inline Versions versions_in(Bytes wire) {
     versions.abilities = std::to_integer<std::uint8_t>(wire[versions_bytes]);
   return versions;
 }
-// The same; nothing when there are fewer.
-inline std::optional<Versions> read_versions(Bytes wire) {
-  if (wire.size() < versions_bytes) return std::nullopt;
-  return versions_in(wire);
-}
 
 struct VersionNumbers {
   std::array<std::byte, versions_bytes + 1> all{};

@@ -3,7 +3,7 @@ groups:
   - name: starling
     rules:
       - alert: StarlingNewsIsOld
-        expr: max by (instance) (starling_queue_oldest_seconds) > 5
+        expr: max by (instance) (starling_queue_age_seconds) > 5
         for: 2m
         annotations:
           summary: "{{ $labels.instance }} has news that has waited for {{ $value | humanizeDuration }}"

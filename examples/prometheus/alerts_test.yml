@@ -10,7 +10,7 @@ tests:
       - {series: 'starling_members{job="starling", instance="b", status="alive"}', values: "1000 1005x59"}
       - {series: 'starling_members{job="starling", instance="a", status="failed"}', values: "3+1x60"}
       - {series: 'starling_members_max{job="starling", instance="a"}', values: "16384x60"}
-      - {series: 'starling_queue_oldest_seconds{job="starling", instance="a", queue="event"}', values: "0.2x60"}
+      - {series: 'starling_queue_age_seconds{job="starling", instance="a", queue="event"}', values: "0.2x60"}
       - {series: 'starling_health_score{job="starling", instance="a"}', values: "0 1 0 1 0 1 0x54"}
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0 0 1 1 1x56"}
       - {series: 'starling_packets_unopened_total{job="starling", instance="a"}', values: "7x60"}
@@ -33,8 +33,8 @@ tests:
       - {series: 'starling_members{job="starling", instance="b", status="alive"}', values: "1000x60"}
       - {series: 'starling_members{job="starling", instance="a", status="failed"}', values: "0x10 300x50"}
       - {series: 'starling_members_max{job="starling", instance="a"}', values: "1024x60"}
-      - {series: 'starling_queue_oldest_seconds{job="starling", instance="a", queue="event"}', values: "0x10 9x50"}
-      - {series: 'starling_queue_oldest_seconds{job="starling", instance="a", queue="intent"}', values: "0x60"}
+      - {series: 'starling_queue_age_seconds{job="starling", instance="a", queue="event"}', values: "0x10 9x50"}
+      - {series: 'starling_queue_age_seconds{job="starling", instance="a", queue="intent"}', values: "0x60"}
       - {series: 'starling_health_score{job="starling", instance="a"}', values: "0x10 3x50"}
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0+1x60"}
       - {series: 'starling_packets_unopened_total{job="starling", instance="a"}', values: "0+5x60"}

@@ -17,7 +17,6 @@ constexpr std::size_t buffers_min = 16;      // below this a short limit is an e
 
 std::expected<BufferRing, std::string> BufferRing::create(Ring& ring, const Options& options) {
   BufferRing made;
-  made.group_ = options.group;
   made.buffer_bytes_ = options.buffer_bytes;
   // Not a power of two, so that the buffers' beginnings do not share a few cache sets.
   made.stride_ = (options.buffer_bytes + 63) / 64 * 64 + 3 * 64;

@@ -23,7 +23,6 @@ class BufferRing {
   };
   static std::expected<BufferRing, std::string> create(Ring& ring, const Options& options);
 
-  std::uint16_t group() const { return group_; }
   std::size_t buffers() const { return buffers_; }
   MutableBytes at(std::size_t buffer) {
     DCHECK(buffer < buffers_);
@@ -44,7 +43,6 @@ class BufferRing {
 
   MappedMemory entries_;
   MappedMemory memory_;
-  std::uint16_t group_ = 0;
   std::size_t buffers_ = 0;
   std::size_t buffer_bytes_ = 0;
   std::size_t stride_ = 0;

@@ -341,15 +341,15 @@ TEST(HostilePeers, ForgedIdsOfEvents) {
     node.receive(as_bytes(rumour(RumourKnown{}, ids)));
   }
   node.advance(1s);
-  const std::uint64_t asked = node.stats().counters.events_asked;
+  const std::uint64_t asked = node.stats().counters.user_events_asked;
   EXPECT_GE(asked, 160u);
   // Each at once, and again those for which there is room.
   constexpr std::uint64_t again = WantedEvents::events_max * (WantedEvents::asks_max - 1);
   EXPECT_LE(asked, datagrams * 160 + again);
   node.advance(10s);
-  EXPECT_EQ(node.stats().counters.events_asked, asked) << "it has to give up";
+  EXPECT_EQ(node.stats().counters.user_events_asked, asked) << "it has to give up";
   node.receive(as_bytes(rumour(RumourKnown{}, id_of_event(5))));
-  EXPECT_EQ(node.stats().counters.events_asked, asked + 1) << "there is room for others again";
+  EXPECT_EQ(node.stats().counters.user_events_asked, asked + 1) << "there is room for others again";
   EXPECT_TRUE(answers(node, plain));
 }
 

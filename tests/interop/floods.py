@@ -455,7 +455,7 @@ def flood_of_garbage(stage):
 def flood_of_rpc_clients(stage):
     """Clients that say nothing, half of something, or want more than they read: cut off in time, and one that is there stays served."""
     target = Target(stage, rpc_clients_max=40, rpc_handshake_timeout="2s", rpc_request_timeout="2s", rpc_stall_timeout="3s",
-                    rpc_request_size_limit=65536)
+                    rpc_request_bytes_max=65536)
     hello = pack({"Command": "handshake", "Seq": 1}) + pack({"Version": 1})
     strangers = []
 

@@ -159,7 +159,7 @@ class Cluster:
         return {"coordinates": members}
 
     def stats(self):
-        return {"health_score": 0, "syncs": {"equal": 118, "converged": 2, "differing": 0, "failed": 0}, "oldest_queued_ms": {"membership": 104 if self.changes else 0},
+        return {"health_score": 0, "syncs": {"equal": 118, "converged": 2, "differing": 0, "failed": 0}, "queue_age_ms": {"membership": 104 if self.changes else 0},
                 "per_second": {"bytes_out": 4100 + self.draw.random() * 300, "bytes_in": 3900 + self.draw.random() * 300}, "packets_dropped": 0}
 
 

@@ -41,7 +41,7 @@ class EventGossip : public testing::Test {
       EXPECT_GT(one.packets_in, 0u) << "has not answered";
       sum.serf_messages_out += one.serf_messages_out;
       sum.event_ids_out += one.event_ids_out;
-      sum.events_repaired += one.events_repaired;
+      sum.user_events_repaired += one.user_events_repaired;
       sum.streams_dialled += one.streams_dialled;
       sum.packets_out += one.packets_out;
       sum.bytes_out += one.bytes_out;
@@ -205,13 +205,14 @@ TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
 TEST_F(EventGossip, WhatARuleMissedComesWithTheProbes) {
   start(probed_world({.nodes = 32}, 3));
   constexpr int events = 5;
-  const std::uint64_t before = counters().events_repaired;
+  const std::uint64_t before = counters().user_events_repaired;
   for (int i = 0; i < events; ++i) {
     const Duration took = spread(NodeId{static_cast<std::uint16_t>(i)},
                                  {.kind = StopKind::hops, .limit = 1, .fanout = 1});
     EXPECT_LT(took, seconds(8));
   }
-  EXPECT_EQ(counters().events_repaired - before, events * 30) << "all but the sender and one more";
+  EXPECT_EQ(counters().user_events_repaired - before, events * 30)
+      << "all but the sender and one more";
 }
 
 TEST_F(EventGossip, APartitionIsMadeUpForWithoutAStream) {

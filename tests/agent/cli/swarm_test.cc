@@ -11,7 +11,8 @@ TEST(SwarmCommand, RunsASwarm) {
   // It bounds how long things take, and others may have the processors for longer.
   Outcome outcome;
   for (int tries = 0; tries < 3 && outcome.status != 0; ++tries) {
-    outcome = swarm({"-members=20", "-engines=2", "-period=200ms", "-no-view", "-act", "update 2"});
+    outcome =
+        swarm({"-members=20", "-engines=2", "-period=200ms", "-no-view", "-acts", "update 2"});
   }
   EXPECT_EQ(outcome.status, 0) << outcome.out;
   EXPECT_NE(outcome.out.find("passed: 1 of 1 acts"), std::string::npos) << outcome.out;
@@ -20,7 +21,7 @@ TEST(SwarmCommand, RunsASwarm) {
 TEST(SwarmCommand, ComplainsAboutItsFlags) {
   EXPECT_EQ(swarm({"-engines=1"}).out,
             "Error: engines is 1, it must be at least 2 and at most 4096\n");
-  EXPECT_EQ(swarm({"-act=dance"}).out, "Error: act \"dance\": no such act\n");
+  EXPECT_EQ(swarm({"-acts=dance"}).out, "Error: act \"dance\": no such act\n");
   EXPECT_EQ(swarm({"-members=x"}).status, 1);
   const Outcome extra = swarm({"now"});
   EXPECT_EQ(extra.status, 1);

@@ -28,7 +28,7 @@ Stats answer(int pings, int bytes_out) {
             {"syncs_equal", "7"},
             {"user_events", "4"},
             {"user_events_duplicate", "1"},
-            {"events_repaired", "2"},
+            {"user_events_repaired", "2"},
             {"event_ids_out", "40"},
             {"syncs_differing", "0"}}},
           {"suspicions", {{"x", "2.000 s, by b, c"}}}};
@@ -84,7 +84,7 @@ TEST(TopView, ALineAndAnObject) {
   EXPECT_EQ(json["syncs"]["equal"], 7);
   EXPECT_EQ(json["queued"]["event"], 3);
   EXPECT_EQ(json["events"]["delivered"], 4);
-  EXPECT_EQ(json["oldest_queued_ms"]["membership"], 1500);
+  EXPECT_EQ(json["queue_age_ms"]["membership"], 1500);
   EXPECT_EQ(json["suspected"]["x"], "2.000 s, by b, c");
 }
 

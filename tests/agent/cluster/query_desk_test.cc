@@ -77,7 +77,6 @@ TEST(QueryDesk, BringsAcksAnswersAndTheEnd) {
   ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
   EXPECT_EQ(f.seen[0].name, "load");
   EXPECT_EQ(f.seen[0].payload, "now");
-  EXPECT_EQ(f.seen[0].source_node, "own");
   EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
   EXPECT_EQ(f.respond(f.seen[0].number, "0.3"),
             "failed to respond to key query: response already sent");

@@ -53,7 +53,7 @@ TEST(MetricsPage, TellsTheStateOfMembersAndQueues) {
   const std::string page = metrics_page(stats, changes, {.version = "1\"\\", .members_max = 64});
   EXPECT_TRUE(has_line(page, "starling_members{status=\"alive\"} 7"));
   EXPECT_TRUE(has_line(page, "starling_members{status=\"leaving\"} 2"));
-  EXPECT_TRUE(has_line(page, "starling_queue_oldest_seconds{queue=\"event\"} 1.5"));
+  EXPECT_TRUE(has_line(page, "starling_queue_age_seconds{queue=\"event\"} 1.5"));
   EXPECT_TRUE(has_line(page, "starling_member_changes_total{change=\"failed\"} 1"));
   EXPECT_TRUE(has_line(page, "starling_members_max 64"));
   EXPECT_TRUE(has_line(page, "starling_broadcasts_dropped_total 3"));

@@ -74,22 +74,6 @@ TEST(Histogram, PercentilesMatchASortedList) {
   EXPECT_EQ(histogram.max(), all.back());
 }
 
-TEST(Histogram, MergedIsAsIfRecordedTogether) {
-  Histogram one, two, both;
-  for (std::uint64_t i = 1; i < 2'000; ++i) {
-    (i % 3 == 0 ? one : two).record(us(i * i));
-    both.record(us(i * i));
-  }
-  one.merge(two);
-  one.merge(Histogram());
-  EXPECT_EQ(one.count(), both.count());
-  EXPECT_EQ(one.mean(), both.mean());
-  EXPECT_EQ(one.min(), both.min());
-  for (const double share : {0.01, 0.5, 0.99}) {
-    EXPECT_EQ(one.percentile(share), both.percentile(share));
-  }
-}
-
 TEST(Histogram, DistributionRisesToOne) {
   Histogram histogram;
   for (std::uint64_t i = 0; i < 10'000; ++i) histogram.record(us(i * 37));

@@ -21,7 +21,7 @@ class Watching : public testing::Test {
   Observer observer_{population_, 2};
 };
 
-TEST_F(Watching, CountsEachKind) {
+TEST_F(Watching, CountsFailuresAmongOtherKinds) {
   for (const MemberEventKind kind :
        {MemberEventKind::join, MemberEventKind::failed, MemberEventKind::leave,
         MemberEventKind::update, MemberEventKind::reap}) {
@@ -30,10 +30,7 @@ TEST_F(Watching, CountsEachKind) {
   observer_.on_event(member_event("m0000001", std::nullopt));
   const Sightings& seen = observer_.sightings();
   EXPECT_EQ(seen.events, 6u);
-  EXPECT_EQ(seen.joined, 1u);
   EXPECT_EQ(seen.failed, 1u);
-  EXPECT_EQ(seen.left, 1u);
-  EXPECT_EQ(seen.updated, 1u);
 }
 
 TEST_F(Watching, TellsFalseFailuresFromExcusedOnes) {
@@ -41,11 +38,9 @@ TEST_F(Watching, TellsFalseFailuresFromExcusedOnes) {
   observer_.on_event(member_event("m0000007", MemberEventKind::failed));
   observer_.on_event(suspicion("m0000007"));
   EXPECT_EQ(observer_.sightings().false_failures, 0u);
-  EXPECT_EQ(observer_.sightings().false_suspicions, 0u);
   observer_.on_event(member_event("m0000008", MemberEventKind::failed));
   observer_.on_event(suspicion("m0000008"));
   EXPECT_EQ(observer_.sightings().false_failures, 1u);
-  EXPECT_EQ(observer_.sightings().false_suspicions, 1u);
   population_.excuse_everybody(true);
   observer_.on_event(member_event("m0000008", MemberEventKind::failed));
   EXPECT_EQ(observer_.sightings().false_failures, 1u);

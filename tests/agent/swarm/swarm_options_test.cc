@@ -42,15 +42,11 @@ TEST(SwarmOptions, EveryFlag) {
 }
 
 TEST(SwarmOptions, ActsInOrder) {
-  const auto options =
-      read({"--act", "wait 1s", "--loss=5%", "--kill", "3", "--churn=2/s:3s", "--acts",
-            "update 4; leave 2", "--kill-engine", "--partition=1m", "--act", "kill 1"});
+  const auto options = read({"--acts", "kill 3; kill-engine; loss 5%"});
   ASSERT_TRUE(options) << options.error();
   std::vector<std::string> texts;
   for (const Act& act : options->acts) texts.push_back(act.text);
-  EXPECT_EQ(texts,
-            (std::vector<std::string>{"kill 3", "kill-engine", "partition 1m", "churn 2/s:3s",
-                                      "loss 5%", "update 4", "leave 2", "wait 1s", "kill 1"}));
+  EXPECT_EQ(texts, (std::vector<std::string>{"kill 3", "kill-engine", "loss 5%"}));
 }
 
 TEST(SwarmOptions, RefusesWhatCannotBe) {
@@ -60,18 +56,18 @@ TEST(SwarmOptions, RefusesWhatCannotBe) {
   EXPECT_NE(error_of({"--members=10000001"}).find("members is 10000001"), std::string::npos);
   EXPECT_NE(error_of({"--threads=1000"}).find("threads is 1000"), std::string::npos);
   EXPECT_NE(error_of({"--period=1ms"}).find("period is below 10ms"), std::string::npos);
-  EXPECT_NE(error_of({"--kill=501"}).find("more than half"), std::string::npos);
-  EXPECT_NE(error_of({"--kill=300", "--act=leave 201"}).find("leave 201"), std::string::npos);
-  EXPECT_NE(error_of({"--act=update 1001"}).find("not so many"), std::string::npos);
+  EXPECT_NE(error_of({"--acts=kill 501"}).find("more than half"), std::string::npos);
+  EXPECT_NE(error_of({"--acts=kill 300; leave 201"}).find("leave 201"), std::string::npos);
+  EXPECT_NE(error_of({"--acts=update 1001"}).find("not so many"), std::string::npos);
   EXPECT_NE(error_of({"--engines=2", "--acts=kill-engine;kill-engine"}).find("more than half"),
             std::string::npos);
-  EXPECT_NE(error_of({"--kill=x"}).find("act \"kill x\""), std::string::npos);
+  EXPECT_NE(error_of({"--acts=kill x"}).find("act \"kill x\""), std::string::npos);
   for (const std::string flag :
        {"--members=x", "--members=-1", "--port=dpdk", "--profile=x", "--period=0s", "--period=5",
         "--limit-memory=0", "--seed=99999999999999999999", "--timeout=-1s"}) {
     EXPECT_NE(error_of({flag}).find("invalid value"), std::string::npos) << flag;
   }
-  EXPECT_EQ(error_of({"--kill=500"}), "none");
+  EXPECT_EQ(error_of({"--acts=kill 500"}), "none");
 }
 
 TEST(SwarmOptions, PortNamesReadBack) {

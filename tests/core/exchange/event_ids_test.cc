@@ -257,9 +257,9 @@ TEST(EventIds, AreSentAsAListWhenAPingShowsOtherEvents) {
 TEST(EventIds, OfAListBringEventsThatCountAsRepaired) {
   LoneNode node = quiet_node();
   const auto repaired = [&](const UserEvent& event) {
-    const std::uint64_t before = node.stats().counters.events_repaired;
+    const std::uint64_t before = node.stats().counters.user_events_repaired;
     node.receive(user_datagram(event));
-    return node.stats().counters.events_repaired - before;
+    return node.stats().counters.user_events_repaired - before;
   };
   EXPECT_EQ(repaired(numbered(1)), 0u) << "told";
   node.receive(rumour(SyncCookie{77}, RumourKnown{}, {id_of(numbered(2))}));

@@ -58,7 +58,7 @@ class SlowOwner : public testing::Test {
 
 TEST_F(SlowOwner, HearsOfEveryMemberOnce) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
-  EXPECT_GT(counters_.events_deferred, 0u) << "the ring must have been too small";
+  EXPECT_GT(counters_.member_events_deferred, 0u) << "the ring must have been too small";
   EXPECT_FALSE(reporter_.calm());
   const auto seen = drain_all();
   ASSERT_EQ(seen.size(), slots_.size());

@@ -14,13 +14,8 @@ namespace {
 using test::from_hex;
 
 TEST(Versions, ReadAndWrite) {
-  const std::optional<Versions> debian = read_versions(from_hex("010502020505"));
-  ASSERT_TRUE(debian);
-  EXPECT_EQ(*debian, Versions{});
-  EXPECT_TRUE(equal(write_versions(*debian), from_hex("010502020505")));
-  EXPECT_TRUE(read_versions(from_hex("01050202050500")));
-  EXPECT_FALSE(read_versions(from_hex("0105020205")));
-  EXPECT_FALSE(read_versions({}));
+  EXPECT_EQ(versions_in(from_hex("010502020505")), Versions{});
+  EXPECT_TRUE(equal(write_versions({}), from_hex("010502020505")));
   // Each number at its place, the last only when there is something to say.
   const Versions different{.protocol_min = 1,
                            .protocol_max = 5,
@@ -30,7 +25,7 @@ TEST(Versions, ReadAndWrite) {
                            .delegate_current = 0,
                            .abilities = 6};
   EXPECT_TRUE(equal(write_versions(different), from_hex("01050203040006")));
-  EXPECT_EQ(read_versions(from_hex("0105020304000699")), different);
+  EXPECT_EQ(versions_in(from_hex("0105020304000699")), different);
 }
 
 TEST(Versions, SanityOfAliveMessages) {
@@ -92,7 +87,7 @@ TEST(Versions, TheIncrementalCheckAgreesWithTheText) {
     }
     VersionCheck whole;
     for (const Entry& entry : remote) whole.add_remote(entry.state, entry.wire);
-    for (const Entry& entry : local) whole.add_alive(read_versions(entry.wire).value());
+    for (const Entry& entry : local) whole.add_alive(versions_in(entry.wire));
     const bool expected = reference(remote, local);
     ASSERT_EQ(whole.compatible(), expected) << round;
     ++(expected ? compatible : incompatible);
