@@ -12,7 +12,7 @@
 namespace starling::agent::swarm {
 
 // Raised when a field changes its meaning or goes; new fields do not count.
-inline constexpr int report_schema = 1;
+inline constexpr int report_schema = 2;
 
 std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloured);
 nlohmann::ordered_json report_json(const SwarmPlan& plan, const RunResult& result);

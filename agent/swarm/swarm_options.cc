@@ -113,7 +113,8 @@ FlagSet SwarmFlags::flags() {
   set.text({"acts", "script",
             "Acts in this order: \"kill K; wait 10s; partition 1m;\n"
             "churn R/s:20s; loss 5%:30s; starve 50%:5m; update K; leave K;\n"
-            "event K RULE; kill-engine\". RULE as in starling event -gossip."},
+            "event K RULE; kill-engine\". RULE as in starling event -gossip.\n"
+            "Without a duration a loss lasts 20 probe intervals."},
            acts_);
   set.text({"json", "file", "Write the results there; docs/swarm-json.md explains them."},
            options_.json_path);

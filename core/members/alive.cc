@@ -147,7 +147,7 @@ void carry_out(Node& node, Instant now, Slot slot, NameHash hash, const Alive& a
                       node.counters);
   }
   ++node.counters.alives_applied;
-  if (meta_changed || before != MemberState::alive) meet_soon(node, slot);
+  if (meta_changed || !is_exposed(before)) meet_soon(node, slot, !is_exposed(before));
   if (returns) watch_again(node, now, slot);
   switch (change_after_alive(before, meta_changed)) {
     case StatusChange::join:

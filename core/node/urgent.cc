@@ -24,14 +24,15 @@ void make_urgent(Node& node, Instant now, Subject subject) {
   if (urgency.count < urgency.news.size()) urgency.news[urgency.count++] = subject;
 }
 
-void meet_soon(Node& node, Slot slot) {
+void meet_soon(Node& node, Slot slot, bool came) {
   Following& following = node.following;
   if (following.looks_left_out == 0 || following.count == following.newcomers.size()) return;
   const DetectTime time = detect_time_of(node.members.meta(slot));
   if (!time || node.is_self(slot)) return;
   const NameHash hash = node.members.hash(slot);
   if (to_number(hash) - to_number(node.hosted.at(0).hash) > following.reach) return;
-  const Watched* const row = node.watched.find(slot);
+  Watched* const row = node.watched.find(slot);
+  if (row != nullptr && came) row->counted = false;  // it may live elsewhere now
   if (row != nullptr && row->hash == hash && row->counted && row->time == time) return;
   following.newcomers[following.count++] = slot;
 }

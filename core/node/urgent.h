@@ -16,8 +16,8 @@ DetectTime detect_time(const Node& node, Slot slot);
 void make_urgent(Node& node, Instant now, Subject subject);
 
 // The member has come, or has other tags. If it has a time, it is not to wait until a long list of
-// followers is read again.
-void meet_soon(Node& node, Slot slot);
+// followers is read again. `came`: it was not there before, or had failed or left.
+void meet_soon(Node& node, Slot slot, bool came);
 
 // The member is back: if we watch it, it is asked in this turn, and not when the dead are told.
 void watch_again(Node& node, Instant now, Slot slot);

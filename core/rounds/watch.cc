@@ -265,12 +265,6 @@ void take_time(Node& node, Instant now, Watched& row) {
   if (!row.judged && (sooner || !node.wheel.armed(due))) look_soon(node, now, row);
 }
 
-auto living_in(const Node& node) {
-  return [&node](const Watched& row) {
-    return still_there(node, row) && is_exposed(node.members.state(row.slot));
-  };
-}
-
 auto endpoints_of(const Node& node) {
   return [&node](Slot slot) -> const Endpoint& { return node.members.endpoint(slot); };
 }
@@ -278,7 +272,8 @@ auto endpoints_of(const Node& node) {
 }  // namespace
 
 void watch_followers(Node& node, Instant now) {
-  node.watched.choose_speakers(living_in(node), endpoints_of(node));
+  const auto lives = [&](const Watched& row) { return is_exposed(node.members.state(row.slot)); };
+  node.watched.choose_speakers(lives, endpoints_of(node));
   node.following.least_time = least_time(node);
   for (std::uint32_t place = 0; place < node.watched.end(); ++place) {
     Watched& row = node.watched.at(place);
@@ -287,7 +282,11 @@ void watch_followers(Node& node, Instant now) {
 }
 
 void watch_newcomer(Node& node, Instant now, Watched& row) {
-  node.watched.count_at_address(row, living_in(node), endpoints_of(node));
+  // Since the reading rows may have gone.
+  const auto lives = [&](const Watched& other) {
+    return still_there(node, other) && is_exposed(node.members.state(other.slot));
+  };
+  node.watched.count_at_address(row, lives, endpoints_of(node));
   take_time(node, now, row);
 }
 

@@ -33,7 +33,7 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
   EXPECT_NE(out.str().find("passed: 1 of 1 acts"), std::string::npos) << out.str();
 
   // What docs/swarm-json.md promises.
-  EXPECT_EQ(json["schema"], 1);
+  EXPECT_EQ(json["schema"], 2);
   for (const std::string key : {"passed", "interrupted", "took_s", "options", "bounds", "build_up",
                                 "acts", "agreement", "counters", "timeline"}) {
     EXPECT_TRUE(json.contains(key)) << key;

@@ -175,6 +175,18 @@ TEST(Tethers, AreHeldToANewcomerSoonHoweverManyAreLookedAfter) {
     EXPECT_TRUE(cluster.ended.contains(name)) << name;
   }
   EXPECT_EQ(cluster.failed.size(), 5u);
+  // So is one that leaves and comes again.
+  cluster.come({.name = "restless", .host = 9}, 1);
+  cluster.run(5s);
+  for (std::uint32_t incarnation = 1; incarnation < 5; ++incarnation) {
+    node.receive_message(
+        Dead{.incarnation = Incarnation{incarnation}, .node = "restless", .from = "restless"});
+    cluster.run(1s);
+    cluster.come({.name = "restless", .host = 9}, incarnation + 1);
+    const int pings = cluster.pings[9];
+    cluster.run(2s);
+    EXPECT_GE(cluster.pings[9], pings + 3) << incarnation;
+  }
 }
 
 TEST(Tethers, AProcessThatEndsHasFailedSomeMillisecondsLater) {

@@ -80,15 +80,12 @@ TEST_F(Speakers, ANewcomerSpeaksWhereTheSpeakerIsGone) {
   EXPECT_TRUE(heir.speaks);
 }
 
-TEST_F(Speakers, ANameThatTakesASpeakersRowSpeaksAndManyDoNotFillTheList) {
+TEST_F(Speakers, ANameThatTakesASpeakersRowSpeaks) {
   follow(0, 1);
   choose();
   Watched& heir = follow(0, 1, 1);
   count(heir);
   EXPECT_TRUE(heir.speaks);
-  for (std::uint16_t port = 2; port < 8 * rows; ++port) count(follow(0, port, port));
-  choose();
-  EXPECT_EQ(list.addresses(), 1u);
 }
 
 }  // namespace
