@@ -163,7 +163,7 @@ INSTANTIATE_TEST_SUITE_P(All, Askers, testing::ValuesIn(names()),
 
 TEST(Manner, APayloadThatLooksLikeAFlagIsOne) {
   const Said plain = said("event", {"-rpc-addr=127.0.0.1:1", "deploy", "-strict"});
-  EXPECT_EQ(plain.err, "");
+  EXPECT_TRUE(plain.err.starts_with("Warning: \"-strict\" is the payload.")) << plain.err;
   EXPECT_TRUE(plain.out.starts_with("Error connecting")) << plain.out;
 }
 
