@@ -62,7 +62,7 @@ SwarmEngine::Turn SwarmEngine::turn(Instant now) {
   const bool populating = populate();
   if (stats_due_ <= now) {
     const Command ask{to_number(Token::stats), commands::Stats{}};
-    if (engine_->commands().send(ask)) stats_due_ = now + snapshot_interval;
+    if (engine_->commands().send(ask)) stats_due_ = now + snapshot_interval(population_->members());
   }
 
   io::DatagramPort& datagrams = ports_->datagrams();

@@ -5,6 +5,7 @@
 // ports back, so that whatever is sent to it is lost, as with a machine that died.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <expected>
 #include <memory>
@@ -53,8 +54,11 @@ struct Snapshot {
 
 class SwarmEngine {
  public:
-  // How old a snapshot can be, but for the length of a turn.
-  static constexpr Duration snapshot_interval = std::chrono::milliseconds(200);
+  // How old a snapshot can be, but for the length of a turn. For each an engine walks all whom it
+  // hosts, up to 0.2 us a member: that must not take all the time of a thread that runs them all.
+  static constexpr Duration snapshot_interval(std::uint32_t members) {
+    return std::max<Duration>(std::chrono::milliseconds(200), std::chrono::microseconds(members));
+  }
 
   // `options` describe the first member; the engine takes in the rest of its share by itself.
   static std::expected<std::unique_ptr<SwarmEngine>, std::string> create(
