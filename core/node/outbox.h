@@ -2,8 +2,9 @@
 //
 // The runner lends blank packets, the shard fills them from the front, the runner sends them. The
 // production loop, an embedder, the simulator and the tests all read the same arrays. Between two
-// turns there are no blanks: what a stream event has to say by datagram it leaves to a timer. Owned
-// by the shard; one thread.
+// turns there are no blanks: what a stream event has to say by datagram it leaves to a timer.
+//
+// Owned by the shard; one thread.
 #pragma once
 
 #include <algorithm>

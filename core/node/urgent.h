@@ -17,6 +17,7 @@ void make_urgent(Node& node, Instant now, Subject subject);
 
 // The member has come, or has other tags. If it has a time, it is not to wait until a long list of
 // followers is read again. `came`: it was not there before, or had failed or left.
+// Bound: Following::newcomers; further ones wait for the reading.
 void meet_soon(Node& node, Slot slot, bool came);
 
 // The member is back: if we watch it, it is asked in this turn, and not when the dead are told.

@@ -125,7 +125,8 @@ class WatchList {
       if (row.used && lives(row)) count_at_address(row, lives, endpoint_of);
     }
   }
-  // The same for one that has come to live since.
+  // The same for one that has come to live since. Nothing is taken off the counts below: until
+  // speakers are chosen again they may be too high.
   template <class Lives, class EndpointOf>
   void count_at_address(Watched& row, const Lives& lives, const EndpointOf& endpoint_of) {
     // One place at least stays free, so that the search ends.
