@@ -50,7 +50,7 @@ class Doors {
   // nullptr: not configured.
   const HttpServer* http() const { return http_.get(); }
   const DnsServer* dns() const { return discovery_->dns(); }
-  // What can be asked; docs/http-api.md has the same.
+  // What can be asked; docs/reference/http-api.md has the same.
   const HttpRoutes& routes() const { return routes_; }
   // What the agent tells them, whoever listens: an event of the engine, after everybody else has
   // taken note of it; its numbers, once a second; an event as handlers are told it.

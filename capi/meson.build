@@ -1,5 +1,5 @@
 # The C library: the core behind starling.h, and nothing visible but its functions. See
-# docs/embedding.md. The C++ headers that core/engine/engine.h needs are installed beside it.
+# docs/guides/embedding.md. The C++ headers that core/engine/engine.h needs are installed beside it.
 libstarling = both_libraries('starling', files('starling.cc'), version: '0.1.0', soversion: '0',
   dependencies: [core, xxhash], link_whole: [core_lib, wire_lib],
   cpp_args: ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],

@@ -17,7 +17,7 @@ Help swarm_help() {
       "  each other. Builds it up until everybody knows everybody, then does what\n"
       "  it is told to it, and measures how long the engines take to notice.\n"
       "  Exits with 0 only when all happened within the protocol's bounds. As JSON\n"
-      "  the results come at the end, see docs/swarm-json.md.\n");
+      "  the results come at the end, see docs/reference/swarm-json.md.\n");
 }
 
 int run_swarm(std::span<const std::string> arguments, Console& console) {

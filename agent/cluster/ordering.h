@@ -1,4 +1,4 @@
-// Ordering: ordered events, as this agent publishes and tells them. docs/ordering.md is for users.
+// Ordering: ordered events, as this agent publishes and tells them. docs/guides/ordered-events.md is for users.
 //
 // Between the engine, which carries events with their stamps, and the machines that put them into
 // their places (order/inbox.h, order/outbox.h). Owned by the agent, control thread only. What was

@@ -2,7 +2,7 @@
 //
 // Flags, help, manual page, completion, configuration files, merging, bounds and the log of a
 // reload come from the rows. A new option is a member and a row in this file;
-// docs/serf-compatibility.md has a line for each, and a test asks for it. Plain values;
+// docs/reference/serf-compatibility.md has a line for each, and a test asks for it. Plain values;
 // protocol/serf section 16.1.
 #pragma once
 

@@ -1,7 +1,7 @@
 // The topics of the stream that tell what an agent sees: counts, members, events, queries,
 // suspicions and stats.
 //
-// docs/http-api.md says what each sends. Control thread only.
+// docs/reference/http-api.md says what each sends. Control thread only.
 #pragma once
 
 #include "agent/base/listeners.h"

@@ -297,7 +297,7 @@ FlagSet LabFlags::flags() {
              whole_number(options_.seed, 0, std::uint64_t{1} << 53));
   set.custom({"threads", "cores", "Runs at a time. Default: one a core."},
              whole_number(options_.threads, 1, lab_threads_max));
-  set.text({"json", "file", "Write the results there; docs/lab-json.md explains them."},
+  set.text({"json", "file", "Write the results there; docs/reference/lab-json.md explains them."},
            options_.json_path);
   set.text({"csv", "file", "Write a line for each run there."}, options_.csv_path);
   return set;

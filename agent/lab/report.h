@@ -1,4 +1,4 @@
-// Report: a laboratory's results for programs, as JSON (docs/lab-json.md) and as CSV.
+// Report: a laboratory's results for programs, as JSON (docs/reference/lab-json.md) and as CSV.
 //
 // Pure functions. The JSON has curves: Keep::curves.
 #pragma once

@@ -20,7 +20,7 @@ struct EventRequest {
   std::string gossip = {};  // by which rule it travels; empty: as the agent's configuration says
 };
 
-// An ordered event: docs/ordering.md.
+// An ordered event: docs/guides/ordered-events.md.
 struct PublishRequest {
   std::string name;
   std::optional<std::string> payload;

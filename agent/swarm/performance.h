@@ -1,6 +1,6 @@
 // Performing an act on a swarm that has formed: do it, wait for what must follow, judge.
 //
-// What must follow and by when comes from the protocol, see Bounds; docs/swarm-json.md lists it.
+// What must follow and by when comes from the protocol, see Bounds; docs/reference/swarm-json.md lists it.
 #pragma once
 
 #include "agent/swarm/stage.h"

@@ -1,4 +1,4 @@
-// The report of a run: a summary for people, JSON for programs (docs/swarm-json.md).
+// The report of a run: a summary for people, JSON for programs (docs/reference/swarm-json.md).
 //
 // Pure functions of the plan and the result.
 #pragma once

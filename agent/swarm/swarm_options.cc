@@ -116,7 +116,7 @@ FlagSet SwarmFlags::flags() {
             "event K RULE; kill-engine\". RULE as in starling event -gossip.\n"
             "Without a duration a loss lasts 20 probe intervals."},
            acts_);
-  set.text({"json", "file", "Write the results there; docs/swarm-json.md explains them."},
+  set.text({"json", "file", "Write the results there; docs/reference/swarm-json.md explains them."},
            options_.json_path);
   set.boolean({"no-view", "", "Plain lines of progress even on a terminal."}, no_view_);
   set.custom({"limit-memory", "GiB",

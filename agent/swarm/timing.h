@@ -34,7 +34,7 @@ SwimOptions swim_options(Profile profile, Duration period, const Size& size);
 SerfOptions serf_options(Profile profile, Duration period);
 
 // Limits, each for a crash, a change or a repair without further faults. The formulas stand in
-// docs/swarm-json.md, too.
+// docs/reference/swarm-json.md, too.
 struct Bounds {
   Bounds(const SwimOptions& swim, const SerfOptions& serf, const Size& size);
 

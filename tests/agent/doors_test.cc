@@ -132,12 +132,12 @@ TEST(Doors, SayWhyTheyCannotOpen) {
             "Error starting HTTP listener: listen tcp " + place + ": bind: address already in use");
 }
 
-// docs/http-api.md has a line for each path, with the sentence of GET /v1/.
+// docs/reference/http-api.md has a line for each path, with the sentence of GET /v1/.
 TEST(Doors, AreInTheManual) {
   DoorsFixture f;
   f.config.http_addr = "127.0.0.1:0";
   EXPECT_EQ(f.open(), "");
-  const auto page = read_text_file(STARLING_SOURCE_DIR "/docs/http-api.md");
+  const auto page = read_text_file(STARLING_SOURCE_DIR "/docs/reference/http-api.md");
   ASSERT_TRUE(page);
   std::size_t lines = 0;
   for (const std::string_view start : {"\n| `GET /", "\n| `POST /"}) {

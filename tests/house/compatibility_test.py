@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/serf-compatibility.md says the truth, as far as programs can tell: about flags, keys, commands and the RPC.
+"""docs/reference/serf-compatibility.md says the truth, as far as programs can tell: about flags, keys, commands and the RPC.
 
   compatibility_test.py STARLING
 
@@ -26,7 +26,7 @@ SERF_HIDDEN_FLAGS = {"-replay", "-tags-file"}
 def tables():
     """Title -> {name: (verdict, remark)}, of the names in code spans."""
     found, title = {}, ""
-    for line in (ROOT / "docs/serf-compatibility.md").read_text().splitlines():
+    for line in (ROOT / "docs/reference/serf-compatibility.md").read_text().splitlines():
         if line.startswith("## "):
             title = line[3:]
         row = re.fullmatch(r"\| `([^`]+)` \| (\w+) \| ?(.*?) ?\|", line)

@@ -17,7 +17,7 @@ import consumers
 from harness import ROOT, check, expect, expect_equal
 
 EXAMPLES = ROOT / "examples"
-# What docs/discovery.md promises, from the moment that the agent beside the balancer knows.
+# What docs/guides/service-discovery.md promises, from the moment that the agent beside the balancer knows.
 LAST_REQUEST_SECONDS = 2.0
 
 
@@ -140,7 +140,7 @@ def quick_load_balancer(stage):
     """The settings as their page has them: a server with a check, an agent for DNS, and HAProxy."""
     haproxy = consumers.program("haproxy", "usr/sbin/haproxy")
     front, back = stage.addresses.take(), stage.addresses.take()
-    page = (ROOT / "docs/quick-load-balancer.md").read_text().replace("10.0.0.1", front)
+    page = (ROOT / "docs/guides/load-balancer.md").read_text().replace("10.0.0.1", front)
     server, beside = re.findall(r"```json\n(.*?)```", page, re.DOTALL)
     WebServer(stage, "web", back, 8080)
     for address, text in ((front, beside), (back, server)):

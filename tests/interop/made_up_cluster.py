@@ -5,7 +5,7 @@
 
     tests/interop/made_up_cluster.py --pictures docs      # draws the README's, in the font of this system
 
-It speaks as much of the HTTP API as the page needs (docs/http-api.md), from this machine only.
+It speaks as much of the HTTP API as the page needs (docs/reference/http-api.md), from this machine only.
 """
 import argparse
 import base64

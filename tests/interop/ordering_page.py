@@ -1,4 +1,4 @@
-"""The steps of docs/ordering.md, run as they stand there: three sequencers on three etcd servers."""
+"""The steps of docs/guides/ordered-events.md, run as they stand there: three sequencers on three etcd servers."""
 import contextlib
 import os
 import random
@@ -25,7 +25,7 @@ def without_ids(text):
 def ordering_page(stage):
     """Who copies the commands of the page gets what it shows, though the machine whose sequencer works is killed."""
     needs(shutil.which("etcd"), "etcd is not installed")
-    _, setup, publish, published, kill, killed, end = blocks("docs/ordering.md", "Three sequencers, step by step")
+    _, setup, publish, published, kill, killed, end = blocks("docs/guides/ordered-events.md", "Three sequencers, step by step")
     # A network that neither the page's reader nor another check has: theirs begin at 127.16.
     draw = random.SystemRandom()
     network = f"127.{draw.randint(2, 15)}.{draw.randint(0, 255)}."

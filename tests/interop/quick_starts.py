@@ -1,4 +1,4 @@
-"""The examples of the quick starts (docs/quick-start.md), as they stand in examples/: only places and pauses are others."""
+"""The examples of the quick starts (docs/README.md), as they stand in examples/: only places and pauses are others."""
 import json
 import os
 import re
@@ -53,7 +53,7 @@ def quick_data_centre(stage):
         state.mkdir()
         (state / "keyring.json").write_text(json.dumps([key]))
         (folder / "agent.json").write_text(json.dumps(settings("debian/agent.json", {"/var/lib/starling": state})))
-        (folder / "local.json").write_text((EXAMPLES / "data-centre/local.json").read_text())
+        (folder / "local.json").write_text((EXAMPLES / "data-center/local.json").read_text())
         server = stage.agent("starling", name, address=f"127.0.0.{number}", prefix=names.prefix,
                              args=[f"-config-dir={folder}", f"-http-addr=127.0.0.{number}:7380"])
         server.start()

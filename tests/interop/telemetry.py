@@ -16,7 +16,7 @@ from harness import EACH_KIND, KINDS, ROOT, Skip, check, expect, expect_equal
 
 LINE = re.compile(r"(?P<name>[^:|]+):(?P<value>-?[0-9]+\.[0-9]{6})\|(?P<type>g|c|ms)(\|@(?P<rate>0\.[0-9]+))?")
 PREFIX = "serf-agent."
-# What the C library and the engine have no figure for; the table in docs/serf-compatibility.md names the same.
+# What the C library and the engine have no figure for; the table in docs/reference/serf-compatibility.md names the same.
 RUNTIME = "of Go's runtime: there are no goroutines, no garbage and no count of allocations"
 MISSING = {
     **{f"runtime.{name}": RUNTIME for name in (
@@ -124,7 +124,7 @@ class Collector:
 
 def in_table(*verdicts):
     """The metrics with these verdicts in the compatibility table."""
-    text = (ROOT / "docs/serf-compatibility.md").read_text().split("\n## Metrics\n")[1].split("\n## ")[0]
+    text = (ROOT / "docs/reference/serf-compatibility.md").read_text().split("\n## Metrics\n")[1].split("\n## ")[0]
     found = set()
     for line in text.splitlines():
         cells = [cell.strip() for cell in line.strip("|").split("|")]

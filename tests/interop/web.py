@@ -181,7 +181,7 @@ def prometheus_watches_a_cluster(stage):
     config = example.replace('"127.0.0.1:7380"', ", ".join(f'"{door.address}"' for door in doors)).replace("15s", "1s")
     expect(config != example, "the example has the usual address")
     # The quick start's job for all machines; the agents stand in for their node exporters.
-    job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/quick-monitoring.md").read_text(), re.DOTALL)[1]
+    job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)[1]
     config += job.replace("127.0.0.1:7380", doors[0].address).replace("9100", "7380")
     config += "    metric_relabel_configs: [{action: drop}]\n"
     (folder / "prometheus.yml").write_text(config)

@@ -32,7 +32,7 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
   EXPECT_EQ(passed, true) << out.str();
   EXPECT_NE(out.str().find("passed: 1 of 1 acts"), std::string::npos) << out.str();
 
-  // What docs/swarm-json.md promises.
+  // What docs/reference/swarm-json.md promises.
   EXPECT_EQ(json["schema"], 2);
   for (const std::string key : {"passed", "interrupted", "took_s", "options", "bounds", "build_up",
                                 "acts", "agreement", "counters", "timeline"}) {

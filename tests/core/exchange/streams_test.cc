@@ -137,7 +137,7 @@ TEST(LiveScenariosOnDatagrams, AreAnsweredAsTheRealNodeDid) {
       if (scenario["ack_seqnos"].is_array()) {
         EXPECT_EQ(json(acks), scenario["ack_seqnos"]);
       } else {
-        // Many pings in one datagram earn no more than two acks here, see docs/security.md.
+        // Many pings in one datagram earn no more than two acks here, see docs/concepts/security.md.
         const auto there = scenario["packets_back"].get<std::size_t>();
         EXPECT_EQ(acks.size(), std::min<std::size_t>(there, 2));
       }

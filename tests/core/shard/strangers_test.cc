@@ -1,4 +1,4 @@
-// What anybody who reaches the port can make a node send: docs/security.md has the table.
+// What anybody who reaches the port can make a node send: docs/concepts/security.md has the table.
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
