@@ -11,7 +11,7 @@
 #include "agent/base/go_text.h"
 #include "agent/base/random_seed.h"
 #include "agent/config/changes.h"
-#include "agent/config/lane_choice.h"
+#include "agent/config/shard_choice.h"
 #include "agent/dns/addresses.h"
 #include "io/errno_text.h"
 #include "io/open.h"
@@ -81,7 +81,7 @@ int Agent::run() {
   }
   files_ = std::move(*files);
   if (!start_engine()) return 1;
-  if (const auto mdns = finder_->start_mdns(); !mdns) {
+  if (const auto mdns = join_manager_->start_mdns(); !mdns) {
     say("Error starting mDNS listener: " + mdns.error());
     shut_down();
     return 1;
@@ -91,7 +91,7 @@ int Agent::run() {
     shut_down();
     return 1;
   }
-  if (!start_doors()) {
+  if (!start_servers()) {
     shut_down();
     return 1;
   }
@@ -104,8 +104,8 @@ int Agent::run() {
   say("Log data will now stream in as it occurs:");
   say("");
   log_.open_gate();
-  finder_->start_retry_join([this] { stop_with(1); });
-  finder_->when_tried([this] { health_.joins_tried(); });
+  join_manager_->start_retry_join([this] { stop_with(1); });
+  join_manager_->when_tried([this] { health_.joins_tried(); });
   health_.started(EventLoop::now());
   loop_.run();
   shut_down();
@@ -149,16 +149,16 @@ bool Agent::start_engine() {
   // Looked at before anything is opened, so that a wrong option is not hidden by a busy port.
   const auto checked = settings(addresses_.bind);
   if (!checked) return failed(checked.error());
-  auto opened = io::open_lane_ports({.bind = addresses_.bind,
-                                     .choice = *io::port_choice_from(config_.io),
-                                     .lanes = checked->lanes,
-                                     .dpdk_arguments = config_.dpdk_args,
-                                     .packet_room_bytes = checked->packet_room_bytes(),
-                                     .streams_max = checked->capacity.streams_max});
+  auto opened = io::open_shard_transport({.bind = addresses_.bind,
+                                          .choice = *io::transport_choice_from(config_.io),
+                                          .shards = checked->shards,
+                                          .dpdk_arguments = config_.dpdk_args,
+                                          .tx_buffer_bytes = checked->tx_buffer_bytes(),
+                                          .streams_max = checked->capacity.streams_max});
   if (!opened) return failed(opened.error());
   io_reason_ = opened->front().reason;
-  if (checked->lanes > 1) io_reason_ += fmt::format(", {} lanes", checked->lanes);
-  addresses_.bind = opened->front().ports->bound();
+  if (checked->shards > 1) io_reason_ += fmt::format(", {} shards", checked->shards);
+  addresses_.bind = opened->front().transport->bound();
   const auto advertise = advertised(addresses_, addresses_.bind, interface_addresses());
   if (!advertise) return failed(advertise.error());
   if (!advertise->warning.empty()) say(advertise->warning);
@@ -167,22 +167,22 @@ bool Agent::start_engine() {
   if (!options) return failed(options.error());
   memory_ = budget_of(*options);
   advertise_ = options->advertise;
-  lanes_ = static_cast<unsigned>(options->lanes);
+  shards_ = static_cast<unsigned>(options->shards);
 
   log_.info("agent: starling agent starting");
-  std::vector<std::unique_ptr<io::Ports>> ports;
-  for (io::Opened& each : *opened) ports.push_back(std::move(each.ports));
-  auto engine =
-      EngineHost::start(*options, std::move(ports), loop_,
-                        [this](const Event& event) {
-                          router_->on_event(event);
-                          if (doors_) doors_->on_event(event);
-                        },
-                        {.pin = config_.pin_lanes, .run = {.spin = *wait_mode_from(config_.wait)}});
+  std::vector<std::unique_ptr<io::Transport>> ports;
+  for (io::Opened& each : *opened) ports.push_back(std::move(each.transport));
+  auto engine = EngineRunner::start(
+      *options, std::move(ports), loop_,
+      [this](const Event& event) {
+        router_->on_event(event);
+        if (servers_) servers_->on_event(event);
+      },
+      {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
   if (const std::string problem = engine_->bind_problem(); !problem.empty()) {
-    log_.warn("agent: Lanes run on any core: {}", problem);
+    log_.warn("agent: Shards run on any core: {}", problem);
   }
   start_parts(*options);
   return true;
@@ -191,17 +191,17 @@ bool Agent::start_engine() {
 // What stands above the engine, which says nothing before the loop turns.
 void Agent::start_parts(const EngineOptions& options) {
   resolver_ = std::make_unique<Resolver>(loop_);
-  finder_ = std::make_unique<Finder>(Finder::Parts{.config = config_,
-                                                   .log = log_,
-                                                   .members = members_,
-                                                   .engine = *engine_,
-                                                   .resolver = *resolver_,
-                                                   .snapshot = snapshot_.get(),
-                                                   .bind = addresses_.bind,
-                                                   .advertise = options.advertise,
-                                                   .seed = random_seed()});
-  commons_ = std::make_unique<Commons>(
-      Commons::Parts{
+  join_manager_ = std::make_unique<JoinManager>(JoinManager::Parts{.config = config_,
+                                                                   .log = log_,
+                                                                   .members = members_,
+                                                                   .engine = *engine_,
+                                                                   .resolver = *resolver_,
+                                                                   .snapshot = snapshot_.get(),
+                                                                   .bind = addresses_.bind,
+                                                                   .advertise = options.advertise,
+                                                                   .seed = random_seed()});
+  ordered_broadcast_ = std::make_unique<OrderedBroadcast>(
+      OrderedBroadcast::Parts{
           .config = config_,
           .engine = *engine_,
           .log = log_,
@@ -212,34 +212,36 @@ void Agent::start_parts(const EngineOptions& options) {
               [this](const KvChange& change) {
                 if (rpc_) rpc_->publish(change);
               },
-          .is_guest = [this](std::string_view name) { return service_->is_guest(name); },
+          .is_hosted_member =
+              [this](std::string_view name) { return service_->is_hosted_member(name); },
           .seed = random_seed()},
       options.keyring, std::exchange(files_.map, std::nullopt));
   const auto add_numbers = [this](Tags& numbers) {
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
-    if (doors_ && doors_->http()) {
-      numbers["http_clients"] = std::to_string(doors_->http()->clients());
+    if (servers_ && servers_->http()) {
+      numbers["http_clients"] = std::to_string(servers_->http()->clients());
     }
     numbers["handler_events_dropped"] = std::to_string(router_->handlers().dropped());
   };
   const auto on_leave = [this] {
     health_.leaving();
     if (snapshot_) snapshot_->leave();
-    finder_->stop();
+    join_manager_->stop();
   };
-  service_ = std::make_unique<Service>(
-      Service::Parts{.config = config_,
-                     .log = log_,
-                     .metrics = metrics_,
-                     .members = members_,
-                     .history = history_,
-                     .engine = *engine_,
-                     .joiner = finder_->joiner(),
-                     .commons = *commons_,
-                     .on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); },
-                     .add_numbers = add_numbers,
-                     .on_leave = on_leave,
-                     .on_end = [this] { stop_with(leave_refused_ ? 1 : 0); }},
+  service_ = std::make_unique<AgentBackend>(
+      AgentBackend::Parts{
+          .config = config_,
+          .log = log_,
+          .metrics = metrics_,
+          .members = members_,
+          .history = history_,
+          .engine = *engine_,
+          .joiner = join_manager_->joiner(),
+          .ordered_broadcast = *ordered_broadcast_,
+          .on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); },
+          .add_numbers = add_numbers,
+          .on_leave = on_leave,
+          .on_end = [this] { stop_with(leave_refused_ ? 1 : 0); }},
       options, files_, scripts_of(config_.event_handlers));
   router_ = std::make_unique<EventRouter>(EventRouter::Parts{
       .config = config_,
@@ -250,25 +252,26 @@ void Agent::start_parts(const EngineOptions& options) {
       .history = history_,
       .desk = service_->desk(),
       .name_vote = service_->name_vote(),
-      .commons = *commons_,
+      .ordered_broadcast = *ordered_broadcast_,
       .snapshot = snapshot_.get(),
       .tags = [this]() -> const Tags& { return service_->tags(); },
-      .on_lost = [this](const Endpoint& place) { finder_->remember(EventLoop::now(), place); }});
-  pulse_ = std::make_unique<Pulse>(Pulse::Parts{.config = config_,
-                                                .loop = loop_,
-                                                .log = log_,
-                                                .metrics = metrics_,
-                                                .engine = *engine_,
-                                                .resolver = *resolver_,
-                                                .finder = *finder_,
-                                                .snapshot = snapshot_.get(),
-                                                .on_stats = [this](const starling::Stats& stats) {
-                                                  const Instant now = EventLoop::now();
-                                                  health_.lanes_answered(now);
-                                                  service_manager_.alive(
-                                                      now, health_.unreadiness(now), stats);
-                                                  if (doors_) doors_->on_stats(stats);
-                                                }});
+      .on_lost =
+          [this](const Endpoint& place) { join_manager_->remember(EventLoop::now(), place); }});
+  stats_poller_ = std::make_unique<StatsPoller>(
+      StatsPoller::Parts{.config = config_,
+                         .loop = loop_,
+                         .log = log_,
+                         .metrics = metrics_,
+                         .engine = *engine_,
+                         .resolver = *resolver_,
+                         .join_manager = *join_manager_,
+                         .snapshot = snapshot_.get(),
+                         .on_stats = [this](const starling::Stats& stats) {
+                           const Instant now = EventLoop::now();
+                           health_.shards_answered(now);
+                           service_manager_.alive(now, health_.unreadiness(now), stats);
+                           if (servers_) servers_->on_stats(stats);
+                         }});
 }
 
 std::expected<void, std::string> Agent::open_snapshot() {
@@ -305,26 +308,26 @@ bool Agent::start_rpc() {
   return true;
 }
 
-bool Agent::start_doors() {
-  auto doors = Doors::open({.config = config_,
-                            .loop = loop_,
-                            .log = log_,
-                            .health = health_,
-                            .backend = *service_,
-                            .history = history_,
-                            .metrics = metrics_,
-                            .facts = {.bind = format_endpoint(addresses_.bind),
-                                      .advertise = format_endpoint(advertise_),
-                                      .io = std::string(engine_->ports().name()),
-                                      .lanes = lanes_,
-                                      .memory_reserved = memory_.reserved_bytes()}});
-  if (!doors) {
-    say(doors.error());
+bool Agent::start_servers() {
+  auto servers = Servers::open({.config = config_,
+                                .loop = loop_,
+                                .log = log_,
+                                .health = health_,
+                                .backend = *service_,
+                                .history = history_,
+                                .metrics = metrics_,
+                                .facts = {.bind = format_endpoint(addresses_.bind),
+                                          .advertise = format_endpoint(advertise_),
+                                          .io = std::string(engine_->transport().name()),
+                                          .shards = shards_,
+                                          .memory_reserved = memory_.reserved_bytes()}});
+  if (!servers) {
+    say(servers.error());
     return false;
   }
-  doors_ = std::move(*doors);
+  servers_ = std::move(*servers);
   router_->listen([this](const HandlerEvent& event, bool) {
-    if (doors_) doors_->publish(event);
+    if (servers_) servers_->publish(event);
   });
   return true;
 }
@@ -340,8 +343,8 @@ void Agent::introduce() {
   }
   const bool chosen = unix_path_of(config_.rpc_addr).empty() && config_.rpc_addr.ends_with(":0");
   info("RPC addr", quoted(chosen ? format_endpoint(rpc_->bound()) : config_.rpc_addr));
-  if (doors_->dns()) info("DNS addr", quoted(format_endpoint(doors_->dns()->bound())));
-  if (doors_->http()) info("HTTP addr", quoted(format_endpoint(doors_->http()->bound())));
+  if (servers_->dns()) info("DNS addr", quoted(format_endpoint(servers_->dns()->bound())));
+  if (servers_->http()) info("HTTP addr", quoted(format_endpoint(servers_->http()->bound())));
   info("Encrypted", truth(!config_.encrypt_key.empty() || !files_.keyring.empty()));
   if (!config_.label.empty()) info("Label", quoted(config_.label));
   info("Snapshot", truth(snapshot_ != nullptr));
@@ -369,10 +372,10 @@ bool Agent::start_join() {
     std::string problem;
   };
   const auto outcome = std::make_shared<Outcome>();
-  finder_->joiner().join(config_.start_join, config_.replay_on_join,
-                         [outcome](std::size_t count, const std::string& error) {
-                           *outcome = {.done = true, .reached = count, .problem = error};
-                         });
+  join_manager_->joiner().join(config_.start_join, config_.replay_on_join,
+                               [outcome](std::size_t count, const std::string& error) {
+                                 *outcome = {.done = true, .reached = count, .problem = error};
+                               });
   while (!outcome->done && !stopping_) loop_.turn(std::chrono::seconds(1));
   if (!outcome->done) return false;
   if (!outcome->problem.empty()) {
@@ -393,8 +396,7 @@ void Agent::on_signal(int signal) {
   if (signal == SIGUSR1) {
     // As Serf does: what was measured goes to the standard error.
     const std::string measured = metrics_.dump();
-    if (!errors_)
-      errors_ = std::make_unique<PatientOutput>(STDERR_FILENO, PatientOutput::Options{});
+    if (!errors_) errors_ = std::make_unique<AsyncOutput>(STDERR_FILENO, AsyncOutput::Options{});
     std::ostream(errors_.get()) << measured << std::flush;
     if (service_) {
       service_->stats([this](const Stats& stats) {
@@ -439,7 +441,7 @@ void Agent::reload() {
   for (const std::string& warning : loaded->warnings) say(warning);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
   take_over(loaded->config);
-  if (const auto read = doors_->reload(); !read) say("Failed to reload: " + read.error());
+  if (const auto read = servers_->reload(); !read) say("Failed to reload: " + read.error());
 }
 
 void Agent::take_over(const Config& fresh) {
@@ -483,11 +485,11 @@ void Agent::shut_down() {
       log_.warn("agent: the handlers of {} events are not run any more", left);
     }
   }
-  doors_.reset();
+  servers_.reset();
   log_.info("agent: requesting serf shutdown");
   if (!service_->left()) log_.warn("serf: Shutdown without a Leave");
   if (snapshot_) snapshot_->stop();
-  commons_->stop();
+  ordered_broadcast_->stop();
   engine_->stop();
   router_->handlers().stop();
   log_.info("agent: shutdown complete");

@@ -1,7 +1,7 @@
 // The agent: everything put together, from configuration to exit status.
 //
 // protocol/serf section 16. One object for the life of the process. Its thread is the control
-// thread: it runs the loop and owns everything but the lanes, which threads of EngineHost drive.
+// thread: it runs the loop and owns everything but the shards, which threads of EngineRunner drive.
 #pragma once
 
 #include <expected>
@@ -11,30 +11,30 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/agent_backend.h"
 #include "agent/base/service_manager.h"
-#include "agent/cluster/engine_host.h"
-#include "agent/commons.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/config/config.h"
 #include "agent/config/node_addresses.h"
 #include "agent/dns/resolver.h"
-#include "agent/doors.h"
 #include "agent/engine_settings.h"
 #include "agent/event_router.h"
-#include "agent/finder.h"
 #include "agent/health.h"
+#include "agent/join_manager.h"
+#include "agent/log/async_output.h"
 #include "agent/log/limiter.h"
 #include "agent/log/log.h"
-#include "agent/log/patient_output.h"
 #include "agent/log/syslog.h"
 #include "agent/loop/event_loop.h"
 #include "agent/loop/signals.h"
 #include "agent/members/history.h"
 #include "agent/members/mirror.h"
 #include "agent/metrics/metrics.h"
-#include "agent/pulse.h"
+#include "agent/ordered_broadcast.h"
 #include "agent/rpc/server.h"
-#include "agent/service.h"
+#include "agent/servers.h"
 #include "agent/snapshot/snapshot.h"
+#include "agent/stats_poller.h"
 #include "core/engine/memory_budget.h"
 
 namespace starling::agent {
@@ -63,7 +63,7 @@ class Agent {
   std::expected<void, std::string> open_snapshot();
   void start_parts(const EngineOptions& options);
   bool start_rpc();
-  bool start_doors();
+  bool start_servers();
   void introduce();
   bool start_join();
 
@@ -76,7 +76,7 @@ class Agent {
   void shut_down();
 
   std::ostream& out_;
-  std::unique_ptr<PatientOutput> errors_;  // the standard error, once something is to be said there
+  std::unique_ptr<AsyncOutput> errors_;  // the standard error, once something is to be said there
   std::vector<std::string> arguments_;
   Config config_;
   std::vector<std::string> warnings_;
@@ -92,23 +92,23 @@ class Agent {
   NamedFiles files_;  // as they were at the start
   NodeAddresses addresses_;
   Endpoint advertise_;
-  unsigned lanes_ = 1;
+  unsigned shards_ = 1;
   std::string io_reason_;
   MemoryBudget memory_;
   Health health_{EventLoop::now()};
   ServiceManager service_manager_{ServiceManager::named_by_environment()};
 
   // Each uses those above it.
-  std::unique_ptr<EngineHost> engine_;
+  std::unique_ptr<EngineRunner> engine_;
   std::unique_ptr<Snapshot> snapshot_;  // if there is one
   std::unique_ptr<Resolver> resolver_;
-  std::unique_ptr<Finder> finder_;
-  std::unique_ptr<Commons> commons_;
-  std::unique_ptr<Service> service_;
+  std::unique_ptr<JoinManager> join_manager_;
+  std::unique_ptr<OrderedBroadcast> ordered_broadcast_;
+  std::unique_ptr<AgentBackend> service_;
   std::unique_ptr<EventRouter> router_;
-  std::unique_ptr<Pulse> pulse_;
+  std::unique_ptr<StatsPoller> stats_poller_;
   std::unique_ptr<RpcServer> rpc_;
-  std::unique_ptr<Doors> doors_;
+  std::unique_ptr<Servers> servers_;
 
   bool leaving_for_signal_ = false;
   bool leave_refused_ = false;  // to the signal, since a client had made us leave already

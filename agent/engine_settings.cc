@@ -9,7 +9,7 @@
 #include "agent/cluster/hosting.h"
 #include "agent/cluster/total_order.h"
 #include "agent/config/keyring_file.h"
-#include "agent/config/lane_choice.h"
+#include "agent/config/shard_choice.h"
 #include "agent/config/tags_file.h"
 #include "agent/members/tag_text.h"
 #include "core/serf/event_limits.h"
@@ -26,8 +26,8 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
   const std::size_t hosted_max =
       in.config.hosted_max > 0 ? static_cast<std::size_t>(in.config.hosted_max)
                                : std::max(options.capacity.hosted_max + std::size_t{0}, 2 * count);
-  const auto too_many = [&](std::string_view bound, std::size_t room) {
-    return fmt::format("{} is {}: too few for {} hosted members and the agent's own", bound, room,
+  const auto too_many = [&](std::string_view bound, std::size_t space) {
+    return fmt::format("{} is {}: too few for {} hosted members and the agent's own", bound, space,
                        count - 1);
   };
   if (count > hosted_max) return too_many("hosted_max", hosted_max);
@@ -117,7 +117,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     if (!key) return std::unexpected(key.error());
     static_cast<void>(options.keyring.add(*key));
   }
-  options.lanes = lane_count(in.config.lanes, in.config.lanes == "auto" ? in.cores : 1).value_or(1);
+  options.shards =
+      shard_count(in.config.shards, in.config.shards == "auto" ? in.cores : 1).value_or(1);
   options.label = in.config.label;
   options.skip_inbound_label_check = in.config.skip_inbound_label_check;
   options.swim = SwimOptions::of(*profile_from(in.config.profile));

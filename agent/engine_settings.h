@@ -10,7 +10,7 @@
 #include "agent/config/hosted_members.h"
 #include "agent/snapshot/recovery.h"
 #include "core/api/options.h"
-#include "order/map_file.h"
+#include "order/kv_file_format.h"
 
 namespace starling::agent {
 
@@ -32,7 +32,7 @@ struct EngineInputs {
   std::uint16_t bind_port = 0;
   std::uint64_t seed = 0;
   Entropy entropy{};
-  unsigned cores = 1;  // for `-lanes auto`
+  unsigned cores = 1;  // for `-shards auto`
 };
 
 // The error is a sentence for the user.

@@ -121,7 +121,7 @@ void EventRouter::take(Instant, const events::User& event) {
   user.payload = as_text(event.payload);
   parts_.metrics.count("serf.events");
   parts_.metrics.count("serf.events." + user.name);
-  if (parts_.commons.take(event)) return;
+  if (parts_.ordered_broadcast.take(event)) return;
   pipeline_.user(std::move(user), event.coalesce);
 }
 
@@ -154,7 +154,7 @@ void EventRouter::take(Instant, const events::Member& event) {
   const auto line = member_line(event, was_failed);
   if (line) parts_.log.told("member-event").write(line->level, line->text);
   parts_.members.apply(event);
-  parts_.commons.on_member(event);
+  parts_.ordered_broadcast.on_member(event);
   parts_.desk.on_member(event.name, lived);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
   if (was_failed && event.change == MemberEventKind::reap) parts_.on_lost(event.endpoint);
@@ -191,7 +191,7 @@ Duration EventRouter::wait_of(const events::Member& event, bool was_failed) cons
   if (event.change != MemberEventKind::failed && !back) return {};
   DetectTime time = detect_time_of(event.meta);
   if (!time) time = detect_others_;
-  if (time.trial) return {};
+  if (time.dry_run) return {};
   return std::min(time.within / 10, CoalescePeriods().quiescent);
 }
 

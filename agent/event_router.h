@@ -8,17 +8,17 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/cluster/name_vote.h"
-#include "agent/cluster/query_desk.h"
-#include "agent/commons.h"
+#include "agent/cluster/name_conflict.h"
+#include "agent/cluster/query_manager.h"
 #include "agent/config/config.h"
+#include "agent/events/delayed_events.h"
 #include "agent/events/handlers.h"
-#include "agent/events/patient_events.h"
 #include "agent/events/pipeline.h"
 #include "agent/log/log.h"
 #include "agent/members/history.h"
 #include "agent/members/mirror.h"
 #include "agent/metrics/metrics.h"
+#include "agent/ordered_broadcast.h"
 #include "agent/snapshot/snapshot.h"
 #include "core/swim/detect_time.h"
 
@@ -39,9 +39,9 @@ class EventRouter {
     Metrics& metrics;
     MembersMirror& members;
     MemberHistory& history;
-    QueryDesk& desk;
-    NameVote& name_vote;
-    Commons& commons;
+    QueryManager& desk;
+    NameConflictResolver& name_vote;
+    OrderedBroadcast& ordered_broadcast;
     Snapshot* snapshot;                                  // nullptr: none is kept
     std::function<const Tags&()> tags;                   // the agent's own, as they are now
     std::function<void(const Endpoint& place)> on_lost;  // a failed member was forgotten
@@ -75,8 +75,8 @@ class EventRouter {
   void take(Instant at, const events::Trace& event);
   void take(Instant, const events::Done&) {}  // answers go to who asked
   void take(Instant, const events::Stats&) {}
-  void take(Instant, const events::EventTale&) {}
-  void take(Instant, const events::Note& note) { parts_.commons.take(note); }
+  void take(Instant, const events::DeliveryReport&) {}
+  void take(Instant, const events::DirectMessage& note) { parts_.ordered_broadcast.take(note); }
   // How long what happens to this member is held back to be told with others; zero: as in Serf.
   Duration wait_of(const events::Member& event, bool was_failed) const;
   void count_query(std::string_view name);
@@ -90,7 +90,7 @@ class EventRouter {
   const DetectTime detect_others_;  // of members that do not say it themselves
   std::vector<Listener> listeners_;
   EventHandlers handlers_;
-  PatientEvents patient_;
+  DelayedEvents patient_;
   EventPipeline pipeline_;
 };
 

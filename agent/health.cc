@@ -3,7 +3,7 @@
 namespace starling::agent {
 
 std::string_view Health::sickness(Instant now) const {
-  return now - answered_ > answer_time_max ? "a lane has not answered for five seconds"
+  return now - answered_ > answer_time_max ? "a shard has not answered for five seconds"
                                            : std::string_view();
 }
 

@@ -14,14 +14,14 @@ namespace starling::agent {
 
 class Health {
  public:
-  // The lanes are asked every second.
+  // The shards are asked every second.
   static constexpr Duration answer_time_max = std::chrono::seconds(5);
   // For how long the first tries to find others may keep the agent from being ready.
   static constexpr Duration join_time_max = std::chrono::seconds(10);
 
   explicit Health(Instant now) : answered_(now) {}
 
-  void lanes_answered(Instant now) { answered_ = now; }
+  void shards_answered(Instant now) { answered_ = now; }
   void started(Instant now) { started_ = now; }
   void joins_tried() { joins_tried_ = true; }  // whether or not they reached anybody
   void leaving() { leaving_ = true; }

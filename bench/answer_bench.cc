@@ -1,4 +1,4 @@
-// How many pings a second one lane answers over loopback: a node on io_uring and one on ordinary
+// How many pings a second one shard answers over loopback: a node on io_uring and one on ordinary
 // sockets, beside a bare io_uring echo and a real memberlist node.
 //
 //   answer_bench [--rounds N] [--seconds S] [--peers N] [--go PROGRAM] [--only KIND]
@@ -30,7 +30,7 @@
 #include "bench/samples.h"
 #include "io/bind.h"
 #include "io/open.h"
-#include "io/thread/run_lane.h"
+#include "io/thread/run_shard.h"
 #include "io/uring/buffer_ring.h"
 
 namespace starling::bench {
@@ -110,15 +110,15 @@ void run_echo(const io::BoundSockets& sockets) {
   }
 }
 
-void run_node(io::PortChoice choice) {
+void run_node(io::TransportChoice choice) {
   BenchNode node({});
-  auto opened = io::open_ports({.bind = {server_address, 7946}, .choice = choice});
+  auto opened = io::open_transport({.bind = {server_address, 7946}, .choice = choice});
   if (!opened) {
     std::fprintf(stderr, "answer_bench: %s\n", opened.error().c_str());
     ::_exit(1);
   }
   const std::atomic<bool> stop = false;
-  io::run_lane(node.lane(), *opened->ports, stop, [] {});
+  io::run_shard(node.shard(), *opened->transport, stop, [] {});
 }
 
 pid_t start_server(const std::string& kind, const Wanted& wanted) {
@@ -142,7 +142,7 @@ pid_t start_server(const std::string& kind, const Wanted& wanted) {
     CHECK(sockets.has_value());
     run_echo(*sockets);
   }
-  run_node(kind == "sockets" ? io::PortChoice::sockets : io::PortChoice::uring);
+  run_node(kind == "sockets" ? io::TransportChoice::sockets : io::TransportChoice::uring);
   ::_exit(1);
 }
 
@@ -164,8 +164,8 @@ class Asker {
  public:
   explicit Asker(std::uint32_t peers) {
     socket_ = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    const int room = 8 << 20;
-    ::setsockopt(socket_, SOL_SOCKET, SO_RCVBUFFORCE, &room, sizeof room);
+    const int space = 8 << 20;
+    ::setsockopt(socket_, SOL_SOCKET, SO_RCVBUFFORCE, &space, sizeof space);
     sockaddr_in any{};
     any.sin_family = AF_INET;
     CHECK(::bind(socket_, reinterpret_cast<const sockaddr*>(&any), sizeof any) == 0);
@@ -177,7 +177,7 @@ class Asker {
                                .node = "bench",
                                .source = {}});
       out_vectors_[i] = {pings_[i].data(), pings_[i].size()};
-      in_vectors_[i] = {rooms_[i].data(), rooms_[i].size()};
+      in_vectors_[i] = {buffers_[i].data(), buffers_[i].size()};
       msghdr& message = out_[i].msg_hdr;
       message.msg_name = &to_;
       message.msg_namelen = sizeof to_;
@@ -211,7 +211,7 @@ class Asker {
   int socket_ = -1;
   sockaddr_in to_{};
   std::array<ByteVector, batch> pings_;
-  std::array<std::array<std::byte, 2048>, batch> rooms_;
+  std::array<std::array<std::byte, 2048>, batch> buffers_;
   std::array<iovec, batch> out_vectors_{}, in_vectors_{};
   std::array<mmsghdr, batch> out_{}, in_{};
   alignas(

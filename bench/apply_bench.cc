@@ -1,13 +1,13 @@
 // What a node makes of gossip against a table of a million: packets of twenty alives, about members
-// it knows and about strangers, on one lane and on two lanes with a thread each.
+// it knows and about strangers, on one shard and on two shards with a thread each.
 //
 //   apply_bench [--members N] [--strangers N] [--rounds N]
 //
-// Each lane is handed its share of the packets, as the kernel deals them out to the lanes' sockets;
-// what belongs to the other lane goes there by mail, and a phase is over when that has been applied
-// as well. A third thread takes the events. The rate of a node is that of its busiest lane's
-// processor time (`per_core_second`), which other work on the machine does not touch, and by the
-// clock. Prints one JSON object: medians of the rounds, and the ratio of two lanes to one.
+// Each shard is handed its share of the packets, as the kernel deals them out to the shards'
+// sockets; what belongs to the other shard goes there by mail, and a phase is over when that has
+// been applied as well. A third thread takes the events. The rate of a node is that of its busiest
+// shard's processor time (`per_core_second`), which other work on the machine does not touch, and
+// by the clock. Prints one JSON object: medians of the rounds, and the ratio of two shards to one.
 #include <unistd.h>
 
 #include <algorithm>
@@ -33,9 +33,9 @@ using io::MonotonicClock;
 
 constexpr std::uint32_t alives_per_packet = 20;
 // Fewer than what counts as being overrun, and half of their alives are no more mail than the other
-// lane takes in a turn.
-constexpr std::size_t packets_per_turn = 50;
-// How far a lane may be ahead of the other, so that no mail is lost when one is not running.
+// shard takes in a turn.
+constexpr std::size_t packets_per_poll = 50;
+// How far a shard may be ahead of the other, so that no mail is lost when one is not running.
 constexpr std::uint64_t turns_ahead_max = 4;
 const Endpoint sender{IpAddress::v4(10, 0, 0, 1), 7946};
 
@@ -72,9 +72,9 @@ struct Rates {
   double core = 0, clock = 0;  // alives a second
 };
 
-class LanedBench {
+class ShardedBench {
  public:
-  LanedBench(std::uint32_t lanes, const Wanted& wanted) : options_(options_of(lanes, wanted)) {
+  ShardedBench(std::uint32_t shards, const Wanted& wanted) : options_(options_of(shards, wanted)) {
     auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options_), .huge_pages = true});
     CHECK(memory.has_value());
     memory_ = std::move(*memory);
@@ -87,20 +87,20 @@ class LanedBench {
       }
     });
   }
-  ~LanedBench() {
+  ~ShardedBench() {
     if (drainer_.joinable()) end();
   }
 
   Rates receive(std::span<const ByteVector> packets) {
-    const std::uint32_t lanes = options_.lanes;
-    std::vector<std::atomic<std::uint64_t>> turns(lanes), finished(lanes);
-    std::vector<double> busy(lanes);
+    const std::uint32_t shards = options_.shards;
+    std::vector<std::atomic<std::uint64_t>> turns(shards), finished(shards);
+    std::vector<double> busy(shards);
     std::vector<std::thread> threads;
     const Instant began = MonotonicClock::now();
-    for (std::uint32_t i = 0; i < lanes; ++i) {
+    for (std::uint32_t i = 0; i < shards; ++i) {
       threads.emplace_back([&, i] {
-        const std::size_t share = packets.size() / lanes;
-        busy[i] = turn_lane(i, packets.subspan(i * share, share), turns, finished);
+        const std::size_t share = packets.size() / shards;
+        busy[i] = poll_shard_once(i, packets.subspan(i * share, share), turns, finished);
       });
     }
     for (std::thread& thread : threads) thread.join();
@@ -114,38 +114,39 @@ class LanedBench {
     end();
     CHECK(engine_->commands().send({1, commands::Stats{}}));
     std::optional<Stats> stats;
-    Blanks blanks(options_);
+    TxBuffers tx_buffers(options_);
     for (int turn = 0; turn < 1'000 && !stats; ++turn) {
       now_ += 1us;
-      for (Lane& lane : engine_->lanes()) lane.poll(now_, {}, blanks.packets);
+      for (Shard& shard : engine_->shards()) shard.poll(now_, {}, tx_buffers.packets);
       engine_->events().drain(100'000, [&](const Event& event) {
         if (const auto* answer = event.as<events::Stats>()) stats = answer->stats;
       });
     }
     CHECK(stats.has_value());
-    CHECK(stats->counters.mails_lost == 0);
+    CHECK(stats->counters.shard_messages_dropped == 0);
     CHECK(stats->nodes == members);
   }
 
  private:
-  struct Blanks {
-    explicit Blanks(const EngineOptions& options)
-        : packets(2 * Lane::blanks_wanted), rooms(packets.size() * options.packet_room_bytes()) {
-      const std::size_t room = options.packet_room_bytes();
+  struct TxBuffers {
+    explicit TxBuffers(const EngineOptions& options)
+        : packets(2 * Shard::tx_buffers_preferred),
+          buffers(packets.size() * options.tx_buffer_bytes()) {
+      const std::size_t space = options.tx_buffer_bytes();
       for (std::size_t i = 0; i < packets.size(); ++i) {
-        packets[i].room = MutableBytes(rooms).subspan(i * room, room);
+        packets[i].buffer = MutableBytes(buffers).subspan(i * space, space);
       }
     }
     std::vector<TxPacket> packets;
-    std::vector<std::byte> rooms;
+    std::vector<std::byte> buffers;
   };
 
-  static EngineOptions options_of(std::uint32_t lanes, const Wanted& wanted) {
+  static EngineOptions options_of(std::uint32_t shards, const Wanted& wanted) {
     EngineOptions options;
     options.name = "bench";
     options.advertise = {IpAddress::v4(127, 0, 0, 1), 7946};
     options.seed = 1;
-    options.lanes = lanes;
+    options.shards = shards;
     options.compress = false;
     options.traces = 0;
     options.swim.probe_interval = Duration::zero();
@@ -156,29 +157,29 @@ class LanedBench {
     capacity.streams_max = 4;
     capacity.stream_frame_bytes_max = 1u << 20;
     capacity.queue_slab_bytes = 64u << 20;
-    // Each lane has been through its ring once before the strangers come: who has run for a while
+    // Each shard has been through its ring once before the strangers come: who has run for a while
     // does not pay for fresh pages.
     capacity.event_ring_bytes = 1u << 24;
-    capacity.mail_ring_bytes = 1u << 22;
+    capacity.shard_queue_bytes = 1u << 22;
     return options;
   }
 
-  // The turns of one lane until all lanes have had their packets and no mail is left; how long it
+  // The turns of one shard until all shards have had their packets and no mail is left; how long it
   // was at work.
-  double turn_lane(std::uint32_t me, std::span<const ByteVector> packets,
-                   std::vector<std::atomic<std::uint64_t>>& turns,
-                   std::vector<std::atomic<std::uint64_t>>& finished) {
-    Lane& lane = engine_->lanes()[me];
-    Blanks blanks(options_);
+  double poll_shard_once(std::uint32_t me, std::span<const ByteVector> packets,
+                         std::vector<std::atomic<std::uint64_t>>& turns,
+                         std::vector<std::atomic<std::uint64_t>>& finished) {
+    Shard& shard = engine_->shards()[me];
+    TxBuffers tx_buffers(options_);
     std::vector<RxPacket> rx;
     double busy = 0;
     Instant now = now_ + 1s;
     const auto poll = [&] {
       now += 1us;
       const double began = thread_seconds();
-      const PollResult result = lane.poll(now, rx, blanks.packets);
+      const PollResult result = shard.poll(now, rx, tx_buffers.packets);
       busy += thread_seconds() - began;
-      CHECK(result.taken == rx.size());
+      CHECK(result.rx_consumed == rx.size());
     };
     const auto behind = [&] {
       std::uint64_t least = UINT64_MAX;
@@ -189,14 +190,14 @@ class LanedBench {
       }
       return least;
     };
-    for (std::size_t at = 0; at < packets.size(); at += packets_per_turn) {
+    for (std::size_t at = 0; at < packets.size(); at += packets_per_poll) {
       while (turns[me].load(std::memory_order_relaxed) > behind() + turns_ahead_max) {
         std::this_thread::yield();
       }
       rx.clear();
       for (const ByteVector& packet :
-           packets.subspan(at, std::min(packets_per_turn, packets.size() - at))) {
-        rx.push_back({.from = sender, .bytes = packet, .cookie = 0});
+           packets.subspan(at, std::min(packets_per_poll, packets.size() - at))) {
+        rx.push_back({.from = sender, .bytes = packet, .user_data = 0});
       }
       poll();
       turns[me].fetch_add(1, std::memory_order_release);
@@ -207,7 +208,7 @@ class LanedBench {
     for (;;) {
       const bool all = std::ranges::all_of(
           finished, [](const auto& of) { return of.load(std::memory_order_acquire) != 0; });
-      if (lane.has_mail()) {
+      if (shard.has_shard_messages()) {
         poll();
       } else if (all) {
         return busy;
@@ -240,13 +241,13 @@ int run(const Wanted& wanted) {
   std::array<Figures, 2> figures;
   std::vector<double> ratio_known, ratio_new;
   for (int round = 0; round < wanted.rounds; ++round) {
-    for (const std::uint32_t lanes : {1u, 2u}) {
-      LanedBench node(lanes, wanted);
+    for (const std::uint32_t shards : {1u, 2u}) {
+      ShardedBench node(shards, wanted);
       node.receive(known);
       const Rates of_known = node.receive(known);
       const Rates of_new = node.receive(strangers);
       node.end_with(1 + wanted.members + wanted.strangers);
-      Figures& of = figures[lanes - 1];
+      Figures& of = figures[shards - 1];
       of.known_core.push_back(of_known.core);
       of.known_clock.push_back(of_known.clock);
       of.new_core.push_back(of_new.core);
@@ -260,7 +261,7 @@ int run(const Wanted& wanted) {
   for (std::size_t i = 0; i < figures.size(); ++i) {
     const Figures& of = figures[i];
     std::printf(
-        ",\n \"lanes_%zu\": {\"known_per_core_second\": %.0f, \"known_by_the_clock\": %.0f, "
+        ",\n \"shards_%zu\": {\"known_per_core_second\": %.0f, \"known_by_the_clock\": %.0f, "
         "\"new_per_core_second\": %.0f, \"new_by_the_clock\": %.0f}",
         i + 1, median(of.known_core), median(of.known_clock), median(of.new_core),
         median(of.new_clock));
@@ -276,7 +277,7 @@ int run(const Wanted& wanted) {
 
 int main(int argc, char** argv) {
   starling::bench::Wanted wanted;
-  // Whole turns for each lane.
+  // Whole turns for each shard.
   const auto number = [](const char* text) {
     const auto asked = static_cast<std::uint32_t>(std::max(1L, std::strtol(text, nullptr, 10)));
     return std::max(40u, asked / 40 * 40);

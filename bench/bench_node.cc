@@ -59,10 +59,10 @@ BenchNode::BenchNode(const Options& wanted) : options_(engine_options(wanted)) {
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options_), .huge_pages = true});
   CHECK(memory.has_value());
   memory_ = std::move(*memory);
-  const std::size_t room = options_.packet_room_bytes();
-  rooms_.resize(blanks_.size() * room);
-  for (std::size_t i = 0; i < blanks_.size(); ++i) {
-    blanks_[i].room = MutableBytes(rooms_).subspan(i * room, room);
+  const std::size_t space = options_.tx_buffer_bytes();
+  buffers_.resize(tx_buffers_.size() * space);
+  for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
+    tx_buffers_[i].buffer = MutableBytes(buffers_).subspan(i * space, space);
   }
   restart();
 }
@@ -78,20 +78,20 @@ void BenchNode::restart() {
 
 std::size_t BenchNode::poll(std::span<const RxPacket> rx) {
   now_ += std::chrono::microseconds(1);
-  const PollResult result = engine_->lane().poll(now_, rx, blanks_);
-  CHECK(result.taken == rx.size());
-  return result.filled;
+  const PollResult result = engine_->shard().poll(now_, rx, tx_buffers_);
+  CHECK(result.rx_consumed == rx.size());
+  return result.tx_count;
 }
 
 void BenchNode::accept_stream() {
-  engine_->lane().on_stream(
+  engine_->shard().on_stream(
       now_, {.kind = StreamEvent::Kind::accepted, .stream = stream, .peer = peer, .bytes = {}});
 }
 
 void BenchNode::feed_stream(Bytes bytes) {
   while (!bytes.empty()) {
     const Bytes piece = bytes.first(std::min(bytes.size(), piece_bytes));
-    engine_->lane().on_stream(
+    engine_->shard().on_stream(
         now_,
         {.kind = StreamEvent::Kind::readable, .stream = stream, .peer = peer, .bytes = piece});
     bytes = bytes.subspan(piece.size());
@@ -99,9 +99,9 @@ void BenchNode::feed_stream(Bytes bytes) {
 }
 
 void BenchNode::reset_stream() {
-  engine_->lane().on_stream(
+  engine_->shard().on_stream(
       now_, {.kind = StreamEvent::Kind::failed, .stream = stream, .peer = peer, .bytes = {}});
-  engine_->lane().take_stream_ops();
+  engine_->shard().take_stream_ops();
 }
 
 void BenchNode::drain_events() {

@@ -28,8 +28,8 @@ class BenchNode {
   // Forgets everything; the memory keeps its pages.
   void restart();
 
-  // For a benchmark that turns the lane on a port of its own, with instants of its own.
-  Lane& lane() { return engine_->lane(); }
+  // For a benchmark that turns the shard on a port of its own, with instants of its own.
+  Shard& shard() { return engine_->shard(); }
 
   // One turn, a microsecond after the last; how many packets were answered with.
   std::size_t poll(std::span<const RxPacket> rx);
@@ -43,15 +43,15 @@ class BenchNode {
   // What the node says about itself.
   Stats stats();
 
-  const TxPacket& answer(std::size_t i) const { return blanks_[i]; }
+  const TxPacket& answer(std::size_t i) const { return tx_buffers_[i]; }
 
  private:
   EngineOptions options_;
   Instant now_{};
   io::MappedMemory memory_;
   std::optional<Engine> engine_;
-  std::vector<std::byte> rooms_;
-  std::array<TxPacket, 2 * Lane::blanks_wanted> blanks_;
+  std::vector<std::byte> buffers_;
+  std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_buffers_;
 };
 
 }  // namespace starling::bench

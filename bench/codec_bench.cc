@@ -23,10 +23,10 @@ Ack an_ack() {
 
 template <class Message>
 void encode_message(benchmark::State& state, const Message& message) {
-  std::array<std::byte, 1024> room;
+  std::array<std::byte, 1024> buffer;
   const Meter meter(state, 1);
   for (auto _ : state) {
-    Writer out(room);
+    Writer out(buffer);
     encode(message, out);
     benchmark::DoNotOptimize(out.ok());
     benchmark::ClobberMemory();
@@ -74,11 +74,11 @@ std::vector<std::uint32_t> first_members() {
 void compound_20_alives_encode(benchmark::State& state) {
   std::vector<Sample> members;
   for (const std::uint32_t number : first_members()) members.emplace_back(number);
-  std::array<std::byte, 4096> room;
+  std::array<std::byte, 4096> buffer;
   std::array<std::byte, 512> part;
   const Meter meter(state, 1);
   for (auto _ : state) {
-    CompoundBuilder builder(room);
+    CompoundBuilder builder(buffer);
     for (const Sample& member : members) {
       Writer out(part);
       encode(member.alive(1), out);

@@ -17,10 +17,10 @@ struct Table {
         digest(block.arena(), DigestKey(), cells) {}
 };
 
-std::vector<DigestMark> marks_of(std::uint32_t count) {
+std::vector<DigestTerm> marks_of(std::uint32_t count) {
   Rng rng(3);
-  std::vector<DigestMark> marks(count);
-  for (DigestMark& mark : marks) mark = {Symbol{rng.next()}, rng.next()};
+  std::vector<DigestTerm> marks(count);
+  for (DigestTerm& mark : marks) mark = {Symbol{rng.next()}, rng.next()};
   return marks;
 }
 
@@ -52,7 +52,7 @@ void digest_rebuild(benchmark::State& state) {
   const Meter meter(state, members);
   for (auto _ : state) {
     table.digest.clear();
-    std::array<DigestMark, 64> marks;
+    std::array<DigestTerm, 64> marks;
     for (std::size_t i = 0; i < members; i += marks.size()) {
       for (std::size_t j = 0; j < marks.size(); ++j) {
         marks[j] = mark_of(table.digest.key(), rows.records[(i + j) % rows_max]);
@@ -72,7 +72,7 @@ void digest_hash_32_bytes(benchmark::State& state) {
   const Meter meter(state, members);
   for (auto _ : state) {
     table.digest.clear();
-    std::array<DigestMark, 64> marks;
+    std::array<DigestTerm, 64> marks;
     for (std::size_t i = 0; i < members; i += marks.size()) {
       for (std::size_t j = 0; j < marks.size(); ++j) {
         const XXH128_hash_t hash = XXH3_128bits_withSecret(
@@ -87,11 +87,11 @@ void digest_hash_32_bytes(benchmark::State& state) {
 
 void digest_replace(benchmark::State& state) {
   Table table(static_cast<std::uint32_t>(state.range(0)));
-  const std::vector<DigestMark> marks = marks_of(members);
+  const std::vector<DigestTerm> marks = marks_of(members);
   table.digest.add_all(marks);
-  const std::vector<DigestMark> news = marks_of(members);
+  const std::vector<DigestTerm> news = marks_of(members);
   std::size_t at = 0;
-  DigestMark before = marks[0];
+  DigestTerm before = marks[0];
   const Meter meter(state, 1);
   for (auto _ : state) {
     at = at + 1 < members ? at + 1 : 0;
@@ -100,7 +100,7 @@ void digest_replace(benchmark::State& state) {
   }
 }
 
-void digest_mark(benchmark::State& state) {
+void digest_term(benchmark::State& state) {
   const Rows rows(16, {});
   const DigestKey key;
   std::size_t at = 0;
@@ -132,7 +132,7 @@ BENCHMARK(digest_rebuild)
     ->Args({16, 0, 65'536})
     ->Unit(benchmark::kMillisecond);
 BENCHMARK(digest_hash_32_bytes)->Unit(benchmark::kMillisecond);
-BENCHMARK(digest_mark);
+BENCHMARK(digest_term);
 BENCHMARK(digest_replace)->ArgName("cells")->Arg(0)->Arg(4096)->Arg(65'536);
 BENCHMARK(digest_fold_512);
 

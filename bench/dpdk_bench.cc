@@ -5,8 +5,8 @@
 // "ring": both ends of a net_ring pair in one thread, per second of its processor time. "memif":
 // two processes, a core each, over net_memif. The echo receives a burst, swaps the addresses in
 // place and sends it back: what the wire and the pinging end cost by themselves. The node is
-// DpdkDatagrams and a lane, clear and with AES-128-GCM. In each round all of them run one after the
-// other; ratios are of one round, figures are medians.
+// DpdkDatagrams and a shard, clear and with AES-128-GCM. In each round all of them run one after
+// the other; ratios are of one round, figures are medians.
 #include <rte_eth_ring.h>
 #include <rte_pause.h>
 #include <rte_ring.h>
@@ -92,10 +92,10 @@ class Client {
   void introduce() {
     rte_mbuf* mbuf = rte_pktmbuf_alloc(device_->pool());
     CHECK(mbuf != nullptr);
-    std::array<std::byte, io::discovery_bytes_max> room;
+    std::array<std::byte, io::discovery_bytes_max> buffer;
     const std::size_t bytes =
-        io::write_request(room, {client_at.address, device_->mac()}, server_at.address);
-    std::memcpy(rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes)), room.data(), bytes);
+        io::write_request(buffer, {client_at.address, device_->mac()}, server_at.address);
+    std::memcpy(rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes)), buffer.data(), bytes);
     device_->send(std::span(&mbuf, 1));
   }
   std::size_t send() {
@@ -158,10 +158,10 @@ class Echo {
       auto* const frame = rte_pktmbuf_mtod(mbuf, std::byte*);
       if (io::big16(io::frame_of(mbuf), 12) == io::ethertype_arp) {
         const Bytes asked = io::frame_of(mbuf);
-        std::array<std::byte, io::discovery_bytes_max> room;
-        const std::size_t bytes = io::write_answer(room, {server_at.address, device_.mac()},
+        std::array<std::byte, io::discovery_bytes_max> buffer;
+        const std::size_t bytes = io::write_answer(buffer, {server_at.address, device_.mac()},
                                                    {client_at.address, io::mac_at(asked, 6)});
-        std::memcpy(frame, room.data(), bytes);
+        std::memcpy(frame, buffer.data(), bytes);
         continue;
       }
       swap_bytes<6>(frame, frame + 6);
@@ -175,7 +175,7 @@ class Echo {
   Device device_;
 };
 
-// A node on its port, turned as run_lane() does.
+// A node on its port, turned as run_shard() does.
 class Server {
  public:
   Server(DeviceNumber device, bool encrypted) : node_({.sealed = encrypted}) {
@@ -185,30 +185,30 @@ class Server {
   }
   ~Server() {
     port_->release(std::span(rx_).first(held_));
-    for (TxPacket& blank : std::span(tx_).first(lent_)) blank.bytes = 0;
+    for (TxPacket& tx_buffer : std::span(tx_).first(lent_)) tx_buffer.bytes = 0;
     port_->send(std::span(tx_).first(lent_));
   }
   void turn() {
     held_ += port_->receive(std::span(rx_).subspan(held_));
     lent_ += port_->borrow(std::span(tx_).subspan(lent_));
-    const PollResult turn = node_.lane().poll(MonotonicClock::now(), std::span(rx_).first(held_),
-                                              std::span(tx_).first(lent_));
-    port_->send(std::span(tx_).first(turn.filled));
-    port_->release(std::span(rx_).first(turn.taken));
+    const PollResult turn = node_.shard().poll(MonotonicClock::now(), std::span(rx_).first(held_),
+                                               std::span(tx_).first(lent_));
+    port_->send(std::span(tx_).first(turn.tx_count));
+    port_->release(std::span(rx_).first(turn.rx_consumed));
     std::shift_left(tx_.begin(), tx_.begin() + static_cast<std::ptrdiff_t>(lent_),
-                    static_cast<std::ptrdiff_t>(turn.filled));
-    lent_ -= turn.filled;
+                    static_cast<std::ptrdiff_t>(turn.tx_count));
+    lent_ -= turn.tx_count;
     std::shift_left(rx_.begin(), rx_.begin() + static_cast<std::ptrdiff_t>(held_),
-                    static_cast<std::ptrdiff_t>(turn.taken));
-    held_ -= turn.taken;
+                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
+    held_ -= turn.rx_consumed;
   }
 
  private:
-  io::PortCounters counters_;
+  io::TransportCounters counters_;
   BenchNode node_;
   std::unique_ptr<io::DpdkDatagrams> port_;
   std::array<RxPacket, 64> rx_;
-  std::array<TxPacket, 2 * Lane::blanks_wanted> tx_;
+  std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_;
   std::size_t held_ = 0, lent_ = 0;
 };
 
@@ -373,11 +373,11 @@ double in_a_process(const std::function<double()>& work) {
 }
 
 void memif_part(int rounds, Rates& rates) {
-  std::string folder = "/tmp/dpdk_bench_XXXXXX";
-  CHECK(::mkdtemp(folder.data()) != nullptr);
+  std::string directory = "/tmp/dpdk_bench_XXXXXX";
+  CHECK(::mkdtemp(directory.data()) != nullptr);
   for (int round = 0; round < rounds; ++round) {
     for (const Kind kind : kinds) {
-      const std::string socket = folder + "/memif.sock";
+      const std::string socket = directory + "/memif.sock";
       const pid_t server = ::fork();
       CHECK(server >= 0);
       if (server == 0) memif_server(socket, kind);
@@ -388,7 +388,7 @@ void memif_part(int rounds, Rates& rates) {
       std::filesystem::remove(socket);
     }
   }
-  std::filesystem::remove_all(folder);
+  std::filesystem::remove_all(directory);
 }
 
 double median(std::vector<double> values) {

@@ -21,7 +21,7 @@
 #include "sim/probe.h"
 #include "wire/base/check.h"
 #include "wire/compound.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 #include "wire/serf_messages.h"
 
 namespace starling::bench {
@@ -43,7 +43,7 @@ double middle(std::vector<double> values) {
 
 // ---- what is known already --------------------------------------------------------------------
 
-constexpr std::size_t packets_per_turn = 32;
+constexpr std::size_t packets_per_poll = 32;
 constexpr std::size_t payload_bytes = 90;
 
 UserEvent event_of(std::uint64_t time, std::string_view payload) {
@@ -51,8 +51,8 @@ UserEvent event_of(std::uint64_t time, std::string_view payload) {
 }
 
 ByteVector event_message(const UserEvent& event) {
-  std::array<std::byte, 1'024> room;
-  Writer out(room);
+  std::array<std::byte, 1'024> buffer;
+  Writer out(buffer);
   out.u8(static_cast<std::uint8_t>(MessageType::user));
   encode(event, out);
   return {out.written().begin(), out.written().end()};
@@ -64,11 +64,11 @@ class Packets {
   Packets(std::size_t each, bool ids) {
     const std::string payload(payload_bytes, 'x');
     std::uint64_t time = 0;
-    for (std::size_t i = 0; i < packets_per_turn; ++i) {
-      std::array<std::byte, 2'048> room;
-      Writer known(room);
-      CompoundBuilder builder(room);
-      if (ids) encode(SyncCookie{1}, RumourKnown{EventIds({}, true)}, known);
+    for (std::size_t i = 0; i < packets_per_poll; ++i) {
+      std::array<std::byte, 2'048> buffer;
+      Writer known(buffer);
+      CompoundBuilder builder(buffer);
+      if (ids) encode(SyncCookie{1}, EventIHave{EventIds({}, true)}, known);
       for (std::size_t j = 0; j < each; ++j) {
         const UserEvent event = event_of(++time, payload);
         if (ids) {
@@ -82,7 +82,7 @@ class Packets {
       packets_.emplace_back(packet.begin(), packet.end());
     }
     for (ByteVector& packet : packets_) {
-      rx_.push_back({.from = {IpAddress::v4(10, 0, 0, 1), 7946}, .bytes = packet, .cookie = 0});
+      rx_.push_back({.from = {IpAddress::v4(10, 0, 0, 1), 7946}, .bytes = packet, .user_data = 0});
     }
   }
   std::span<const RxPacket> turn() const { return rx_; }
@@ -103,7 +103,7 @@ double nanoseconds_each(BenchNode& node, const Packets& packets, std::size_t eac
   constexpr int turns = 2'000;
   const double begin = thread_nanoseconds();
   for (int i = 0; i < turns; ++i) node.poll(packets.turn());
-  return (thread_nanoseconds() - begin) / turns / static_cast<double>(packets_per_turn * each);
+  return (thread_nanoseconds() - begin) / turns / static_cast<double>(packets_per_poll * each);
 }
 
 void compare_known(int rounds) {
@@ -113,7 +113,7 @@ void compare_known(int rounds) {
     const Packets events(each, false), ids(each, true);
     BenchNode node({});
     node.poll(events.turn());
-    CHECK(node.stats().counters.user_events == packets_per_turn * each);
+    CHECK(node.stats().counters.user_events == packets_per_poll * each);
     std::vector<double> of_events, of_ids, ratios;
     for (int round = 0; round < rounds; ++round) {
       of_events.push_back(nanoseconds_each(node, events, each));
@@ -121,8 +121,8 @@ void compare_known(int rounds) {
       ratios.push_back(of_ids.back() / of_events.back());
     }
     const Counters counted = node.stats().counters;
-    CHECK(counted.event_ids_known > 0 && counted.user_events_asked == 0);
-    CHECK(counted.user_events == packets_per_turn * each);
+    CHECK(counted.event_ids_duplicate > 0 && counted.user_events_requested == 0);
+    CHECK(counted.user_events == packets_per_poll * each);
     std::printf("%3zu in a packet   the event %5.0f ns   its id %5.1f ns   ratio %.2f\n", each,
                 middle(of_events), middle(of_ids), middle(ratios));
   }
@@ -182,7 +182,7 @@ class BusyCluster {
         "%4.2f asked   %5.3f lists   50 %% have it after %.2f s, 99.9 %% after %.2f s\n",
         std::string(name).c_str(), bytes, more(&Counters::packets_out),
         more(&Counters::serf_messages_out), more(&Counters::serf_message_bytes_out),
-        more(&Counters::event_ids_out), more(&Counters::user_events_asked),
+        more(&Counters::event_ids_out), more(&Counters::user_events_requested),
         more(&Counters::event_lists_out), after_share(took, all, 0.5),
         after_share(took, all, 0.999));
     std::fflush(stdout);
@@ -224,7 +224,7 @@ class BusyCluster {
       for (std::uint64_t Counters::*const counter :
            {&Counters::bytes_out, &Counters::packets_out, &Counters::serf_messages_out,
             &Counters::serf_message_bytes_out, &Counters::event_ids_out,
-            &Counters::user_events_asked, &Counters::event_lists_out}) {
+            &Counters::user_events_requested, &Counters::event_lists_out}) {
         sum.*counter += one.*counter;
       }
     }

@@ -16,28 +16,28 @@ ByteVector plain_of(std::size_t bytes) {
 }
 
 // LZW and the message around it, as Go's function does both.
-std::size_t compress(LzwEncoder& encoder, Bytes plain, MutableBytes room, MutableBytes message) {
-  const std::size_t packed = lzw_encode(encoder, plain, room);
+std::size_t compress(LzwEncoder& encoder, Bytes plain, MutableBytes buffer, MutableBytes message) {
+  const std::size_t packed = lzw_encode(encoder, plain, buffer);
   Writer out(message);
-  encode(Compressed{.data = Bytes(room).first(packed)}, out);
+  encode(Compressed{.data = Bytes(buffer).first(packed)}, out);
   return out.ok() ? out.size() : 0;
 }
 
 void lzw_compress(benchmark::State& state, std::size_t bytes) {
   const ByteVector plain = plain_of(bytes);
   const auto encoder = std::make_unique<LzwEncoder>();
-  ByteVector room(LzwEncoder::bound(bytes));
-  ByteVector message(room.size() + 64);
+  ByteVector buffer(LzwEncoder::bound(bytes));
+  ByteVector message(buffer.size() + 64);
   const Meter meter(state, 1);
-  for (auto _ : state) CHECK(compress(*encoder, plain, room, message) > 0);
+  for (auto _ : state) CHECK(compress(*encoder, plain, buffer, message) > 0);
 }
 
 void lzw_decompress(benchmark::State& state, std::size_t bytes) {
   const ByteVector plain = plain_of(bytes);
   const auto encoder = std::make_unique<LzwEncoder>();
-  ByteVector room(LzwEncoder::bound(bytes));
-  ByteVector message(room.size() + 64);
-  message.resize(compress(*encoder, plain, room, message));
+  ByteVector buffer(LzwEncoder::bound(bytes));
+  ByteVector message(buffer.size() + 64);
+  message.resize(compress(*encoder, plain, buffer, message));
   const auto decoder = std::make_unique<LzwDecoder>();
   ByteVector back(bytes);
   Scratch scratch;

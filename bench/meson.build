@@ -2,7 +2,7 @@
 benchmark_library = dependency('benchmark')
 benchmark_main = meson.get_compiler('cpp').find_library('benchmark_main')
 executable('starling_bench',
-  files('aead_bench.cc', 'bench_node.cc', 'codec_bench.cc', 'counters.cc', 'lane_bench.cc',
+  files('aead_bench.cc', 'bench_node.cc', 'codec_bench.cc', 'counters.cc', 'shard_bench.cc',
     'lzw_bench.cc', 'push_pull_bench.cc', 'samples.cc', 'table_bench.cc'),
   dependencies: [core, io, benchmark_library, benchmark_main],
   # Each source registers its benchmarks under the same name.
@@ -13,7 +13,7 @@ answer_bench = executable('answer_bench', files('answer_bench.cc', 'bench_node.c
   dependencies: [core, io], build_by_default: false)
 benchmark('answers', answer_bench, timeout: 120)
 
-# How many members one core can watch, and what lanes make of gossip about a million.
+# How many members one core can watch, and what shards make of gossip about a million.
 probe_bench = executable('probe_bench', files('probe_bench.cc', 'probe_peers.cc', 'samples.cc'),
   dependencies: [core, io], build_by_default: false)
 benchmark('probes', probe_bench, timeout: 300)
@@ -46,7 +46,7 @@ digest_bench = executable('digest_bench',
 benchmark('digest', digest_bench, timeout: 600)
 # What order costs: journals in files of some hundred megabytes and in etcd, inboxes, a cluster.
 order_bench = executable('order_bench',
-  files('order_bench.cc', 'order_cluster.cc', 'order_exchange.cc', 'order_inbox.cc',
+  files('order_bench.cc', 'order_cluster.cc', 'order_exchange.cc', 'order_holdback.cc',
     'order_journals.cc'),
   dependencies: [journals, sim, openssl, dependency('gtest')], build_by_default: false)
 benchmark('order', order_bench, timeout: 300)

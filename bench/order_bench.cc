@@ -8,7 +8,7 @@
 //   tokens       proving that a sequencer has marked an event
 //   cluster      when eight members tell their users a thousand events a second
 //
-// Files lie in the temporary folder: TMPDIR chooses the disk. See README.md.
+// Files lie in the temporary directory: TMPDIR chooses the disk. See README.md.
 #include "bench/order_bench.h"
 
 #include <array>
@@ -24,7 +24,7 @@ struct Part {
   void (*run)(const OrderBenchOptions& options);
 };
 constexpr std::array parts{Part{"file", bench_file_journal}, Part{"etcd", bench_etcd_journal},
-                           Part{"inbox", bench_inbox}, Part{"tokens", bench_tokens},
+                           Part{"inbox", bench_holdback}, Part{"tokens", bench_tokens},
                            Part{"cluster", bench_ordered_cluster}};
 
 int run_parts(int count, char** values) {

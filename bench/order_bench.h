@@ -22,7 +22,7 @@ struct OrderBenchOptions {
 // Each measures all that it compares once a round, one after the other, and prints medians.
 void bench_file_journal(const OrderBenchOptions& options);
 void bench_etcd_journal(const OrderBenchOptions& options);
-void bench_inbox(const OrderBenchOptions& options);
+void bench_holdback(const OrderBenchOptions& options);
 void bench_tokens(const OrderBenchOptions& options);
 void bench_ordered_cluster(const OrderBenchOptions& options);
 

@@ -7,15 +7,15 @@
 #include <utility>
 
 #include "bench/order_bench.h"
-#include "order/inbox.h"
-#include "order/outbox.h"
+#include "order/holdback_queue.h"
+#include "order/stamper.h"
 #include "sim/probe.h"
 
 namespace starling::bench {
 namespace {
 
 using namespace std::chrono_literals;
-using order::Inbox;
+using order::HoldbackQueue;
 
 constexpr std::size_t cluster_members = 8;
 constexpr std::uint64_t cluster_events = 5'000;  // one each millisecond
@@ -27,11 +27,11 @@ struct Delays {
 };
 
 // The users of one member. An event's payload begins with its number.
-class MemberUsers final : public Inbox::Reader {
+class MemberUsers final : public HoldbackQueue::Reader {
  public:
   MemberUsers(std::size_t number, const std::vector<Instant>& published, Delays& delays)
-      : inbox({}, *this),
-        outbox("n" + std::to_string(number), 7),
+      : holdback({}, *this),
+        stamper("n" + std::to_string(number), 7),
         number_(number),
         published_(published),
         delays_(delays) {}
@@ -48,8 +48,8 @@ class MemberUsers final : public Inbox::Reader {
   void on_gap(const order::Gap&) override { ++delays_.gaps; }
 
   Instant clock{};  // set before the inbox is called
-  Inbox inbox;
-  order::Outbox outbox;
+  HoldbackQueue holdback;
+  order::Stamper stamper;
 
  private:
   std::size_t number_;
@@ -65,7 +65,7 @@ Delays run_cluster(bool ordered, double loss, std::uint64_t seed) {
   world.network().conditions().loss = loss;
 
   const auto clock = [&](Instant now) {
-    return Mark{1'700'000'000'000'000 + static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
+    return Hlc{1'700'000'000'000'000 + static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
   };
   std::vector<Instant> published;
   Delays delays;
@@ -73,7 +73,7 @@ Delays run_cluster(bool ordered, double loss, std::uint64_t seed) {
   for (std::size_t i = 0; i < cluster_members; ++i) {
     members.push_back(std::make_unique<MemberUsers>(i, published, delays));
     // Long enough ago for every event to be expected.
-    members.back()->inbox.joined(Mark{to_number(clock(world.now())) - 3 * order::mark_lead_max});
+    members.back()->holdback.joined(Hlc{to_number(clock(world.now())) - 3 * order::hlc_lead_max});
   }
   world.set_event_hook([&](Instant now, sim::NodeId node, const Event& event) {
     const auto* const user = event.as<events::User>();
@@ -83,19 +83,19 @@ Delays run_cluster(bool ordered, double loss, std::uint64_t seed) {
     const auto stamp = decode_stamp(user->stamp);
     CHECK(stamp);
     member.clock = now;
-    member.inbox.take(now, clock(now),
-                      {.raw_stamp = user->stamp,
-                       .stamp = *stamp,
-                       .time = user->time,
-                       .name = user->name,
-                       .payload = user->payload,
-                       .told = user->repeated});
+    member.holdback.take(now, clock(now),
+                         {.raw_stamp = user->stamp,
+                          .stamp = *stamp,
+                          .time = user->time,
+                          .name = user->name,
+                          .payload = user->payload,
+                          .told = user->repeated});
   });
   const auto pass = [&](Duration time) {
     world.run_until(world.now() + time);
     for (const auto& member : members) {
       member->clock = world.now();
-      member->inbox.turn(world.now(), clock(world.now()));
+      member->holdback.turn(world.now(), clock(world.now()));
     }
   };
 
@@ -105,11 +105,11 @@ Delays run_cluster(bool ordered, double loss, std::uint64_t seed) {
     std::array<std::byte, cluster_event_bytes> payload{};
     std::memcpy(payload.data(), &i, sizeof i);
     MemberUsers& sender = *members[i % cluster_members];
-    std::array<std::byte, stamp_bytes_max> room;
-    Writer out(room);
+    std::array<std::byte, stamp_bytes_max> buffer;
+    Writer out(buffer);
     if (ordered) {
       const auto stamp =
-          sender.outbox.stamp(Order::fifo, "bench", clock(world.now()), sender.inbox);
+          sender.stamper.stamp(Order::fifo, "bench", clock(world.now()), sender.holdback);
       CHECK(stamp.has_value());
       encode_stamp(*stamp, out);
     }

@@ -10,12 +10,12 @@ namespace starling::bench {
 
 using namespace std::chrono_literals;
 using io::MonotonicClock;
-using order::Asker;
+using order::ReplyTo;
 
 OrderExchange::OrderExchange(std::unique_ptr<order::Store> store, const Load& load)
     : load_(load),
-      journal_(std::move(store), loop_.door()),
-      sequencer_({.levelling = 0s}, journal_, *this, *this, keys_, MonotonicClock::now()) {
+      journal_(std::move(store), loop_.handle()),
+      sequencer_({.recovering = 0s}, journal_, *this, *this, keys_, MonotonicClock::now()) {
   for (std::size_t i = 0; i < load.publishers; ++i) {
     senders_.push_back(std::make_unique<Sender>(*this, i));
   }
@@ -30,7 +30,7 @@ std::vector<double> OrderExchange::run(Duration time) {
   return ms_;
 }
 
-void OrderExchange::answer(const Asker& asker, Bytes note) {
+void OrderExchange::answer(const ReplyTo& asker, Bytes note) {
   answers_.push_back({asker.at.port, {note.begin(), note.end()}});
 }
 
@@ -44,17 +44,17 @@ void OrderExchange::turn() {
   }
   for (; !submissions_.empty(); submissions_.pop_front()) {
     const Letter& letter = submissions_.front();
-    const Asker asker{
+    const ReplyTo asker{
         .at = {IpAddress::v4(127, 0, 0, 1), static_cast<std::uint16_t>(letter.publisher)},
         .proven = true};
-    sequencer_.on_note(now, asker, letter.note);
+    sequencer_.on_direct_message(now, asker, letter.note);
   }
-  const Mark clock{static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
+  const Hlc clock{static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
   sequencer_.turn(now, clock);
   const Duration wait = std::max<Duration>(wake - MonotonicClock::now(), 0ns);
   if (answers_.empty() && loop_.turn(wait)) sequencer_.turn(now, clock);
   for (; !answers_.empty(); answers_.pop_front()) {
-    senders_[answers_.front().publisher]->publisher.on_note(now, answers_.front().note);
+    senders_[answers_.front().publisher]->publisher.on_direct_message(now, answers_.front().note);
   }
 }
 
@@ -73,7 +73,7 @@ void OrderExchange::Sender::publish(Instant now) {
                                 .topic = "bench",
                                 .name = "event",
                                 .payload = as_bytes(exchange->payload_),
-                                .mark = Mark{++mark},
+                                .mark = Hlc{++mark},
                                 .timeout = 1min});
     CHECK(taken.has_value());
   }
@@ -84,7 +84,7 @@ void OrderExchange::Sender::pause(Instant now) {
   next = now + std::chrono::duration_cast<Duration>(part * exchange->load_.pause_max);
 }
 
-void OrderExchange::Sender::on_marked(std::uint64_t token, const order::StampedEvent&) {
+void OrderExchange::Sender::on_sequenced(std::uint64_t token, const order::StampedEvent&) {
   const Instant now = MonotonicClock::now();
   const Duration took = now.time_since_epoch() - Duration(static_cast<std::int64_t>(token));
   exchange->ms_.push_back(std::chrono::duration<double, std::milli>(took).count());

@@ -16,7 +16,7 @@
 
 namespace starling::bench {
 
-class OrderExchange final : private order::Post, private order::Sequencer::Owner {
+class OrderExchange final : private order::DirectSender, private order::Sequencer::Delegate {
  public:
   static constexpr std::size_t event_bytes = 256;
 
@@ -34,14 +34,14 @@ class OrderExchange final : private order::Post, private order::Sequencer::Owner
   std::uint64_t marked() const { return marked_; }
 
  private:
-  struct Sender final : order::Post, order::Publisher::Owner {
+  struct Sender final : order::DirectSender, order::Publisher::Delegate {
     Sender(OrderExchange& all, std::size_t number);
 
     void send(std::string_view, Bytes note) override;
     void send_to_anybody(Bytes) override {}
-    void answer(const order::Asker&, Bytes) override {}
+    void answer(const order::ReplyTo&, Bytes) override {}
     std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
-    void on_marked(std::uint64_t token, const order::StampedEvent& event) override;
+    void on_sequenced(std::uint64_t token, const order::StampedEvent& event) override;
     void on_failure(std::uint64_t token, order::Publisher::Failure failure,
                     std::string_view why) override;
     void publish(Instant now);
@@ -61,9 +61,9 @@ class OrderExchange final : private order::Post, private order::Sequencer::Owner
 
   void send(std::string_view, Bytes) override {}
   void send_to_anybody(Bytes) override {}
-  void answer(const order::Asker& asker, Bytes note) override;
+  void answer(const order::ReplyTo& asker, Bytes note) override;
   Duration spread_time() override { return std::chrono::seconds(1); }
-  bool has(std::string_view, Mark) override { return true; }
+  bool has(std::string_view, Hlc) override { return true; }
   void gossip(const order::StampedEvent&) override {}
   void on_state(order::Sequencer::State, std::string_view) override {}
 
@@ -72,7 +72,7 @@ class OrderExchange final : private order::Post, private order::Sequencer::Owner
   const Load load_;
   const std::string payload_ = std::string(event_bytes, 'x');
   std::minstd_rand dice_;
-  test::OwnerLoop loop_;
+  test::ApplicationLoop loop_;
   order::JournalThread journal_;
   order::TokenKeys keys_;
   order::Sequencer sequencer_;

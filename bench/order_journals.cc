@@ -198,14 +198,14 @@ void compare(const Place& place, const OrderBenchOptions& options) {
 }  // namespace
 
 void bench_file_journal(const OrderBenchOptions& options) {
-  const test::TemporaryFolder folder;
-  const std::string journal = folder.path("journal"), plain = folder.path("plain");
+  const test::TemporaryDirectory directory;
+  const std::string journal = directory.path("journal"), plain = directory.path("plain");
   compare({.name = "a journal in a file",
            .one_write = "write and fdatasync",
            .open =
                [&] {
                  return std::make_unique<order::FileStore>(
-                     order::FileStore::Options{.folder = journal, .writer = "s"});
+                     order::FileStore::Options{.directory = journal, .writer = "s"});
                },
            .clean =
                [&] {

@@ -35,7 +35,7 @@
 #include "core/engine/engine.h"
 #include "io/mapped_memory.h"
 #include "io/open.h"
-#include "io/thread/run_lane.h"
+#include "io/thread/run_shard.h"
 #include "wire/base/check.h"
 #include "wire/compound.h"
 
@@ -109,11 +109,11 @@ class Watcher {
     if (!engine) std::fprintf(stderr, "probe_bench: %s\n", engine.error().c_str());
     CHECK(engine.has_value());
     engine_.emplace(std::move(*engine));
-    blanks_.resize(4 * Lane::blanks_wanted);
-    rooms_.resize(blanks_.size() * options_.packet_room_bytes());
-    for (std::size_t i = 0; i < blanks_.size(); ++i) {
-      blanks_[i].room = MutableBytes(rooms_).subspan(i * options_.packet_room_bytes(),
-                                                     options_.packet_room_bytes());
+    tx_buffers_.resize(4 * Shard::tx_buffers_preferred);
+    buffers_.resize(tx_buffers_.size() * options_.tx_buffer_bytes());
+    for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
+      tx_buffers_[i].buffer = MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(),
+                                                             options_.tx_buffer_bytes());
     }
   }
 
@@ -125,8 +125,8 @@ class Watcher {
       packets.clear();
       rx.clear();
       for (int packet = 0; packet < 60 && number < wanted_.members; ++packet) {
-        std::array<std::byte, 8'192> room;
-        CompoundBuilder builder(room);
+        std::array<std::byte, 8'192> buffer;
+        CompoundBuilder builder(buffer);
         for (int i = 0; i < 20 && number < wanted_.members; ++i, ++number) {
           const Sample sample(number);
           Alive alive = sample.alive(1);
@@ -138,7 +138,7 @@ class Watcher {
         packets.emplace_back(bytes.begin(), bytes.end());
       }
       for (const ByteVector& packet : packets) {
-        rx.push_back({.from = {address_of(0), member_port}, .bytes = packet, .cookie = 0});
+        rx.push_back({.from = {address_of(0), member_port}, .bytes = packet, .user_data = 0});
       }
       poll(now, rx);
       drain(now);
@@ -146,7 +146,7 @@ class Watcher {
   }
 
   PollResult poll(Instant now, std::span<const RxPacket> rx) {
-    return engine_->lane().poll(now, rx, blanks_);
+    return engine_->shard().poll(now, rx, tx_buffers_);
   }
   void drain(Instant now) {
     engine_->events().drain(1'000'000, [&](const Event& event) {
@@ -177,8 +177,8 @@ class Watcher {
   }
   bool all_found() const { return dead_after_.size() >= victims_.size(); }
   bool all_suspected() const { return suspected_after_.size() >= victims_.size(); }
-  Lane& lane() { return engine_->lane(); }
-  std::span<TxPacket> blanks() { return blanks_; }
+  Shard& shard() { return engine_->shard(); }
+  std::span<TxPacket> tx_buffers() { return tx_buffers_; }
 
   void print_detection() {
     std::printf(
@@ -196,8 +196,8 @@ class Watcher {
   EngineOptions options_;
   io::MappedMemory memory_;
   std::optional<Engine> engine_;
-  std::vector<std::byte> rooms_;
-  std::vector<TxPacket> blanks_;
+  std::vector<std::byte> buffers_;
+  std::vector<TxPacket> tx_buffers_;
   std::unordered_map<std::string, bool> victims_;  // whether declared dead
   Instant killed_at_{};
   std::vector<double> suspected_after_, dead_after_;
@@ -206,7 +206,7 @@ class Watcher {
 
 // ---- through rings ------------------------------------------------------------------------------
 
-// Steps of about sixty probes: a lane's usual burst, and less than what counts as being overrun.
+// Steps of about sixty probes: a shard's usual burst, and less than what counts as being overrun.
 int run_memory(const Wanted& wanted, Shared& shared) {
   io::MappedMemory memory =
       std::move(*io::MappedMemory::map({.bytes = 2 * ring_footprint(1u << 22) + 4096}));
@@ -237,18 +237,18 @@ int run_memory(const Wanted& wanted, Shared& shared) {
         std::memcpy(&number, record.data(), sizeof number);
         ByteVector& answer = answers[used++];
         answer.assign(record.begin() + sizeof number, record.end());
-        rx.push_back({.from = {address_of(number), member_port}, .bytes = answer, .cookie = 0});
+        rx.push_back({.from = {address_of(number), member_port}, .bytes = answer, .user_data = 0});
       });
       const double began = thread_seconds();
       const PollResult result = watcher.poll(now, rx);
       engine_seconds += thread_seconds() - began;
-      CHECK(result.taken == rx.size());
-      for (const TxPacket& packet : watcher.blanks().first(result.filled)) {
+      CHECK(result.rx_consumed == rx.size());
+      for (const TxPacket& packet : watcher.tx_buffers().first(result.tx_count)) {
         const std::uint32_t number = number_of(packet.to.address.bytes());
-        const MutableBytes room = link.asked.first.claim(sizeof number + packet.bytes);
-        CHECK(!room.empty());
-        std::memcpy(room.data(), &number, sizeof number);
-        std::memcpy(room.data() + sizeof number, packet.room.data(), packet.bytes);
+        const MutableBytes buffer = link.asked.first.claim(sizeof number + packet.bytes);
+        CHECK(!buffer.empty());
+        std::memcpy(buffer.data(), &number, sizeof number);
+        std::memcpy(buffer.data() + sizeof number, packet.buffer.data(), packet.bytes);
         link.asked.first.commit();
         ++under_way;
         ++sent;
@@ -297,9 +297,10 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
     answer_socket(shared);
   }
   Watcher watcher(wanted, shared);
-  auto opened = io::open_ports(
-      {.bind = own,
-       .choice = wanted.port == "uring" ? io::PortChoice::uring : io::PortChoice::sockets});
+  auto opened =
+      io::open_transport({.bind = own,
+                          .choice = wanted.port == "uring" ? io::TransportChoice::uring
+                                                           : io::TransportChoice::sockets});
   if (!opened) {
     std::fprintf(stderr, "probe_bench: %s\n", opened.error().c_str());
     ::kill(child, SIGKILL);
@@ -312,7 +313,7 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
     std::uint64_t pings;
     double cpu;
   };
-  // Everything below runs in the lane's thread, after its turns.
+  // Everything below runs in the shard's thread, after its turns.
   const auto lap = [&] {
     return Lap{MonotonicClock::now(), shared.pings.load(std::memory_order_relaxed),
                thread_seconds()};
@@ -322,24 +323,24 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
   std::thread ticker([&] {
     while (!stop.load()) {
       ::usleep(20'000);
-      opened->ports->wake();
+      opened->transport->wake();
     }
   });
   // Wrapped, so that the laps are looked at although nothing is reported.
   struct Driven {
-    Lane& lane;
+    Shard& shard;
     std::function<void(Instant)> after;
     PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx) {
-      const PollResult result = lane.poll(now, rx, tx);
+      const PollResult result = shard.poll(now, rx, tx);
       after(now);
       return result;
     }
-    std::span<const StreamOp> take_stream_ops() { return lane.take_stream_ops(); }
-    void on_stream(Instant now, const StreamEvent& event) { lane.on_stream(now, event); }
-    bool wants_streams() const { return lane.wants_streams(); }
-    bool has_mail() const { return lane.has_mail(); }
-    MutableBytes take_idle_memory() { return lane.take_idle_memory(); }
-  } driven{watcher.lane(), [&](Instant now) {
+    std::span<const StreamOp> take_stream_ops() { return shard.take_stream_ops(); }
+    void on_stream(Instant now, const StreamEvent& event) { shard.on_stream(now, event); }
+    bool wants_streams() const { return shard.wants_streams(); }
+    bool has_shard_messages() const { return shard.has_shard_messages(); }
+    MutableBytes take_idle_memory() { return shard.take_idle_memory(); }
+  } driven{watcher.shard(), [&](Instant now) {
              watcher.drain(now);
              if (!warm && now - began.at > 2s) {
                warm = lap();
@@ -354,7 +355,7 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
                  swept && (watcher.all_found() || seconds_of(now - swept->at) > wanted.seconds);
              if (over) stop.store(true);
            }};
-  io::run_lane(driven, *opened->ports, stop, [] {});
+  io::run_shard(driven, *opened->transport, stop, [] {});
   ticker.join();
   const double seconds = seconds_of(swept->at - warm->at);
   const auto probes = static_cast<double>(swept->pings - warm->pings);

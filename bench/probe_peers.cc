@@ -20,17 +20,19 @@ namespace {
 // All members but the engine's own: one at a time.
 class Answerer {
  public:
-  explicit Answerer(Shared& shared) : shared_(shared), workspace_(Peeler::workspace_bytes({})) {}
+  explicit Answerer(Shared& shared)
+      : shared_(shared), workspace_(EnvelopeDecoder::workspace_bytes({})) {}
 
   // What member `number` says to this datagram, into `room`; 0 bytes: nothing.
-  std::size_t answer(std::uint32_t number, Bytes datagram, MutableBytes room) {
+  std::size_t answer(std::uint32_t number, Bytes datagram, MutableBytes buffer) {
     if (number >= members_limit || dead(number)) {
       note(number);
       return 0;
     }
-    Peeler peeler({}, workspace_);
-    const Peeler::Result peeled = peeler.peel(datagram, {.compress = false}, cipher_, parts_);
-    Writer out(room);
+    EnvelopeDecoder envelope_decoder({}, workspace_);
+    const EnvelopeDecoder::Result peeled =
+        envelope_decoder.decode_envelope(datagram, {.compress = false}, cipher_, parts_);
+    Writer out(buffer);
     for (const Bytes part : std::span(parts_).first(peeled.parts)) {
       Scratch scratch;
       const auto type = static_cast<MessageType>(part.front());
@@ -95,15 +97,15 @@ void answer_through(RingLink& link, Shared& shared) {
     const std::size_t taken = link.asked.second.drain(64, [&](Bytes record) {
       std::uint32_t number = 0;
       std::memcpy(&number, record.data(), sizeof number);
-      MutableBytes room = link.answered.first.claim(256);
-      while (room.empty()) {
+      MutableBytes buffer = link.answered.first.claim(256);
+      while (buffer.empty()) {
         std::this_thread::yield();
         if (shared.stop.load(std::memory_order_relaxed)) return;
-        room = link.answered.first.claim(256);
+        buffer = link.answered.first.claim(256);
       }
-      std::memcpy(room.data(), &number, sizeof number);
+      std::memcpy(buffer.data(), &number, sizeof number);
       const std::size_t bytes =
-          answerer.answer(number, record.subspan(sizeof number), room.subspan(sizeof number));
+          answerer.answer(number, record.subspan(sizeof number), buffer.subspan(sizeof number));
       link.answered.first.commit(sizeof number + bytes);
     });
     if (taken == 0) std::this_thread::yield();
@@ -126,8 +128,8 @@ void answer_socket(Shared& shared) {
     ::_exit(1);
   }
   constexpr std::size_t control_bytes = CMSG_SPACE(sizeof(in_pktinfo));
-  std::array<std::array<std::byte, 2048>, batch> in_rooms;
-  std::array<std::array<std::byte, 256>, batch> out_rooms;
+  std::array<std::array<std::byte, 2048>, batch> in_buffers;
+  std::array<std::array<std::byte, 256>, batch> out_buffers;
   struct alignas(cmsghdr) Control {
     std::array<std::byte, control_bytes> bytes;
   };
@@ -139,7 +141,7 @@ void answer_socket(Shared& shared) {
   const pid_t parent = ::getppid();
   while (::getppid() == parent) {
     for (std::size_t i = 0; i < batch; ++i) {
-      in_vectors[i] = {in_rooms[i].data(), in_rooms[i].size()};
+      in_vectors[i] = {in_buffers[i].data(), in_buffers[i].size()};
       in[i].msg_hdr = {.msg_name = &peers[i],
                        .msg_namelen = sizeof peers[i],
                        .msg_iov = &in_vectors[i],
@@ -158,13 +160,13 @@ void answer_socket(Shared& shared) {
       std::memcpy(&info, CMSG_DATA(control), sizeof info);
       std::array<std::byte, 4> asked;
       std::memcpy(asked.data(), &info.ipi_addr, asked.size());
-      const std::size_t bytes =
-          answerer.answer(number_of(asked), Bytes(in_rooms[i]).first(in[i].msg_len), out_rooms[i]);
+      const std::size_t bytes = answerer.answer(
+          number_of(asked), Bytes(in_buffers[i]).first(in[i].msg_len), out_buffers[i]);
       if (bytes == 0) continue;
       // From the address that was asked.
       info = {.ipi_ifindex = 0, .ipi_spec_dst = info.ipi_addr, .ipi_addr = {}};
       std::memcpy(CMSG_DATA(control), &info, sizeof info);
-      out_vectors[answers] = {out_rooms[i].data(), bytes};
+      out_vectors[answers] = {out_buffers[i].data(), bytes};
       out[answers].msg_hdr = in[i].msg_hdr;
       out[answers].msg_hdr.msg_iov = &out_vectors[answers];
       out[answers].msg_hdr.msg_controllen = control_bytes;

@@ -1,6 +1,6 @@
 // Push/pull states, alone and merged into an engine, as time per node. Names as in peers/codec.
 //
-// The merges go through Lane::on_stream, in pieces of 64 KiB, all but the last byte of the state:
+// The merges go through Shard::on_stream, in pieces of 64 KiB, all but the last byte of the state:
 // the answer, which carries our own state, would follow it and is no part of this.
 #include "bench/bench_node.h"
 #include "bench/counters.h"
@@ -14,10 +14,10 @@ void encode_per_node(benchmark::State& state) {
   const auto nodes = static_cast<std::uint32_t>(state.range(0));
   std::vector<Sample> members;
   for (std::uint32_t i = 0; i < nodes; ++i) members.emplace_back(i);
-  ByteVector room(push_pull_of(0, nodes).size());
+  ByteVector buffer(push_pull_of(0, nodes).size());
   const Meter meter(state, nodes);
   for (auto _ : state) {
-    Writer out(room);
+    Writer out(buffer);
     encode(PushPullHeader{.nodes = nodes}, out, SignedStyle::signed_form);
     for (const Sample& member : members) encode(member.state(), out);
     CHECK(out.ok());

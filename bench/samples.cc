@@ -49,8 +49,8 @@ NodeState Sample::state() const {
 }
 
 ByteVector compound_of_alives(std::span<const std::uint32_t> numbers, std::uint32_t incarnation) {
-  std::array<std::byte, 65'536> room;
-  CompoundBuilder builder(room);
+  std::array<std::byte, 65'536> buffer;
+  CompoundBuilder builder(buffer);
   for (const std::uint32_t number : numbers) {
     CHECK(builder.add(encoded(Sample(number).alive(incarnation))));
   }
@@ -59,13 +59,13 @@ ByteVector compound_of_alives(std::span<const std::uint32_t> numbers, std::uint3
 }
 
 ByteVector push_pull_of(std::uint32_t first, std::uint32_t count) {
-  ByteVector room(64 + std::size_t{count} * state_bytes_max);
-  Writer out(room);
+  ByteVector buffer(64 + std::size_t{count} * state_bytes_max);
+  Writer out(buffer);
   encode(PushPullHeader{.nodes = count}, out, SignedStyle::signed_form);
   for (std::uint32_t i = 0; i < count; ++i) encode(Sample(first + i).state(), out);
   CHECK(out.ok());
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 std::vector<std::uint32_t> shuffled(std::uint32_t count) {

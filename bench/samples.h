@@ -28,8 +28,8 @@ class Sample {
 // One encoded message, type byte first.
 template <class Message>
 ByteVector encoded(const Message& message) {
-  std::array<std::byte, 4096> room;
-  Writer out(room);
+  std::array<std::byte, 4096> buffer;
+  Writer out(buffer);
   encode(message, out);
   return {out.written().begin(), out.written().end()};
 }

@@ -2,11 +2,11 @@
 //
 //   meson configure build -Dbench=true; ninja -C build bench/scale_bench; build/bench/scale_bench
 //
-// Works on a Node as a lane has it, on fresh memory, with the ring drained as an owner would.
+// Works on a Node as a shard has it, on fresh memory, with the ring drained as an owner would.
 // Members have names of 16 bytes and one of eight sets of tags of 32 bytes. Beside the time:
 //   B_a_member    resident memory of the whole node divided by the members (/proc/self/statm), with
 //                 the fixed parts: event ring, queue of broadcasts
-//   longest_us    the longest single turn of what is measured: how long a lane does nothing else
+//   longest_us    the longest single turn of what is measured: how long a shard does nothing else
 #include <unistd.h>
 
 #include <fstream>
@@ -17,7 +17,7 @@
 #include "core/engine/memory_budget.h"
 #include "core/members/alive.h"
 #include "core/members/dead.h"
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 #include "core/rounds/gossip.h"
 #include "core/rounds/reap.h"
 #include "core/shard/hosting.h"
@@ -76,26 +76,26 @@ class World {
   explicit World(std::uint32_t members_max) : options_(options_for(members_max)) {
     resident_before_ = resident_bytes();
     const std::size_t ring = ring_footprint(options_.capacity.event_ring_bytes);
-    auto memory = io::MappedMemory::map({.bytes = Node::footprint(options_) + ring + 4096});
+    auto memory = io::MappedMemory::map({.bytes = ShardState::footprint(options_) + ring + 4096});
     CHECK(memory.has_value());
     memory_ = std::move(*memory);
     arena_.emplace(memory_.bytes());
     auto [writer, reader] = make_ring(*arena_, options_.capacity.event_ring_bytes);
     reader_ = std::make_unique<EventReader>(std::move(reader));
-    node_ = std::make_unique<Node>(*arena_, options_, now, EventWriter(std::move(writer)));
-    rooms_.resize(blanks_.size() * options_.packet_room_bytes());
-    for (std::size_t i = 0; i < blanks_.size(); ++i) {
-      blanks_[i].room = MutableBytes(rooms_).subspan(i * options_.packet_room_bytes(),
-                                                     options_.packet_room_bytes());
+    node_ = std::make_unique<ShardState>(*arena_, options_, now, EventWriter(std::move(writer)));
+    buffers_.resize(tx_buffers_.size() * options_.tx_buffer_bytes());
+    for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
+      tx_buffers_[i].buffer = MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(),
+                                                             options_.tx_buffer_bytes());
     }
     CHECK(host(*node_, now, {options_.name, options_.advertise, {}}) == HostProblem::none);
   }
-  Node& operator*() { return *node_; }
-  Node* operator->() { return node_.get(); }
+  ShardState& operator*() { return *node_; }
+  ShardState* operator->() { return node_.get(); }
 
   // As the beginning of a turn: blank packets, and the owner has drained the ring.
   void begin_turn() {
-    node_->out.lend(blanks_);
+    node_->out.lend(tx_buffers_);
     while (reader_->drain(100'000, [](const Event&) {}) > 0) {
     }
     node_->report.flush(now, node_->members, node_->serf, [](Slot) {});
@@ -140,9 +140,9 @@ class World {
   io::MappedMemory memory_;
   std::optional<Arena> arena_;
   std::unique_ptr<EventReader> reader_;
-  std::unique_ptr<Node> node_;
-  std::vector<std::byte> rooms_;
-  std::array<TxPacket, 128> blanks_;
+  std::unique_ptr<ShardState> node_;
+  std::vector<std::byte> buffers_;
+  std::array<TxPacket, 128> tx_buffers_;
 };
 
 std::uint32_t members_of(const benchmark::State& state) {
@@ -251,7 +251,7 @@ void reap_all(benchmark::State& state) {
     while (world->serf.counts().total > 1) {
       world.begin_turn();
       const std::int64_t began = cpu_nanoseconds();
-      reap_turn(*world, world.now);
+      reap_tick(*world, world.now);
       longest_serf = std::max(longest_serf, microseconds(began));
     }
     meter.end();
@@ -282,9 +282,9 @@ void churn(benchmark::State& state) {
       world->wheel.advance(world.now, [&](TimerId id) {
         if (id == timer(FixedTimer::gossip)) {
           world->wheel.arm(id, world.now + 200ms);
-          gossip_turn(*world, world.now);
+          gossip_tick(*world, world.now);
         } else if (id == timer(FixedTimer::gossip_surplus)) {
-          gossip_surplus_turn(*world, world.now);
+          gossip_surplus_tick(*world, world.now);
         }
         return true;
       });

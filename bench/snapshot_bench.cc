@@ -1,6 +1,6 @@
 // What keeping a snapshot of a large cluster costs, and whom it keeps waiting.
 //
-//     snapshot_bench [--members N] [--rounds N] [--folder PATH]
+//     snapshot_bench [--members N] [--rounds N] [--directory PATH]
 //
 // A round, all of it on the disk under PATH (default "."), with N members (default a million):
 //   lines       N joins through Snapshot and its writer's thread, to the disk
@@ -30,7 +30,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/cluster/engine_host.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/dns/addresses.h"
 #include "agent/snapshot/snapshot.h"
 #include "bench/samples.h"
@@ -158,8 +158,8 @@ class Asker {
       CHECK(send(socket.descriptor(), ping.data(), ping.size(), 0) > 0);
       pollfd entry{.fd = socket.descriptor(), .events = POLLIN, .revents = 0};
       if (poll(&entry, 1, 1000) == 1) {
-        std::array<char, 2048> room;
-        static_cast<void>(recv(socket.descriptor(), room.data(), room.size(), 0));
+        std::array<char, 2048> buffer;
+        static_cast<void>(recv(socket.descriptor(), buffer.data(), buffer.size(), 0));
         acks[place].ms.push_back(1e3 * seconds_since(start));
       } else {
         ++lost;
@@ -175,19 +175,19 @@ class Asker {
   std::thread thread_;
 };
 
-std::unique_ptr<agent::EngineHost> start_engine(EventLoop& loop) {
+std::unique_ptr<agent::EngineRunner> start_engine(EventLoop& loop) {
   EngineOptions options;
   options.name = "bench";
   options.seed = 7;
   options.meta = std::string{'\xff', '\x80'};
-  auto opened = io::open_ports({.bind = {IpAddress::v4(127, 0, 0, 1), 0},
-                                .choice = io::PortChoice::automatic,
-                                .packet_room_bytes = options.packet_room_bytes()});
+  auto opened = io::open_transport({.bind = {IpAddress::v4(127, 0, 0, 1), 0},
+                                    .choice = io::TransportChoice::automatic,
+                                    .tx_buffer_bytes = options.tx_buffer_bytes()});
   CHECK(opened.has_value());
-  options.advertise = opened->ports->bound();
-  std::vector<std::unique_ptr<io::Ports>> ports;
-  ports.push_back(std::move(opened->ports));
-  auto host = agent::EngineHost::start(options, std::move(ports), loop, [](const Event&) {});
+  options.advertise = opened->transport->bound();
+  std::vector<std::unique_ptr<io::Transport>> transport;
+  transport.push_back(std::move(opened->transport));
+  auto host = agent::EngineRunner::start(options, std::move(transport), loop, [](const Event&) {});
   CHECK(host.has_value());
   return std::move(*host);
 }
@@ -197,7 +197,7 @@ std::unique_ptr<agent::EngineHost> start_engine(EventLoop& loop) {
 struct Options {
   std::uint32_t members = 1'000'000;
   int rounds = 5;
-  std::string folder = ".";
+  std::string directory = ".";
 };
 
 struct Round {
@@ -214,8 +214,8 @@ class Rounds {
  public:
   explicit Rounds(const Options& options)
       : options_(options),
-        path_(options.folder + "/snapshot_bench.tmp"),
-        plain_(options.folder + "/snapshot_bench.plain.tmp"),
+        path_(options.directory + "/snapshot_bench.tmp"),
+        plain_(options.directory + "/snapshot_bench.plain.tmp"),
         members_(options.members) {}
 
   Round play() {
@@ -280,7 +280,7 @@ class Rounds {
     }
     const auto engine = start_engine(loop);
     const auto snapshot = open(loop, mirror);
-    Asker asker(loop, engine->ports().bound());
+    Asker asker(loop, engine->transport().bound());
     std::uint64_t changes = 0;
     const auto churn = [&] {
       const auto other = static_cast<std::uint32_t>(changes++ * 7919 % options_.members);
@@ -405,7 +405,7 @@ int main(int count, char** values) {
     const std::string_view name = values[i];
     if (name == "--members") options.members = static_cast<std::uint32_t>(std::atol(values[i + 1]));
     if (name == "--rounds") options.rounds = std::atoi(values[i + 1]);
-    if (name == "--folder") options.folder = values[i + 1];
+    if (name == "--directory") options.directory = values[i + 1];
   }
   CHECK(options.members >= 1000 && options.rounds >= 1);
   Rounds rounds(options);

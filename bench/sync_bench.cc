@@ -72,12 +72,12 @@ void full_push_pull_1000000(benchmark::State& state) {
   std::uint64_t bytes = 0;
   for (auto _ : state) {
     bytes = 0;
-    std::array<std::byte, 1024> room;
+    std::array<std::byte, 1024> buffer;
     std::string name;
     const std::array<std::byte, 6> versions = encode_versions(Versions{});
     for (std::uint32_t i = 0; i < members; ++i) {
       const MemberRecord record = test::made_up_record(i, plain_names, name);
-      Writer out(room);
+      Writer out(buffer);
       encode(NodeState{.name = record.name,
                        .address = record.endpoint.address.bytes(),
                        .port = record.endpoint.port,
@@ -87,7 +87,7 @@ void full_push_pull_1000000(benchmark::State& state) {
              out);
       bytes += out.size();
     }
-    Writer out(room);
+    Writer out(buffer);
     encode(PushPullHeader{.nodes = members}, out, SignedStyle::signed_form);
     bytes += out.size();
   }

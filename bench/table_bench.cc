@@ -26,7 +26,7 @@ class Table {
     memory_ = std::move(*memory);
     std::memset(memory_.bytes().data(), 0, memory_.bytes().size());
     Arena arena(memory_.bytes());
-    table_ = std::make_unique<MemberTable>(arena, members, slab_bytes, PlaceKey(1));
+    table_ = std::make_unique<MemberTable>(arena, members, slab_bytes, HashKey(1));
   }
   MemberTable& operator*() { return *table_; }
 

@@ -54,7 +54,7 @@ class SharedTable {
   }
 
   // False: nobody has this number.
-  bool read(std::uint32_t number, starling_row& out) const {
+  bool read(std::uint32_t number, starling_member_info& out) const {
     out = {};
     if (number >= rows_.size()) return false;
     Row& row = rows_[number];
@@ -67,14 +67,14 @@ class SharedTable {
       }
       after = shared(row.version).load(std::memory_order_relaxed);
     } while (before != after || before % 2 != 0);
-    out.number = number;
+    out.member_index = number;
     std::memcpy(&out.address, words.data(), sizeof out.address);
     out.state = static_cast<starling_state>(words[3]);
-    return out.state != STARLING_NOBODY;
+    return out.state != STARLING_STATE_NONE;
   }
 
   // The rows that have changed since the cursor, which goes on.
-  std::size_t changes(starling_cursor& cursor, std::span<starling_row> out) const {
+  std::size_t changes(starling_cursor& cursor, std::span<starling_member_info> out) const {
     std::size_t count = 0;
     while (count < out.size()) {
       const std::uint64_t latest = changes_.load(std::memory_order_acquire);

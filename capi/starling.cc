@@ -1,4 +1,4 @@
-// The C interface: starling.h over Engine and Lane. No thread, clock, socket or global state.
+// The C interface: starling.h over Engine and Shard. No thread, clock, socket or global state.
 #include "capi/starling.h"
 
 #include <algorithm>
@@ -27,9 +27,9 @@ using namespace starling;  // NOLINT: the whole file is about both
 namespace {
 
 constexpr std::uint64_t joining = 1, leaving = 2, counting = 3;
-constexpr std::size_t burst = Lane::burst_wanted;
-// Lanes have news for each other, and nobody wakes one up.
-constexpr std::uint64_t between_lanes_ns = 1'000'000;
+constexpr std::size_t burst = Shard::burst_wanted;
+// Shards have news for each other, and nobody wakes one up.
+constexpr std::uint64_t between_shards_ns = 1'000'000;
 // Name and payload of the largest event that Serf sends, each with the byte that ends a text.
 constexpr std::size_t text_bytes = user_event_bytes_sane + 2;
 
@@ -76,9 +76,9 @@ std::string detect_text(const starling_options& options) {
 }
 
 // Tags as members know them, in `room`; empty: too long.
-using MetaRoom = std::array<std::byte, meta_bytes_max>;
-std::string_view meta_of(std::span<Tag> tags, MetaRoom& room) {
-  const auto meta = write_tags(tags, 5, room);
+using MetaBuffer = std::array<std::byte, meta_bytes_max>;
+std::string_view meta_of(std::span<Tag> tags, MetaBuffer& buffer) {
+  const auto meta = write_tags(tags, 5, buffer);
   return meta ? as_text(*meta) : "";
 }
 
@@ -87,7 +87,7 @@ EngineOptions engine_options(const starling_options& options) {
   engine.name = options.name == nullptr ? "" : options.name;
   engine.advertise = endpoint_of(options.advertise);
   engine.capacity.members_max = options.members_max;
-  engine.lanes = options.lanes;
+  engine.shards = options.shards;
   engine.seed = options.seed;
   engine.traces = 0;
   engine.serf.coordinates = false;
@@ -120,8 +120,8 @@ EngineOptions engine_options(const starling_options& options) {
   engine.capacity.answerable_queries_max = 64;
   const std::string detect = detect_text(options);
   std::array<Tag, 1> tags{Tag{detect_tag, detect}};
-  MetaRoom room;
-  engine.meta = meta_of(std::span(tags).first(detect.empty() ? 0 : 1), room);
+  MetaBuffer buffer;
+  engine.meta = meta_of(std::span(tags).first(detect.empty() ? 0 : 1), buffer);
   return engine;
 }
 
@@ -145,7 +145,7 @@ std::string problem_of(const starling_options& options) {
     return "advertise must be an address at which others reach this member";
   }
   if (options.detect_ms > 60'000) return "detect_ms is above a minute";
-  return problem_with(engine_options(options)).value_or("");
+  return validate(engine_options(options)).value_or("");
 }
 
 starling_event_kind kind_of(MemberEventKind change) {
@@ -168,24 +168,24 @@ starling_state state_after(MemberEventKind change) {
   switch (change) {
     case MemberEventKind::join:
     case MemberEventKind::update:
-      return STARLING_ALIVE;
+      return STARLING_STATE_ALIVE;
     case MemberEventKind::leave:
-      return STARLING_HAS_LEFT;
+      return STARLING_STATE_LEFT;
     case MemberEventKind::failed:
-      return STARLING_FAILED;
+      return STARLING_STATE_FAILED;
     case MemberEventKind::reap:
       break;
   }
-  return STARLING_NOBODY;
+  return STARLING_STATE_NONE;
 }
 
 }  // namespace
 
-struct starling_member {
+struct starling_node {
   Engine engine;
   SharedTable table;
   std::string detect;
-  std::size_t packet_room;
+  std::size_t tx_buffer_size;
   std::uint64_t start_ns;
   bool streams;
   bool met = false;                 // others: a join has succeeded
@@ -211,10 +211,10 @@ struct starling_member {
     if (const auto* member = event.as<events::Member>()) {
       if (!member->change) return false;
       out.kind = kind_of(*member->change);
-      out.number = member->number;
+      out.member_index = member->number;
       out.name = keep(member->name, used);
       out.address = address_of(member->endpoint);
-      table.set(out.number, state_after(*member->change), out.address);
+      table.set(out.member_index, state_after(*member->change), out.address);
       out.payload = keep(as_text(member->meta), used);
       out.payload_bytes = member->meta.size();
       return true;
@@ -241,12 +241,12 @@ struct starling_member {
       return true;
     }
     const auto* done = event.as<events::Done>();
-    if (done == nullptr || done->token == 0) return false;
+    if (done == nullptr || done->request_id == 0) return false;
     const bool ok = done->result == CommandResult::ok;
     // Who leaves twice is told of the end once.
     if (done->result == CommandResult::leave_in_progress) return false;
-    met |= done->token == joining && ok;
-    out.kind = done->token == leaving ? STARLING_LEFT : ok ? STARLING_JOINED : STARLING_JOIN_FAILED;
+    met |= done->request_id == joining && ok;
+    out.kind = done->request_id == leaving ? STARLING_LEAVE_COMPLETE : ok ? STARLING_JOIN_COMPLETE : STARLING_JOIN_FAILED;
     out.name = keep(done->text.empty() ? to_text(done->result) : done->text, used);
     return true;
   }
@@ -256,16 +256,16 @@ void starling_options_init(starling_options* options, size_t size) {
   starling_options defaults{};
   defaults.size = std::min(size, sizeof defaults);
   defaults.members_max = 1'024;
-  defaults.lanes = 1;
+  defaults.shards = 1;
   std::memcpy(options, &defaults, defaults.size);
 }
 
-size_t starling_problem(const starling_options* options, char* room, size_t room_bytes) {
+size_t starling_options_validate(const starling_options* options, char* buffer, size_t buffer_bytes) {
   const std::string problem = problem_of(whole(options));
-  if (room_bytes > 0) {
-    const std::size_t bytes = std::min(problem.size(), room_bytes - 1);
-    std::memcpy(room, problem.data(), bytes);
-    room[bytes] = 0;
+  if (buffer_bytes > 0) {
+    const std::size_t bytes = std::min(problem.size(), buffer_bytes - 1);
+    std::memcpy(buffer, problem.data(), bytes);
+    buffer[bytes] = 0;
   }
   return problem.size();
 }
@@ -276,7 +276,7 @@ size_t starling_footprint(const starling_options* options) {
 }
 
 int starling_create(const starling_options* options, void* memory, size_t bytes, uint64_t now_ns,
-                    starling_member** member) try {
+                    starling_node** member) try {
   if (member == nullptr) return STARLING_EINVAL;
   *member = nullptr;
   const starling_options all = whole(options);
@@ -288,10 +288,10 @@ int starling_create(const starling_options* options, void* memory, size_t bytes,
   Arena arena({static_cast<std::byte*>(memory), bytes});
   auto engine = Engine::create(settings, arena.bytes(Engine::footprint(settings)), first_instant);
   if (!engine) return STARLING_EINVAL;
-  *member = new starling_member{.engine = std::move(*engine),
+  *member = new starling_node{.engine = std::move(*engine),
                                 .table = {arena, Engine::numbers_end(settings)},
                                 .detect = detect_text(all),
-                                .packet_room = settings.packet_room_bytes(),
+                                .tx_buffer_size = settings.tx_buffer_bytes(),
                                 .start_ns = now_ns,
                                 .streams = settings.swim.streams};
   return STARLING_OK;
@@ -299,67 +299,67 @@ int starling_create(const starling_options* options, void* memory, size_t bytes,
   return STARLING_ENOMEM;  // the engine's own small objects come from the heap
 }
 
-void starling_destroy(starling_member* member) {
+void starling_destroy(starling_node* member) {
   delete member;
 }
 
-size_t starling_packet_room(const starling_member* member) {
-  return member->packet_room;
+size_t starling_tx_buffer_size(const starling_node* member) {
+  return member->tx_buffer_size;
 }
 
-int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns, const starling_rx* rx,
-                  size_t rx_count, starling_tx* tx, size_t tx_count, starling_turn* turn) {
-  return starling_poll_within(member, lane, now_ns, rx, rx_count, tx, tx_count, nullptr, turn);
+int starling_poll(starling_node* member, uint32_t shard, uint64_t now_ns, const starling_rx* rx,
+                  size_t rx_count, starling_tx* tx, size_t tx_count, starling_poll_result* turn) {
+  return starling_poll_budget(member, shard, now_ns, rx, rx_count, tx, tx_count, nullptr, turn);
 }
 
-int starling_poll_within(starling_member* member, uint32_t lane, uint64_t now_ns,
+int starling_poll_budget(starling_node* member, uint32_t shard, uint64_t now_ns,
                          const starling_rx* rx, size_t rx_count, starling_tx* tx, size_t tx_count,
-                         const starling_budget* budget, starling_turn* turn) {
-  const std::span<Lane> lanes = member->engine.lanes();
+                         const starling_budget* budget, starling_poll_result* turn) {
+  const std::span<Shard> shards = member->engine.shards();
   if (turn == nullptr) return STARLING_EINVAL;
-  *turn = {.taken = 0, .filled = 0, .due_ns = now_ns};
+  *turn = {.rx_consumed = 0, .tx_count = 0, .deadline_ns = now_ns};
   // With fewer rooms timers would wait for ever.
-  if (lane >= lanes.size() || tx_count < Lane::blanks_min) return STARLING_EINVAL;
-  if (lane == 0 && member->ops_taken < member->ops.size()) return STARLING_EBUSY;
+  if (shard >= shards.size() || tx_count < Shard::tx_buffers_min) return STARLING_EINVAL;
+  if (shard == 0 && member->ops_taken < member->ops.size()) return STARLING_EBUSY;
   Budget time;
   if (budget != nullptr) {
     if (budget->size < sizeof *budget) return STARLING_EINVAL;
     time = {.clock = budget->clock, .context = budget->context, .until = budget->until};
   }
   std::array<RxPacket, burst> received;
-  std::array<TxPacket, burst> blanks;
+  std::array<TxPacket, burst> tx_buffers;
   const std::size_t offered = std::min(rx_count, burst), lent = std::min(tx_count, burst);
   for (std::size_t i = 0; i < offered; ++i) {
     received[i] = {.from = endpoint_of(rx[i].from),
                    .bytes = {static_cast<const std::byte*>(rx[i].bytes), rx[i].length},
-                   .cookie = i};
+                   .user_data = i};
   }
   for (std::size_t i = 0; i < lent; ++i) {
-    blanks[i] = {
-        .to = {}, .room = {static_cast<std::byte*>(tx[i].room), member->packet_room}, .cookie = i};
+    tx_buffers[i] = {
+        .to = {}, .buffer = {static_cast<std::byte*>(tx[i].buffer), member->tx_buffer_size}, .user_data = i};
   }
   const PollResult result =
-      lanes[lane].poll(instant_of(now_ns, member->start_ns), std::span(received).first(offered),
-                       std::span(blanks).first(lent), time);
-  for (std::size_t i = 0; i < result.filled; ++i) {
-    tx[i].to = address_of(blanks[i].to);
-    tx[i].length = blanks[i].bytes;
+      shards[shard].poll(instant_of(now_ns, member->start_ns), std::span(received).first(offered),
+                       std::span(tx_buffers).first(lent), time);
+  for (std::size_t i = 0; i < result.tx_count; ++i) {
+    tx[i].to = address_of(tx_buffers[i].to);
+    tx[i].length = tx_buffers[i].bytes;
   }
-  if (lane == 0) {
-    member->ops = lanes[0].take_stream_ops();
+  if (shard == 0) {
+    member->ops = shards[0].take_stream_ops();
     member->ops_taken = 0;
   }
-  *turn = {.taken = result.taken,
-           .filled = result.filled,
-           .due_ns = nanoseconds_of(result.next_due, member->start_ns)};
-  if (lanes.size() > 1) turn->due_ns = std::min(turn->due_ns, now_ns + between_lanes_ns);
+  *turn = {.rx_consumed = result.rx_consumed,
+           .tx_count = result.tx_count,
+           .deadline_ns = nanoseconds_of(result.next_due, member->start_ns)};
+  if (shards.size() > 1) turn->deadline_ns = std::min(turn->deadline_ns, now_ns + between_shards_ns);
   // Datagrams beyond one burst wait for the next turn.
-  if (rx_count > result.taken) turn->due_ns = now_ns;
+  if (rx_count > result.rx_consumed) turn->deadline_ns = now_ns;
   return STARLING_OK;
 }
 
-int starling_next_event(starling_member* member, starling_event* event) {
-  if (event == nullptr || event->size < offsetof(starling_event, number)) return STARLING_EINVAL;
+int starling_next_event(starling_node* member, starling_event* event) {
+  if (event == nullptr || event->size < offsetof(starling_event, member_index)) return STARLING_EINVAL;
   starling_event out{};
   out.size = std::min(event->size, sizeof out);
   bool told = false;
@@ -372,25 +372,25 @@ int starling_next_event(starling_member* member, starling_event* event) {
 
 namespace {
 
-int send(starling_member* member, std::uint64_t token, const commands::Any& what) {
-  return member->engine.commands().send({.token = token, .what = what}) ? STARLING_OK
+int send(starling_node* member, std::uint64_t request_id, const commands::Any& what) {
+  return member->engine.commands().send({.request_id = request_id, .what = what}) ? STARLING_OK
                                                                         : STARLING_EBUSY;
 }
 
 }  // namespace
 
-int starling_join(starling_member* member, const starling_address* through) {
+int starling_join(starling_node* member, const starling_address* through) {
   if (through == nullptr || through->port == 0) return STARLING_EINVAL;
   return send(
       member, joining,
       commands::Join{.at = endpoint_of(*through), .announce = true, .ignore_old = !member->met});
 }
 
-int starling_leave(starling_member* member) {
+int starling_leave(starling_node* member) {
   return send(member, leaving, commands::Leave{});
 }
 
-int starling_set_tags(starling_member* member, const char* const* texts, size_t count) {
+int starling_set_tags(starling_node* member, const char* const* texts, size_t count) {
   constexpr std::size_t tags_max = 64;
   if (count >= tags_max || (texts == nullptr && count > 0)) return STARLING_EINVAL;
   std::array<Tag, tags_max> tags;
@@ -404,13 +404,13 @@ int starling_set_tags(starling_member* member, const char* const* texts, size_t 
     tags[place] = tag;
     used = std::max(used, place + 1);
   }
-  MetaRoom room;
-  const std::string_view meta = meta_of(std::span(tags).first(used), room);
+  MetaBuffer buffer;
+  const std::string_view meta = meta_of(std::span(tags).first(used), buffer);
   if (meta.empty()) return STARLING_ETOOLARGE;
   return send(member, 0, commands::SetMeta{.name = {}, .meta = as_bytes(meta)});
 }
 
-int starling_send(starling_member* member, const char* name, const void* payload, size_t bytes) {
+int starling_send_event(starling_node* member, const char* name, const void* payload, size_t bytes) {
   if (name == nullptr || (payload == nullptr && bytes > 0)) return STARLING_EINVAL;
   const std::string_view text(name);
   constexpr LamportTime latest{UINT64_MAX};  // so that it fits at any time
@@ -422,30 +422,30 @@ int starling_send(starling_member* member, const char* name, const void* payload
                                   .payload = {static_cast<const std::byte*>(payload), bytes}});
 }
 
-int starling_ask_counters(starling_member* member) {
+int starling_request_counters(starling_node* member) {
   return send(member, counting, commands::Stats{});
 }
 
-int starling_on_stream(starling_member* member, uint64_t now_ns,
+int starling_on_stream(starling_node* member, uint64_t now_ns,
                        const starling_stream_event* event) {
   if (!member->streams) return STARLING_EINVAL;
   if (event == nullptr || event->change > STARLING_STREAM_FAILED) return STARLING_EINVAL;
   const bool accepted = event->change == STARLING_STREAM_ACCEPTED;
   if (accepted && !is_accepted(StreamId{event->stream})) return STARLING_EINVAL;
-  Lane& lane = member->engine.lane();
-  if (member->ops_taken < member->ops.size() || !lane.wants_streams()) return STARLING_EBUSY;
+  Shard& shard = member->engine.shard();
+  if (member->ops_taken < member->ops.size() || !shard.wants_streams()) return STARLING_EBUSY;
   const StreamEvent given{.kind = static_cast<StreamEvent::Kind>(event->change),
                           .stream = StreamId{event->stream},
                           .peer = endpoint_of(event->peer),
                           .bytes = {static_cast<const std::byte*>(event->bytes), event->length},
                           .error_number = event->error_number};
-  const bool taken = lane.on_stream(instant_of(now_ns, member->start_ns), given);
-  member->ops = lane.take_stream_ops();
+  const bool taken = shard.on_stream(instant_of(now_ns, member->start_ns), given);
+  member->ops = shard.take_stream_ops();
   member->ops_taken = 0;
   return taken ? STARLING_OK : STARLING_EBUSY;
 }
 
-int starling_next_stream_op(starling_member* member, starling_stream_op* op) {
+int starling_next_stream_op(starling_node* member, starling_stream_op* op) {
   if (op == nullptr) return STARLING_EINVAL;
   if (member->ops_taken == member->ops.size()) return 0;
   const StreamOp& next = member->ops[member->ops_taken++];
@@ -457,30 +457,30 @@ int starling_next_stream_op(starling_member* member, starling_stream_op* op) {
   return 1;
 }
 
-int starling_tag(const starling_event* event, const char* key, char* room, size_t room_bytes) {
+int starling_tag(const starling_event* event, const char* key, char* buffer, size_t buffer_bytes) {
   if (event == nullptr || key == nullptr || event->kind > STARLING_MEMBER_REAP) return -1;
   int length = -1;
   const Bytes meta{static_cast<const std::byte*>(event->payload), event->payload_bytes};
   for_each_tag(meta, [&](const Tag& tag) {
     if (tag.key != key) return;
     length = static_cast<int>(tag.value.size());
-    if (room_bytes == 0) return;
-    const std::size_t bytes = std::min(tag.value.size(), room_bytes - 1);
-    std::memcpy(room, tag.value.data(), bytes);
-    room[bytes] = 0;
+    if (buffer_bytes == 0) return;
+    const std::size_t bytes = std::min(tag.value.size(), buffer_bytes - 1);
+    std::memcpy(buffer, tag.value.data(), bytes);
+    buffer[bytes] = 0;
   });
   return length;
 }
 
-uint32_t starling_numbers_end(const starling_member* member) {
+uint32_t starling_member_index_limit(const starling_node* member) {
   return member->engine.numbers_end();
 }
 
-int starling_read(const starling_member* member, uint32_t number, starling_row* row) {
+int starling_get_member(const starling_node* member, uint32_t number, starling_member_info* row) {
   return row != nullptr && member->table.read(number, *row) ? 1 : 0;
 }
 
-size_t starling_changes(const starling_member* member, starling_cursor* cursor, starling_row* rows,
+size_t starling_get_member_changes(const starling_node* member, starling_cursor* cursor, starling_member_info* rows,
                         size_t rows_max) {
   if (cursor == nullptr || rows == nullptr) return 0;
   return member->table.changes(*cursor, {rows, rows_max});
@@ -507,7 +507,7 @@ int starling_address_parse(const char* text, starling_address* address) {
   return STARLING_OK;
 }
 
-const char* starling_error_text(int error) {
+const char* starling_strerror(int error) {
   switch (error) {
     case STARLING_OK:
       return "ok";

@@ -11,10 +11,10 @@
  *   starling_create(&options, memory, bytes, now, &member);
  *   loop: starling_poll(...), send what it has filled, starling_next_event(...) until it gives 0
  *
- * Functions that can fail return a negative number; starling_error_text() has a sentence for it.
+ * Functions that can fail return a negative number; starling_strerror() has a sentence for it.
  * Nothing here blocks, and after starling_create() nothing allocates. One thread at a time uses a
- * member; with several lanes each is polled by a thread of its own, and streams belong to the
- * thread of lane 0. Options and events begin with their size: a program that was compiled against
+ * member; with several shards each is polled by a thread of its own, and streams belong to the
+ * thread of shard 0. Options and events begin with their size: a program that was compiled against
  * an older header goes on working. Until version 1 this interface may still change.
  *
  * Licence: Apache-2.0.
@@ -35,7 +35,7 @@ extern "C" {
 #define STARLING_API
 #endif
 
-typedef struct starling_member starling_member;
+typedef struct starling_node starling_node;
 
 /* IPv4 as ::ffff:a.b.c.d. The port is in the machine's own byte order. */
 typedef struct {
@@ -46,7 +46,7 @@ typedef struct {
 
 enum {
   STARLING_OK = 0,
-  STARLING_EINVAL = -1,    /* an option or argument cannot be; see starling_problem() */
+  STARLING_EINVAL = -1,    /* an option or argument cannot be; see starling_options_validate() */
   STARLING_ENOMEM = -2,    /* less memory than starling_footprint() says, or not aligned */
   STARLING_EBUSY = -3,     /* too much is under way: poll, then try again */
   STARLING_ETOOLARGE = -4, /* a name, tags or a payload are too long */
@@ -64,7 +64,7 @@ typedef struct {
   const char* name;           /* of this member, unique in the cluster, at most 255 bytes */
   starling_address advertise; /* where others reach it */
   uint32_t members_max;       /* room for so many members; default 1024 */
-  uint32_t lanes;             /* shards, each polled by a thread of its own; default 1 */
+  uint32_t shards;             /* shards, each polled by a thread of its own; default 1 */
   uint64_t seed;              /* of its choices; different in each member */
   const uint8_t* entropy;     /* 32 random bytes, new for every start; needed with a key */
   const uint8_t* key;         /* of the cluster: 16, 24 or 32 bytes; NULL: not encrypted */
@@ -79,20 +79,20 @@ typedef struct {
   starling_address from;
   const void* bytes;
   size_t length;
-  uintptr_t cookie;
+  uintptr_t user_data;
 } starling_rx;
 typedef struct {
   starling_address to; /* filled by starling_poll() */
-  void* room;          /* yours: at least starling_packet_room() bytes */
+  void* buffer;          /* yours: at least starling_tx_buffer_size() bytes */
   size_t length;       /* filled by starling_poll() */
-  uintptr_t cookie;
+  uintptr_t user_data;
 } starling_tx;
 
 typedef struct {
-  size_t taken;    /* of the datagrams, from the first on; offer the rest again */
-  size_t filled;   /* of the rooms, from the first on: send them */
-  uint64_t due_ns; /* poll again no later than this; UINT64_MAX: when something arrives */
-} starling_turn;
+  size_t rx_consumed;    /* of the datagrams, from the first on; offer the rest again */
+  size_t tx_count;   /* of the rooms, from the first on: send them */
+  uint64_t deadline_ns; /* poll again no later than this; UINT64_MAX: when something arrives */
+} starling_poll_result;
 
 typedef enum {
   STARLING_MEMBER_JOIN = 1, /* also who has come back */
@@ -101,18 +101,18 @@ typedef enum {
   STARLING_MEMBER_UPDATE = 4, /* other tags, or another address */
   STARLING_MEMBER_REAP = 5,   /* forgotten: its number may soon be another member's */
   STARLING_USER_EVENT = 6, /* of at most 9216 bytes; no Serf sends longer ones, and none is told */
-  STARLING_JOINED = 7, /* starling_join() has reached somebody */
+  STARLING_JOIN_COMPLETE = 7, /* starling_join() has reached somebody */
   STARLING_JOIN_FAILED = 8,
-  STARLING_LEFT = 9,     /* starling_leave() is over: destroy it */
-  STARLING_COUNTERS = 10 /* the answer to starling_ask_counters() */
+  STARLING_LEAVE_COMPLETE = 9,     /* starling_leave() is over: destroy it */
+  STARLING_COUNTERS = 10 /* the answer to starling_request_counters() */
 } starling_event_kind;
 
 /* What is pointed to lives until the next call of starling_next_event(). */
 typedef struct {
   size_t size; /* of this struct: you set it */
   starling_event_kind kind;
-  /* Of a member: it keeps the number until it is reaped, below starling_numbers_end(). */
-  uint32_t number;
+  /* Of a member: it keeps the number until it is reaped, below starling_member_index_limit(). */
+  uint32_t member_index;
   const char* name; /* of a member or a user event; of a failed join what went wrong. Ends with 0 */
   starling_address address;
   const void* payload; /* of a user event; of a member its tags, see starling_tag() */
@@ -129,20 +129,20 @@ STARLING_API size_t starling_footprint(const starling_options* options);
 /* `memory`, at a multiple of 64, must outlive the member. `now_ns` is your clock, which never goes
    back; where it begins does not matter. */
 STARLING_API int starling_create(const starling_options* options, void* memory, size_t bytes,
-                                 uint64_t now_ns, starling_member** member);
+                                 uint64_t now_ns, starling_node** member);
 /* The memory is yours again; zero it before another member gets it. */
-STARLING_API void starling_destroy(starling_member* member);
+STARLING_API void starling_destroy(starling_node* member);
 
 /* ---- turns -------------------------------------------------------------------------------- */
 
 /* What a starling_tx must have room for. */
-STARLING_API size_t starling_packet_room(const starling_member* member);
-/* One turn of a lane: takes datagrams, does what is due, fills rooms. Offer 64 of each, 8 rooms at
+STARLING_API size_t starling_tx_buffer_size(const starling_node* member);
+/* One turn of a shard: takes datagrams, does what is due, fills rooms. Offer 64 of each, 8 rooms at
    the least. What finds no room waits for the next turn. STARLING_EBUSY: nothing was done, because
    starling_next_stream_op() has more to say. */
-STARLING_API int starling_poll(starling_member* member, uint32_t lane, uint64_t now_ns,
+STARLING_API int starling_poll(starling_node* member, uint32_t shard, uint64_t now_ns,
                                const starling_rx* rx, size_t rx_count, starling_tx* tx,
-                               size_t tx_count, starling_turn* turn);
+                               size_t tx_count, starling_poll_result* turn);
 /* The same within a time, by a clock of yours in any unit: cycles, say. It is read after each step
    (a datagram, a timer, something that you asked for). From `until` on no further step begins, but
    for the first of each kind, so that nothing starves. What is left is due at once. */
@@ -152,37 +152,37 @@ typedef struct {
   void* context;
   uint64_t until;
 } starling_budget;
-STARLING_API int starling_poll_within(starling_member* member, uint32_t lane, uint64_t now_ns,
+STARLING_API int starling_poll_budget(starling_node* member, uint32_t shard, uint64_t now_ns,
                                       const starling_rx* rx, size_t rx_count, starling_tx* tx,
                                       size_t tx_count, const starling_budget* budget,
-                                      starling_turn* turn);
+                                      starling_poll_result* turn);
 /* 1: there was one, 0: there is none now. Events of members are never lost; others may be when
    nobody reads. */
-STARLING_API int starling_next_event(starling_member* member, starling_event* event);
+STARLING_API int starling_next_event(starling_node* member, starling_event* event);
 
 /* ---- the cluster -------------------------------------------------------------------------- */
 
-/* What these ask for begins with the next turn of lane 0: poll without waiting for `due_ns`. */
+/* What these ask for begins with the next turn of shard 0: poll without waiting for `deadline_ns`. */
 
-/* Through any member; without streams through any starling. STARLING_JOINED or STARLING_JOIN_FAILED
+/* Through any member; without streams through any starling. STARLING_JOIN_COMPLETE or STARLING_JOIN_FAILED
    says how it went. User events from before the first join are not told. */
-STARLING_API int starling_join(starling_member* member, const starling_address* through);
-/* Tells the others; go on polling until STARLING_LEFT. */
-STARLING_API int starling_leave(starling_member* member);
+STARLING_API int starling_join(starling_node* member, const starling_address* seed_address);
+/* Tells the others; go on polling until STARLING_LEAVE_COMPLETE. */
+STARLING_API int starling_leave(starling_node* member);
 /* `count` pairs of key and value, 2 * count texts. They replace all earlier ones but "detect". */
-STARLING_API int starling_set_tags(starling_member* member, const char* const* texts, size_t count);
+STARLING_API int starling_set_tags(starling_node* member, const char* const* texts, size_t count);
 /* To all members, with at most 430 bytes of name and payload together. */
-STARLING_API int starling_send(starling_member* member, const char* name, const void* payload,
+STARLING_API int starling_send_event(starling_node* member, const char* name, const void* payload,
                                size_t bytes);
 
 typedef struct {
   const char* name; /* as `starling info` shows it; lives for ever */
   uint64_t value;
 } starling_counter;
-/* What all lanes have counted comes as STARLING_COUNTERS, whose payload is an array of
-   starling_counter. Look at "members_refused" (the table is full), "packets_unopened" (another key)
+/* What all shards have counted comes as STARLING_COUNTERS, whose payload is an array of
+   starling_counter. Look at "members_refused" (the table is full), "packets_decrypt_failed" (another key)
    and "user_events_lost". */
-STARLING_API int starling_ask_counters(starling_member* member);
+STARLING_API int starling_request_counters(starling_node* member);
 
 /* ---- streams, unless STARLING_NO_STREAMS -------------------------------------------------- */
 
@@ -221,24 +221,24 @@ typedef struct {
 } starling_stream_op;
 
 /* STARLING_EBUSY: carry out what starling_next_stream_op() says, poll, and hand it over again. */
-STARLING_API int starling_on_stream(starling_member* member, uint64_t now_ns,
+STARLING_API int starling_on_stream(starling_node* member, uint64_t now_ns,
                                     const starling_stream_event* event);
 /* 1: there was something to do, 0: nothing. To be asked after each turn and each stream event. */
-STARLING_API int starling_next_stream_op(starling_member* member, starling_stream_op* op);
+STARLING_API int starling_next_stream_op(starling_node* member, starling_stream_op* op);
 
 /* ---- what is known ------------------------------------------------------------------------ */
 
 typedef enum {
-  STARLING_NOBODY = 0, /* nobody has this number, or he was forgotten */
-  STARLING_ALIVE = 1,
-  STARLING_HAS_LEFT = 2,
-  STARLING_FAILED = 3
+  STARLING_STATE_NONE = 0, /* nobody has this number, or he was forgotten */
+  STARLING_STATE_ALIVE = 1,
+  STARLING_STATE_LEFT = 2,
+  STARLING_STATE_FAILED = 3
 } starling_state;
 typedef struct {
-  uint32_t number;
+  uint32_t member_index;
   starling_state state;
   starling_address address;
-} starling_row;
+} starling_member_info;
 /* Where a reader of changes is. All zero: at the beginning. */
 typedef struct {
   uint64_t change;
@@ -247,26 +247,26 @@ typedef struct {
 
 /* These two may be called by any thread at any time, without locks. They know what
    starling_next_event() has told. 1: the member with this number, 0: nobody has it. */
-STARLING_API int starling_read(const starling_member* member, uint32_t number, starling_row* row);
+STARLING_API int starling_get_member(const starling_node* member, uint32_t member_index, starling_member_info* row);
 /* Rows that have changed since the last call with this cursor, as they are now: at most `rows_max`,
-   to be called until it gives 0. Who has not asked for long gets all rows, STARLING_NOBODY for
+   to be called until it gives 0. Who has not asked for long gets all rows, STARLING_STATE_NONE for
    those that are free again. */
-STARLING_API size_t starling_changes(const starling_member* member, starling_cursor* cursor,
-                                     starling_row* rows, size_t rows_max);
+STARLING_API size_t starling_get_member_changes(const starling_node* member, starling_cursor* cursor,
+                                     starling_member_info* rows, size_t rows_max);
 
 /* The value of a tag of a member event into `room`, ending with 0. Its length, whether it fits or
    not; -1: there is no such tag. */
-STARLING_API int starling_tag(const starling_event* event, const char* key, char* room,
-                              size_t room_bytes);
+STARLING_API int starling_tag(const starling_event* event, const char* key, char* buffer,
+                              size_t buffer_size);
 /* One past the highest number that a member can have. Any thread may ask. */
-STARLING_API uint32_t starling_numbers_end(const starling_member* member);
+STARLING_API uint32_t starling_member_index_limit(const starling_node* member);
 /* An address from text, "10.0.0.7:7946" or "[::1]:7946". */
 STARLING_API int starling_address_parse(const char* text, starling_address* address);
 
-STARLING_API const char* starling_error_text(int error);
+STARLING_API const char* starling_strerror(int error);
 /* What is wrong with the options, for people, into `room`. Its length; 0: nothing. */
-STARLING_API size_t starling_problem(const starling_options* options, char* room,
-                                     size_t room_bytes);
+STARLING_API size_t starling_options_validate(const starling_options* options, char* buffer,
+                                     size_t buffer_size);
 STARLING_API const char* starling_version(void);
 
 #ifdef __cplusplus

@@ -53,7 +53,7 @@ static struct sockaddr_in6 to_socket(const starling_address *address) {
 static struct {
   int alive;
   char name[64], port[8], ip[INET6_ADDRSTRLEN];
-} back_ends[MEMBERS]; /* starling_numbers_end(), with one lane */
+} back_ends[MEMBERS]; /* starling_member_index_limit(), with one shard */
 
 static void print_back_ends(void) {
   const char *between = " ";
@@ -72,19 +72,19 @@ static void apply(const starling_event *event) {
     fprintf(stderr, "appliance: join: %s\n", event->name);
     stopped = status = 1;
   }
-  if (event->kind == STARLING_JOINED) print_back_ends();
+  if (event->kind == STARLING_JOIN_COMPLETE) print_back_ends();
   if (event->kind > STARLING_MEMBER_REAP) return;
   char port[sizeof back_ends->port];
   const int there = event->kind == STARLING_MEMBER_JOIN || event->kind == STARLING_MEMBER_UPDATE;
   const int serves = there && starling_tag(event, "backend", port, sizeof port) > 0;
-  if (!serves && !back_ends[event->number].alive) return;
-  back_ends[event->number].alive = serves;
+  if (!serves && !back_ends[event->member_index].alive) return;
+  back_ends[event->member_index].alive = serves;
   if (serves) {
-    snprintf(back_ends[event->number].name, sizeof back_ends->name, "%s", event->name);
-    snprintf(back_ends[event->number].port, sizeof port, "%s", port);
+    snprintf(back_ends[event->member_index].name, sizeof back_ends->name, "%s", event->name);
+    snprintf(back_ends[event->member_index].port, sizeof port, "%s", port);
     const int v4 = event->address.ip[10] == 0xff && event->address.ip[0] == 0;
     inet_ntop(v4 ? AF_INET : AF_INET6, event->address.ip + (v4 ? 12 : 0),
-              back_ends[event->number].ip, INET6_ADDRSTRLEN);
+              back_ends[event->member_index].ip, INET6_ADDRSTRLEN);
   }
   print_back_ends();
 }
@@ -105,7 +105,7 @@ int main(int count, char **words) {
   options.detect_ms = 1000;
   if (getrandom(&options.seed, sizeof options.seed, 0) < 0) fail("getrandom", strerror(errno));
   char problem[200];
-  if (starling_problem(&options, problem, sizeof problem) > 0) fail("options", problem);
+  if (starling_options_validate(&options, problem, sizeof problem) > 0) fail("options", problem);
 
   const int udp = socket(AF_INET6, SOCK_DGRAM | SOCK_NONBLOCK, 0);
   const struct sockaddr_in6 here = to_socket(&options.advertise);
@@ -117,19 +117,19 @@ int main(int count, char **words) {
 
   const size_t bytes = starling_footprint(&options);
   void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  starling_member *self;
+  starling_node *self;
   const int error = starling_create(&options, memory, bytes, now_ns(), &self);
-  if (error != STARLING_OK) fail("starling_create", starling_error_text(error));
+  if (error != STARLING_OK) fail("starling_create", starling_strerror(error));
   if (count > 3) starling_join(self, &peer);
 
   static char in[BURST][65536], out[BURST][ROOM];
   starling_rx rx[BURST];
   starling_tx tx[BURST];
-  for (size_t i = 0; i < BURST; ++i) tx[i].room = out[i];
-  starling_turn turn = {0};
+  for (size_t i = 0; i < BURST; ++i) tx[i].buffer = out[i];
+  starling_poll_result turn = {0};
   for (int leaving = 0, left = 0; !left;) {
     const uint64_t now = now_ns();
-    const int wait = turn.due_ns <= now ? 0 : (int)((turn.due_ns - now) / 1000000u % 1000u) + 1;
+    const int wait = turn.deadline_ns <= now ? 0 : (int)((turn.deadline_ns - now) / 1000000u % 1000u) + 1;
     poll(&(struct pollfd){.fd = udp, .events = POLLIN}, 1, wait);
     if (stopped && !leaving) leaving = starling_leave(self) == STARLING_OK;
     size_t received = 0;
@@ -142,17 +142,17 @@ int main(int count, char **words) {
       rx[received].from.port = ntohs(from.sin6_port);
       memcpy(rx[received].from.ip, &from.sin6_addr, 16);
     }
-    for (size_t taken = 0; ; taken += turn.taken) { /* what a turn leaves goes into the next */
+    for (size_t taken = 0; ; taken += turn.rx_consumed) { /* what a turn leaves goes into the next */
       starling_poll(self, 0, now_ns(), rx + taken, received - taken, tx, BURST, &turn);
-      for (size_t i = 0; i < turn.filled; ++i) {
+      for (size_t i = 0; i < turn.tx_count; ++i) {
         const struct sockaddr_in6 to = to_socket(&tx[i].to);
-        sendto(udp, tx[i].room, tx[i].length, 0, (const struct sockaddr *)&to, sizeof to);
+        sendto(udp, tx[i].buffer, tx[i].length, 0, (const struct sockaddr *)&to, sizeof to);
       }
-      if (taken + turn.taken >= received) break;
+      if (taken + turn.rx_consumed >= received) break;
     }
     starling_event event = {.size = sizeof event};
     while (starling_next_event(self, &event) == 1) {
-      if (event.kind == STARLING_LEFT) left = 1;
+      if (event.kind == STARLING_LEAVE_COMPLETE) left = 1;
       apply(&event);
     }
   }

@@ -82,14 +82,14 @@ class Balancer {
     CHECK(neighbours.has_value());
     neighbours_.emplace(std::move(*neighbours));
     received_.reserve(2 * burst_max);
-    blanks_.reserve(Lane::blanks_wanted);
+    tx_buffers_.reserve(Shard::tx_buffers_preferred);
   }
 
   const io::MacAddress& mac() const { return mac_; }
   bool left() const { return left_; }
   void leave() {
     if (std::exchange(leaving_, true)) return;
-    command({.token = leave_token, .what = commands::Leave{}});
+    command({.request_id = leave_token, .what = commands::Leave{}});
   }
 
   // The loop's body. False: nothing had come.
@@ -98,8 +98,8 @@ class Balancer {
     const bool came = receive(now);
     if (now >= join_at_ && mac_of(now, settings_.seed)) {
       join_at_ = never;
-      command(
-          {.token = join_token, .what = commands::Join{.at = settings_.seed, .announce = true}});
+      command({.request_id = join_token,
+               .what = commands::Join{.at = settings_.seed, .announce = true}});
     }
     if (!received_.empty() || now >= poll_at_) {
       const std::uint64_t before = rte_rdtsc();
@@ -134,7 +134,7 @@ class Balancer {
   static constexpr Duration between_looks = std::chrono::milliseconds(10);
 
   bool receive(Instant now) {
-    if (received_.size() > burst_max) return true;  // the lane has more than enough
+    if (received_.size() > burst_max) return true;  // the shard has more than enough
     std::array<rte_mbuf*, burst_max> mbufs, onward;
     const std::uint16_t got = rte_eth_rx_burst(device_, 0, mbufs.data(), burst_max);
     std::size_t redirected = 0;
@@ -180,31 +180,32 @@ class Balancer {
   // ARP, for both of our addresses.
   void answer(Instant now, Bytes frame) {
     refresh_at_ = std::min(refresh_at_, now + between_looks);  // a back end may have told its MAC
-    std::array<std::byte, io::discovery_bytes_max> room;
-    std::size_t bytes = neighbours_->on_discovery(now, frame, room);
+    std::array<std::byte, io::discovery_bytes_max> buffer;
+    std::size_t bytes = neighbours_->on_discovery(now, frame, buffer);
     const io::Neighbour service{settings_.service.address, mac_};
     const auto asked = io::read_discovery(frame, service);
     if (asked && asked->asks_for_us && asked->sender) {
-      bytes = io::write_answer(room, service, *asked->sender);
+      bytes = io::write_answer(buffer, service, *asked->sender);
     }
-    if (bytes > 0) send(Bytes(room).first(bytes));
+    if (bytes > 0) send(Bytes(buffer).first(bytes));
   }
 
-  // The lane's turn: what came for the member, and blanks to fill.
+  // The shard's turn: what came for the member, and blanks to fill.
   void poll(Instant now) {
-    const std::size_t blanks = blanks_.size();
-    blanks_.resize(Lane::blanks_wanted);
-    blanks_.resize(blanks + io::lend_mbufs(pool_, std::span(blanks_).subspan(blanks)));
+    const std::size_t tx_buffers = tx_buffers_.size();
+    tx_buffers_.resize(Shard::tx_buffers_preferred);
+    tx_buffers_.resize(tx_buffers +
+                       io::lend_mbufs(pool_, std::span(tx_buffers_).subspan(tx_buffers)));
     const Budget budget{.clock = [](void*) -> std::uint64_t { return rte_rdtsc(); },
                         .until = rte_rdtsc() + rte_get_tsc_hz() * poll_us_max / 1'000'000};
-    const PollResult turn = engine_.lane().poll(now, received_, blanks_, budget);
+    const PollResult turn = engine_.shard().poll(now, received_, tx_buffers_, budget);
     poll_at_ = turn.next_due;
-    for (const TxPacket& packet : std::span(blanks_).first(turn.filled)) send(now, packet);
-    blanks_.erase(blanks_.begin(), blanks_.begin() + turn.filled);
-    for (const RxPacket& packet : std::span(received_).first(turn.taken)) {
-      rte_pktmbuf_free(io::mbuf_of(packet.cookie));
+    for (const TxPacket& packet : std::span(tx_buffers_).first(turn.tx_count)) send(now, packet);
+    tx_buffers_.erase(tx_buffers_.begin(), tx_buffers_.begin() + turn.tx_count);
+    for (const RxPacket& packet : std::span(received_).first(turn.rx_consumed)) {
+      rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
-    received_.erase(received_.begin(), received_.begin() + turn.taken);
+    received_.erase(received_.begin(), received_.begin() + turn.rx_consumed);
     const auto on_event = [&](const Event& event) { hear(now, event); };
     if (engine_.events().drain(events_max, on_event) == events_max) poll_at_ = now;
   }
@@ -213,9 +214,10 @@ class Balancer {
       back_ends_.put(member->number, served_by(*member));
       refresh_at_ = now;
     } else if (const auto* const done = event.as<events::Done>()) {
-      left_ |= done->token == leave_token;
-      const bool in_vain = done->token == join_token && done->result != CommandResult::ok;
-      if (in_vain) join_at_ = now + std::chrono::seconds(1);
+      left_ |= done->request_id == leave_token;
+      const bool failed_attempts =
+          done->request_id == join_token && done->result != CommandResult::ok;
+      if (failed_attempts) join_at_ = now + std::chrono::seconds(1);
     }
   }
   void command(const Command& command) {
@@ -233,7 +235,7 @@ class Balancer {
   void send(Instant now, const TxPacket& gossip) {
     const Endpoint to{unmapped(gossip.to.address), gossip.to.port};
     const auto mac = mac_of(now, to);
-    if (!mac) return rte_pktmbuf_free(io::mbuf_of(gossip.cookie));  // gossip bears losses
+    if (!mac) return rte_pktmbuf_free(io::mbuf_of(gossip.user_data));  // gossip bears losses
     rte_mbuf* mbuf = io::finish_datagram(gossip, {.source_mac = mac_,
                                                   .destination_mac = *mac,
                                                   .source = settings_.own.address,
@@ -264,8 +266,8 @@ class Balancer {
   io::MacAddress mac_;
   io::LocalAddress member_, service_;
   std::optional<io::Neighbours> neighbours_;
-  std::vector<RxPacket> received_;  // for the lane
-  std::vector<TxPacket> blanks_;
+  std::vector<RxPacket> received_;  // for the shard
+  std::vector<TxPacket> tx_buffers_;
   Instant poll_at_{}, join_at_{}, refresh_at_ = never;
   bool leaving_ = false, left_ = false;
   std::uint64_t forwarded_ = 0, dropped_ = 0, cycles_ = 0, poll_cycles_ = 0;

@@ -23,7 +23,7 @@
 #include <cstdlib>
 #include <vector>
 
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 #include "core/engine/engine.h"
 #include "io/dpdk/mbuf_burst.h"
 #include "wire/messages.h"
@@ -53,7 +53,7 @@ class Wire {
     std::array<TxPacket, burst_max> pings;
     const std::size_t lent = io::lend_mbufs(pool_, pings);
     for (TxPacket& ping : std::span(pings).first(lent)) {
-      Writer out(ping.room);
+      Writer out(ping.buffer);
       encode(Ping{.sequence = SequenceNumber{static_cast<std::uint32_t>(++pings_)},
                   .node = "embedded",
                   .source = {.address = peer.address.bytes(), .port = peer.port, .node = "pinger"}},
@@ -112,16 +112,16 @@ class Application {
   // The loop's body; an application does its own work beside this.
   void turn() {
     receive();
-    lent_ += io::lend_mbufs(pool_, std::span(blanks_).subspan(lent_));
-    const PollResult turn = engine_.lane().poll(now(), std::span(received_).first(held_),
-                                                std::span(blanks_).first(lent_));
-    send(turn.filled);
-    for (const RxPacket& packet : std::span(received_).first(turn.taken)) {
-      rte_pktmbuf_free(io::mbuf_of(packet.cookie));
+    lent_ += io::lend_mbufs(pool_, std::span(tx_buffers_).subspan(lent_));
+    const PollResult turn = engine_.shard().poll(now(), std::span(received_).first(held_),
+                                                 std::span(tx_buffers_).first(lent_));
+    send(turn.tx_count);
+    for (const RxPacket& packet : std::span(received_).first(turn.rx_consumed)) {
+      rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
     std::shift_left(received_.begin(), received_.begin() + static_cast<std::ptrdiff_t>(held_),
-                    static_cast<std::ptrdiff_t>(turn.taken));
-    held_ -= turn.taken;
+                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
+    held_ -= turn.rx_consumed;
     answer_streams();
     engine_.events().drain(100, [](const Event&) {});
   }
@@ -141,13 +141,13 @@ class Application {
     }
   }
   void send(std::size_t filled) {
-    std::array<rte_mbuf*, 2 * Lane::blanks_wanted> mbufs;
+    std::array<rte_mbuf*, 2 * Shard::tx_buffers_preferred> mbufs;
     std::uint16_t count = 0;
-    for (const TxPacket& packet : std::span(blanks_).first(filled)) {
+    for (const TxPacket& packet : std::span(tx_buffers_).first(filled)) {
       // Anybody can ask for an answer at an IPv6 address, and this device has none.
       const IpAddress to = unmapped(packet.to.address);
       if (to.bytes().size() != own.address.bytes().size()) {
-        rte_pktmbuf_free(io::mbuf_of(packet.cookie));
+        rte_pktmbuf_free(io::mbuf_of(packet.user_data));
         continue;
       }
       mbufs[count++] = io::finish_datagram(packet, {.source_mac = mac_,
@@ -159,13 +159,13 @@ class Application {
     const std::uint16_t sent = rte_eth_tx_burst(device_, 0, mbufs.data(), count);
     if (sent < count)
       rte_pktmbuf_free_bulk(mbufs.data() + sent, static_cast<unsigned>(count - sent));
-    std::shift_left(blanks_.begin(), blanks_.begin() + static_cast<std::ptrdiff_t>(lent_),
+    std::shift_left(tx_buffers_.begin(), tx_buffers_.begin() + static_cast<std::ptrdiff_t>(lent_),
                     static_cast<std::ptrdiff_t>(filled));
     lent_ -= filled;
   }
   // An application with a TCP stack carries these out; this one has none and says so.
   void answer_streams() {
-    for (const StreamOp& op : engine_.lane().take_stream_ops()) {
+    for (const StreamOp& op : engine_.shard().take_stream_ops()) {
       if (op.kind != StreamOp::Kind::connect) continue;
       refused_.push_back({.kind = StreamEvent::Kind::failed,
                           .stream = op.stream,
@@ -173,7 +173,7 @@ class Application {
                           .bytes = {},
                           .error_number = ENETUNREACH});
     }
-    for (const StreamEvent& event : refused_) engine_.lane().on_stream(now(), event);
+    for (const StreamEvent& event : refused_) engine_.shard().on_stream(now(), event);
     refused_.clear();
   }
 
@@ -184,7 +184,7 @@ class Application {
   io::LocalAddress local_;
   std::array<RxPacket, 2 * burst_max> received_;
   std::size_t held_ = 0;
-  std::array<TxPacket, 2 * Lane::blanks_wanted> blanks_;
+  std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_buffers_;
   std::size_t lent_ = 0;
   std::vector<StreamEvent> refused_;
 };

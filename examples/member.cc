@@ -3,7 +3,7 @@
 //
 //   member NAME ADDRESS SEED        member lamp 127.0.0.13 127.0.0.11
 //
-// The ports are starling's own sockets, and run_lane() is the loop. A program with packets and a
+// The ports are starling's own sockets, and run_shard() is the loop. A program with packets and a
 // loop of its own does as dpdk_loop.cc.
 #include <sys/random.h>
 
@@ -14,7 +14,7 @@
 #include "core/engine/engine.h"
 #include "io/mapped_memory.h"
 #include "io/open.h"
-#include "io/thread/run_lane.h"
+#include "io/thread/run_shard.h"
 
 namespace {
 
@@ -50,8 +50,8 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
   options.meta = "\xff\x80";  // no tags
   if (getentropy(options.entropy.data(), options.entropy.size()) != 0) fail("no entropy");
 
-  auto ports = io::open_ports({.bind = own, .packet_room_bytes = options.packet_room_bytes()});
-  if (!ports) fail(ports.error());
+  auto transport = io::open_transport({.bind = own, .tx_buffer_bytes = options.tx_buffer_bytes()});
+  if (!transport) fail(transport.error());
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
   if (!memory) fail(memory.error());
   auto engine = Engine::create(options, memory->bytes(), io::MonotonicClock::now());
@@ -64,12 +64,12 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
     print(event);
     const auto* const user = event.as<events::User>();
     if (user != nullptr && user->name == "stop") {
-      engine->commands().send({.token = leaving, .what = commands::Leave{}});
+      engine->commands().send({.request_id = leaving, .what = commands::Leave{}});
     }
     const auto* const done = event.as<events::Done>();
     if (done == nullptr) return;
-    if (done->token == leaving) stop = true;
-    if (done->token == joining && done->result != CommandResult::ok) {
+    if (done->request_id == leaving) stop = true;
+    if (done->request_id == joining && done->result != CommandResult::ok) {
       join_at = io::MonotonicClock::now() + std::chrono::seconds(1);  // nobody was there, or busy
     }
   };
@@ -77,13 +77,13 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
     if (io::MonotonicClock::now() >= join_at) {
       join_at = Instant::max();
       engine->commands().send(
-          {.token = joining, .what = commands::Join{.at = seed, .announce = true}});
+          {.request_id = joining, .what = commands::Join{.at = seed, .announce = true}});
     }
     while (engine->events().drain(64, on_event) != 0) {
     }
   };
-  io::run_lane(engine->lane(), *ports->ports, stop, on_news,
-               {.owner_interval = std::chrono::seconds(1)});
+  io::run_shard(engine->shard(), *transport->transport, stop, on_news,
+                {.application_interval = std::chrono::seconds(1)});
 }
 
 }  // namespace

@@ -24,8 +24,8 @@
 namespace starling::example {
 
 inline std::string tags_of(std::initializer_list<Tag> tags) {
-  std::array<std::byte, meta_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, meta_bytes_max> buffer;
+  Writer out(buffer);
   encode_meta(std::span(tags.begin(), tags.size()), out);
   return std::string(as_text(out.written()));
 }
@@ -137,8 +137,8 @@ class RingLan {
     if (!asked || !asked->asks_for_us || !asked->sender) return;
     rte_mbuf* const mbuf = rte_pktmbuf_alloc(pool_);
     CHECK(mbuf != nullptr);
-    const MutableBytes room{rte_pktmbuf_mtod(mbuf, std::byte*), io::discovery_bytes_max};
-    const std::size_t bytes = io::write_answer(room, own, *asked->sender);
+    const MutableBytes buffer{rte_pktmbuf_mtod(mbuf, std::byte*), io::discovery_bytes_max};
+    const std::size_t bytes = io::write_answer(buffer, own, *asked->sender);
     rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes));
     CHECK(rte_ring_enqueue(to_device_, mbuf) == 0);
   }
@@ -171,10 +171,10 @@ class RingLan {
   }
 
   void run_members(Instant now, const io::MacAddress& balancer) {
-    lent_ += io::lend_mbufs(pool_, std::span(blanks_).subspan(lent_));
-    const PollResult turn = engine_->lane().poll(now, std::span(received_).first(held_),
-                                                 std::span(blanks_).first(lent_));
-    for (const TxPacket& packet : std::span(blanks_).first(turn.filled)) {
+    lent_ += io::lend_mbufs(pool_, std::span(tx_buffers_).subspan(lent_));
+    const PollResult turn = engine_->shard().poll(now, std::span(received_).first(held_),
+                                                  std::span(tx_buffers_).first(lent_));
+    for (const TxPacket& packet : std::span(tx_buffers_).first(turn.tx_count)) {
       rte_mbuf* const mbuf = io::finish_datagram(packet, {.source_mac = mac_,
                                                           .destination_mac = balancer,
                                                           .source = members_.address,
@@ -183,15 +183,15 @@ class RingLan {
                                                           .destination_port = packet.to.port});
       if (rte_ring_enqueue(to_device_, mbuf) != 0) rte_pktmbuf_free(mbuf);
     }
-    std::shift_left(blanks_.begin(), blanks_.begin() + static_cast<std::ptrdiff_t>(lent_),
-                    static_cast<std::ptrdiff_t>(turn.filled));
-    lent_ -= turn.filled;
-    for (const RxPacket& packet : std::span(received_).first(turn.taken)) {
-      rte_pktmbuf_free(io::mbuf_of(packet.cookie));
+    std::shift_left(tx_buffers_.begin(), tx_buffers_.begin() + static_cast<std::ptrdiff_t>(lent_),
+                    static_cast<std::ptrdiff_t>(turn.tx_count));
+    lent_ -= turn.tx_count;
+    for (const RxPacket& packet : std::span(received_).first(turn.rx_consumed)) {
+      rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
     std::shift_left(received_.begin(), received_.begin() + static_cast<std::ptrdiff_t>(held_),
-                    static_cast<std::ptrdiff_t>(turn.taken));
-    held_ -= turn.taken;
+                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
+    held_ -= turn.rx_consumed;
     engine_->events().drain(100, [](const Event&) {});
   }
 
@@ -225,7 +225,7 @@ class RingLan {
   std::optional<Engine> engine_;
   std::array<RxPacket, 2 * burst> received_;
   std::size_t held_ = 0;
-  std::array<TxPacket, Lane::blanks_wanted> blanks_;
+  std::array<TxPacket, Shard::tx_buffers_preferred> tx_buffers_;
   std::size_t lent_ = 0;
   std::array<std::uint8_t, flows> served_by_{};  // once all three are there
   unsigned seen_ = 0;                            // back ends that got something, a bit each

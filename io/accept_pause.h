@@ -1,7 +1,7 @@
 // AcceptPause: how long peers wait in the kernel's backlog when the system has no descriptor or
 // memory for them. memberlist's back-off: 5 ms, then twice as long each time, up to a second.
 //
-// Owned by a port's streams, used by its lane's thread.
+// Owned by a port's streams, used by its shard's thread.
 #pragma once
 
 #include <algorithm>

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 
 namespace starling::io {
 
@@ -25,7 +25,7 @@ struct SocketAddress {
 // The number of a network interface, for link-local IPv6 addresses; 0 is none.
 enum class Zone : std::uint32_t { none = 0 };
 
-using starling::unmapped;  // core/base/place.h
+using starling::unmapped;  // core/base/endpoint.h
 // fe80::/10: cannot be reached without a zone.
 bool is_link_local(const IpAddress& address);
 

@@ -40,7 +40,7 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
   // As Go does: a listener may be restarted while old connections are still dying. Not for UDP,
   // where it would let two processes share the port.
   if (tcp) set_option(file, SOL_SOCKET, SO_REUSEADDR, 1);
-  // Lanes share their node's port. The listener, which is not shared, keeps other nodes away.
+  // Shards share their node's port. The listener, which is not shared, keeps other nodes away.
   if (shared) set_option(file, SOL_SOCKET, SO_REUSEPORT, 1);
   // "::" serves both families whatever the system's default is.
   if (family == AF_INET6) set_option(file, IPPROTO_IPV6, IPV6_V6ONLY, 0);
@@ -68,12 +68,12 @@ void enlarge_receive_buffer(const File& file, std::size_t bytes_wanted) {
   }
 }
 
-std::expected<BoundSockets, BindError> attempt(const PortOptions& options) {
+std::expected<BoundSockets, BindError> attempt(const TransportOptions& options) {
   BoundSockets sockets;
   sockets.family = family_of(options.bind.address);
   sockets.bound = options.bind;
 
-  if (options.lane > 0) {
+  if (options.shard > 0) {
     auto datagrams = bound_socket(options.bind, sockets.family, options.zone, SOCK_DGRAM, true);
     if (!datagrams) return std::unexpected(datagrams.error());
     sockets.datagrams = std::move(*datagrams);
@@ -96,7 +96,7 @@ std::expected<BoundSockets, BindError> attempt(const PortOptions& options) {
   }
 
   auto datagrams =
-      bound_socket(sockets.bound, sockets.family, options.zone, SOCK_DGRAM, options.lanes > 1);
+      bound_socket(sockets.bound, sockets.family, options.zone, SOCK_DGRAM, options.shards > 1);
   if (!datagrams) return std::unexpected(datagrams.error());
   sockets.datagrams = std::move(*datagrams);
   enlarge_receive_buffer(sockets.datagrams, options.socket_buffer_bytes);
@@ -105,7 +105,7 @@ std::expected<BoundSockets, BindError> attempt(const PortOptions& options) {
 
 }  // namespace
 
-std::expected<BoundSockets, std::string> bind_sockets(const PortOptions& options) {
+std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& options) {
   const bool chosen_by_system = options.bind.port == 0;
   const Instant give_up = MonotonicClock::now() + options.bind_patience;
   for (int tried = 1;; ++tried) {

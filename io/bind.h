@@ -5,13 +5,13 @@
 #include <string>
 
 #include "io/file.h"
-#include "io/port_options.h"
+#include "io/transport_options.h"
 
 namespace starling::io {
 
 struct BoundSockets {
   File datagrams;  // UDP, non-blocking
-  File listener;   // TCP, non-blocking, listening; not open for a lane that takes no streams
+  File listener;   // TCP, non-blocking, listening; not open for a shard that takes no streams
   Endpoint bound;
   int family = 0;  // AF_INET or AF_INET6
 };
@@ -20,6 +20,6 @@ struct BoundSockets {
 // (10 times, as memberlist does). An address of the caller's choice that is taken is tried for
 // options.bind_patience. The error names the address and the system's words: "bind udp
 // 127.0.0.1:7946: address already in use".
-std::expected<BoundSockets, std::string> bind_sockets(const PortOptions& options);
+std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& options);
 
 }  // namespace starling::io

@@ -4,7 +4,7 @@
 // idea: UDP_SEGMENT. Packets that follow each other to the same peer and have the same size, the
 // last of them maybe less, are handed over as one, and arrive as they would have one by one. What
 // the kernel or the path refuses (a size above the route's MTU, a device without checksums) is not
-// tried again. Owned by a port, used by its lane's thread.
+// tried again. Owned by a port, used by its shard's thread.
 #pragma once
 
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 // SlotPool: a fixed number of equal buffers and the list of those that are free.
 //
-// Owned by a port, used by its lane's thread. Nothing is allocated after creation.
+// Owned by a port, used by its shard's thread. Nothing is allocated after creation.
 #pragma once
 
 #include <expected>

@@ -1,7 +1,7 @@
 // StreamIds: which slot of a port's stream table a StreamId names.
 //
 // Accepted streams get ids that hold the slot and a generation, so that an operation that comes
-// late for a stream already gone finds nothing. Dialled ids are the lane's own choice and are
+// late for a stream already gone finds nothing. Dialled ids are the shard's own choice and are
 // looked up by scanning a flat array: the table is small and operations are rare. Owned by a port,
 // one thread, no allocation after construction.
 #pragma once

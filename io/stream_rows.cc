@@ -13,10 +13,10 @@ namespace {
 // Every row is one of: dialled, accepted, detached, gone; streams_max of each. Or it is to last.
 constexpr std::size_t kinds_of_rows = 4;
 // Between two rounds of next_task() a row gets each of read, end_output and let_go at most once,
-// and one operation of the lane adds no more than the few that it is about.
+// and one operation of the shard adds no more than the few that it is about.
 constexpr std::size_t tasks_per_row = 3;
 
-bool known_to_lane(StreamRows::Phase phase) {
+bool known_to_shard(StreamRows::Phase phase) {
   using enum StreamRows::Phase;
   return phase == connecting || phase == open || phase == half_closed;
 }
@@ -38,7 +38,8 @@ void StreamRows::submit(const StreamOp& op, Instant now) {
   if (op.kind == StreamOp::Kind::connect) return dial(op);
   const std::optional<std::size_t> row = ids_.find(op.stream);
   if (!row) {
-    // It has ended and the lane was told, or never began and the lane need not hear of it any more.
+    // It has ended and the shard was told, or never began and the shard need not hear of it any
+    // more.
     if (op.kind == StreamOp::Kind::close) {
       std::erase_if(refused_, [&](const StreamOp& dial) { return dial.stream == op.stream; });
     }
@@ -57,7 +58,7 @@ void StreamRows::dial(const StreamOp& op) {
   CHECK(!is_accepted(op.stream));
   const std::optional<std::size_t> row = free_row();
   if (dialled_ == limits_.streams_max || !row) {
-    // Bounded by what a lane may have pending: each refusal answers one of its streams.
+    // Bounded by what a shard may have pending: each refusal answers one of its streams.
     if (refused_.size() < refused_.capacity()) refused_.push_back(op);
     return;
   }
@@ -185,7 +186,7 @@ void StreamRows::connected(std::size_t row) {
 
 void StreamRows::wrote(std::size_t row, std::size_t bytes) {
   Stream& stream = streams_[row];
-  if (!known_to_lane(stream.phase) || stream.error_number != 0) return;
+  if (!known_to_shard(stream.phase) || stream.error_number != 0) return;
   CHECK(bytes <= stream.unwritten.size());
   stream.unwritten = stream.unwritten.subspan(bytes);
   if (stream.unwritten.empty()) make_due(row);
@@ -194,7 +195,7 @@ void StreamRows::wrote(std::size_t row, std::size_t bytes) {
 void StreamRows::received(std::size_t row, Bytes chunk) {
   Stream& stream = streams_[row];
   if (stream.phase == Phase::detached) return tasks_.push_back({Task::Kind::read, row});
-  if (!known_to_lane(stream.phase)) return;
+  if (!known_to_shard(stream.phase)) return;
   CHECK(stream.chunk.empty());
   stream.chunk = chunk;
   make_due(row);
@@ -202,7 +203,7 @@ void StreamRows::received(std::size_t row, Bytes chunk) {
 
 void StreamRows::peer_ended(std::size_t row) {
   if (streams_[row].phase == Phase::detached) return retire(row);
-  if (!known_to_lane(streams_[row].phase)) return;
+  if (!known_to_shard(streams_[row].phase)) return;
   streams_[row].peer_ended = true;
   make_due(row);
 }
@@ -210,7 +211,7 @@ void StreamRows::peer_ended(std::size_t row) {
 void StreamRows::failed(std::size_t row, int error_number) {
   Stream& stream = streams_[row];
   if (stream.phase == Phase::detached) return retire(row);
-  if (!known_to_lane(stream.phase)) return;
+  if (!known_to_shard(stream.phase)) return;
   if (stream.error_number == 0) stream.error_number = error_number;
   stream.unwritten = {};
   make_due(row);
@@ -229,7 +230,7 @@ std::optional<StreamRows::Task> StreamRows::next_task() {
   return std::nullopt;
 }
 
-std::size_t StreamRows::deliver(Instant now, StreamPort::Sink& sink) {
+std::size_t StreamRows::deliver(Instant now, StreamTransport::Sink& sink) {
   std::size_t reported = refused_.size();
   for (const StreamOp& dial : refused_) {
     sink.on_event({.kind = StreamEvent::Kind::failed,
@@ -248,9 +249,9 @@ std::size_t StreamRows::deliver(Instant now, StreamPort::Sink& sink) {
   return reported + expire(now, sink);
 }
 
-std::size_t StreamRows::report(std::size_t row, Instant now, StreamPort::Sink& sink) {
+std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Sink& sink) {
   Stream& stream = streams_[row];
-  if (!known_to_lane(stream.phase)) return 0;
+  if (!known_to_shard(stream.phase)) return 0;
   std::size_t reported = 0;
   const auto say = [&](StreamEvent::Kind kind, Bytes bytes = {}) {
     sink.on_event({.kind = kind, .stream = stream.id, .peer = stream.peer, .bytes = bytes});
@@ -277,7 +278,7 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamPort::Sink& s
   return reported;
 }
 
-std::size_t StreamRows::end(std::size_t row, StreamEvent::Kind kind, StreamPort::Sink& sink) {
+std::size_t StreamRows::end(std::size_t row, StreamEvent::Kind kind, StreamTransport::Sink& sink) {
   const StreamEvent event{.kind = kind,
                           .stream = streams_[row].id,
                           .peer = streams_[row].peer,
@@ -288,7 +289,7 @@ std::size_t StreamRows::end(std::size_t row, StreamEvent::Kind kind, StreamPort:
   return 1;
 }
 
-std::size_t StreamRows::expire(Instant now, StreamPort::Sink& sink) {
+std::size_t StreamRows::expire(Instant now, StreamTransport::Sink& sink) {
   std::size_t reported = 0;
   for (std::size_t row = 0; row < streams_.size() && lingering_ > 0; ++row) {
     const Stream& stream = streams_[row];

@@ -3,23 +3,23 @@
 // The problem: a stream ends in pieces. A peer may end its side while we still write. `close` right
 // after the last byte must not close the socket: unread input would make the kernel answer with a
 // reset, which may destroy bytes that the peer has not read yet. And the system may still be busy
-// with a socket whose id the lane has forgotten. So each stream has a row, and its life is
+// with a socket whose id the shard has forgotten. So each stream has a row, and its life is
 //
 //   connecting -> open -> half_closed -> detached -> gone -> free
 //
 // of which it may leave out any but the last two. Nothing here calls the system or reads a clock.
-// What the lane wants and what happened to a socket go in; events for the lane and tasks for the
+// What the shard wants and what happened to a socket go in; events for the shard and tasks for the
 // port come out.
 //
-// Owned by a port's streams, used by its lane's thread. No allocation after construction.
+// Owned by a port's streams, used by its shard's thread. No allocation after construction.
 #pragma once
 
 #include <optional>
 #include <span>
 #include <vector>
 
-#include "io/ports.h"
 #include "io/stream_ids.h"
+#include "io/transport.h"
 
 namespace starling::io {
 
@@ -34,8 +34,8 @@ class StreamRows {
     free,
     connecting,
     open,
-    half_closed,  // our end is sent; the lane still hears what comes
-    detached,     // closed by the lane; what still comes is dropped
+    half_closed,  // our end is sent; the shard still hears what comes
+    detached,     // closed by the shard; what still comes is dropped
     gone,         // over, but the port has still to let the socket go
   };
   struct Stream {
@@ -50,7 +50,7 @@ class StreamRows {
     std::uint32_t serial = 0;  // changes with every stream of the row
     StreamId id{};
     Endpoint peer;
-    Bytes unwritten;  // the lane's
+    Bytes unwritten;  // the shard's
     Bytes chunk;      // the port's: read and not yet reported
     Instant linger_until{};
   };
@@ -70,7 +70,7 @@ class StreamRows {
 
   explicit StreamRows(const Limits& limits);
 
-  // An operation of the lane. One on a stream that has ended meanwhile means nothing.
+  // An operation of the shard. One on a stream that has ended meanwhile means nothing.
   void submit(const StreamOp& op, Instant now);
 
   // What happened to a socket; on a row that is `gone` it changes nothing.
@@ -88,9 +88,9 @@ class StreamRows {
   void free(std::size_t row);
 
   // Reports what is new of all streams; how many events.
-  std::size_t deliver(Instant now, StreamPort::Sink& sink);
+  std::size_t deliver(Instant now, StreamTransport::Sink& sink);
   // The same of one stream, for a port whose `chunk` cannot wait.
-  std::size_t report(std::size_t row, Instant now, StreamPort::Sink& sink);
+  std::size_t report(std::size_t row, Instant now, StreamTransport::Sink& sink);
   // True when deliver() has something to say at once.
   bool due() const { return !due_.empty() || !refused_.empty(); }
   // True when it has nothing to do before something else happens.
@@ -101,7 +101,7 @@ class StreamRows {
   const Stream& operator[](std::size_t row) const { return streams_[row]; }
   std::size_t size() const { return streams_.size(); }
   // How many more peers may be accepted now.
-  std::size_t room() const { return limits_.streams_max - accepted_; }
+  std::size_t space() const { return limits_.streams_max - accepted_; }
 
  private:
   void dial(const StreamOp& op);
@@ -116,8 +116,8 @@ class StreamRows {
   // How many there are of its kind.
   std::size_t& count_of(const Stream& stream);
   void make_due(std::size_t row);
-  std::size_t end(std::size_t row, StreamEvent::Kind kind, StreamPort::Sink& sink);
-  std::size_t expire(Instant now, StreamPort::Sink& sink);
+  std::size_t end(std::size_t row, StreamEvent::Kind kind, StreamTransport::Sink& sink);
+  std::size_t expire(Instant now, StreamTransport::Sink& sink);
 
   Limits limits_;
   std::vector<Stream> streams_;

@@ -12,23 +12,23 @@ namespace {
 constexpr Duration second_gossip_time = std::chrono::seconds(3);
 // An answer may be as long as its question. That has room for the topics that it names, as many
 // others, and two of the longest name.
-constexpr std::size_t spare_bytes = 2 * (2 + topic_bytes_max + sizeof(Mark));
-constexpr std::size_t named_bytes_max = (note_bytes_max - spare_bytes) / 2;
+constexpr std::size_t spare_bytes = 2 * (2 + topic_bytes_max + sizeof(Hlc));
+constexpr std::size_t named_bytes_max = (direct_message_bytes_max - spare_bytes) / 2;
 constexpr std::size_t awaited_max = 256;
 
 }  // namespace
 
 void AntiEntropy::ask(const Positions& heads) {
-  std::array<std::byte, note_bytes_max> room;
-  Writer out(MutableBytes(room).first(named_bytes_max));
-  begin_heads(NoteKind::heads_wanted, out);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(MutableBytes(buffer).first(named_bytes_max));
+  begin_heads(DirectMessageKind::heads_wanted, out);
   for (std::size_t named = 0; named < heads.size(); ++named, ++next_topic_) {
     const auto& [topic, last] = heads[next_topic_ % heads.size()];
     if (!put(TopicHead{.topic = topic, .last = last}, out)) break;
   }
   const std::size_t size = out.size();
-  std::ranges::fill(MutableBytes(room).subspan(size), std::byte{});  // the padding
-  post_->send_to_anybody(Bytes(room).first(2 * size + spare_bytes));
+  std::ranges::fill(MutableBytes(buffer).subspan(size), std::byte{});  // the padding
+  post_->send_to_anybody(Bytes(buffer).first(2 * size + spare_bytes));
   asked_ = true;
 }
 

@@ -22,8 +22,8 @@
 
 #include "core/base/rng.h"
 #include "core/base/time.h"
-#include "order/notes.h"
-#include "order/post.h"
+#include "order/direct_sender.h"
+#include "order/messages.h"
 
 namespace starling::order {
 
@@ -33,10 +33,10 @@ inline constexpr double doubts_a_second = 2'000;
 class AntiEntropy {
  public:
   static constexpr Duration interval = std::chrono::seconds(10);  // on average
-  using Positions = std::vector<std::pair<std::string, Mark>>;
-  using Has = std::function<bool(std::string_view topic, Mark mark)>;
+  using Positions = std::vector<std::pair<std::string, Hlc>>;
+  using Has = std::function<bool(std::string_view topic, Hlc mark)>;
 
-  AntiEntropy(Post& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
+  AntiEntropy(DirectSender& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
 
   // Calls `heads` for how far this member has come (Inbox::heads) when it is time to ask. Returns
   // the heads of others that gossip should have brought by now, for Inbox::heard_of.
@@ -50,13 +50,13 @@ class AntiEntropy {
 
  private:
   struct Awaited {
-    Mark last{};
+    Hlc last{};
     Instant due{};
   };
   void ask(const Positions& heads);
   Positions overdue(Instant now);
 
-  Post* post_;
+  DirectSender* post_;
   Rng rng_;
   std::map<std::string, Awaited> awaited_;  // by topic
   std::size_t next_topic_ = 0;              // by its place among the heads

@@ -14,9 +14,9 @@ constexpr std::uint8_t batch_version = 1;
 // So often heads are written; the journal cannot give up batches since the last ones.
 constexpr std::size_t heads_interval_bytes = 2u << 20;
 // What an event takes beside its bytes: nodes and places in the indexes.
-constexpr std::size_t event_overhead_bytes = sizeof(MarkedEvent) + 64;
+constexpr std::size_t event_overhead_bytes = sizeof(SequencedEvent) + 64;
 
-bool read_event(const StampedEvent& item, MarkedEvent& event) {
+bool read_event(const StampedEvent& item, SequencedEvent& event) {
   const auto stamp = decode_stamp(item.stamp);
   if (!stamp || stamp->order != Order::total) return false;
   event = {.topic = stamp->topic,
@@ -40,14 +40,14 @@ bool Archive::add(Journal::Content content) {
   Reader in(*content);
   if (in.u8() != batch_version) return false;
   Held batch;
-  batch.settled = Mark{in.u64()};
+  batch.settled = Hlc{in.u64()};
   std::vector<TopicHead> heads;
   for (TopicHead head; take_item(in, head);) heads.push_back(head);
   StampedEvent item;
-  Mark last = last_;
-  Mark settled = std::max(settled_, batch.settled);
+  Hlc last = last_;
+  Hlc settled = std::max(settled_, batch.settled);
   while (take_item(in, item)) {
-    MarkedEvent event;
+    SequencedEvent event;
     if (!read_event(item, event) || event.mark <= last) return false;
     last = event.mark;
     settled = std::max(settled, std::min(event.submitted, event.mark));
@@ -59,13 +59,13 @@ bool Archive::add(Journal::Content content) {
   batch.content = std::move(content);
   bytes_since_heads_ += batch.content->size();
   // The first batch of all has no heads, and needs none.
-  if (!heads.empty() || batch.settled == Mark{}) {
+  if (!heads.empty() || batch.settled == Hlc{}) {
     heads_at_ = batch.first();
     bytes_since_heads_ = 0;
     heads_due_ = false;
   }
   bytes_ += batch.bytes();
-  for (const MarkedEvent& event : batches_.emplace_back(std::move(batch)).events) {
+  for (const SequencedEvent& event : batches_.emplace_back(std::move(batch)).events) {
     Topic& topic = topic_for(event.topic);
     topic.last = std::max(topic.last, event.mark);
     topic.events.push_back(&event);
@@ -86,7 +86,7 @@ void Archive::clear() {
   heads_due_ = false;
 }
 
-bool Archive::level(std::string_view topic, Mark last) {
+bool Archive::level(std::string_view topic, Hlc last) {
   const auto found = topics_.find(topic);
   if (found != topics_.end() && found->second.last >= last) return false;
   raise(topic, last);
@@ -94,7 +94,7 @@ bool Archive::level(std::string_view topic, Mark last) {
   return true;
 }
 
-void Archive::raise(std::string_view name, Mark last) {
+void Archive::raise(std::string_view name, Hlc last) {
   Topic& topic = topic_for(name);
   topic.last = std::max(topic.last, last);
   last_ = std::max(last_, last);
@@ -112,7 +112,7 @@ Archive::Topic& Archive::topic_for(std::string_view name) {
 
 void Archive::forget_oldest() {
   const Held& oldest = batches_.front();
-  for (const MarkedEvent& event : oldest.events) {
+  for (const SequencedEvent& event : oldest.events) {
     const auto topic = topics_.find(event.topic);
     // The topic itself may have been forgotten, and have come again.
     if (topic != topics_.end() && !topic->second.events.empty() &&
@@ -130,23 +130,23 @@ const Archive::Topic* Archive::topic(std::string_view name) const {
   return found == topics_.end() ? nullptr : &found->second;
 }
 
-const MarkedEvent* Archive::find(std::string_view topic, std::string_view sender,
-                                 Mark submitted) const {
+const SequencedEvent* Archive::find(std::string_view topic, std::string_view sender,
+                                    Hlc submitted) const {
   const auto found = submissions_.find(Submitted(topic, sender, submitted));
   return found == submissions_.end() ? nullptr : *found;
 }
 
-Mark Archive::last_submitted(std::string_view topic, std::string_view sender) const {
-  const auto next = submissions_.upper_bound(Submitted(topic, sender, Mark{UINT64_MAX}));
+Hlc Archive::last_submitted(std::string_view topic, std::string_view sender) const {
+  const auto next = submissions_.upper_bound(Submitted(topic, sender, Hlc{UINT64_MAX}));
   if (next == submissions_.begin()) return {};
-  const MarkedEvent& last = **std::prev(next);
-  return last.topic == topic && last.sender == sender ? last.submitted : Mark{};
+  const SequencedEvent& last = **std::prev(next);
+  return last.topic == topic && last.sender == sender ? last.submitted : Hlc{};
 }
 
 void Archive::begin_batch(Writer& out) const {
   out.u8(batch_version);
   out.u64(to_number(settled_));
-  if (heads_due_ || heads_at_ == Mark{} || bytes_since_heads_ >= heads_interval_bytes) {
+  if (heads_due_ || heads_at_ == Hlc{} || bytes_since_heads_ >= heads_interval_bytes) {
     for (const auto& [name, topic] : topics_) {
       put_item(TopicHead{.topic = name, .last = topic.last}, out);
     }

@@ -28,14 +28,14 @@
 #include <tuple>
 
 #include "order/journal.h"
-#include "order/notes.h"
+#include "order/messages.h"
 
 namespace starling::order {
 
-struct MarkedEvent {
+struct SequencedEvent {
   std::string_view topic, sender, name;
   Bytes payload;
-  Mark submitted{}, mark{}, before{};
+  Hlc submitted{}, mark{}, before{};
   bool coalesce = false;
 };
 
@@ -47,8 +47,8 @@ class Archive {
     std::uint32_t topics_max = 4'096;
   };
   struct Topic {
-    Mark last{};                            // greater than its last event where others knew more
-    std::deque<const MarkedEvent*> events;  // by mark
+    Hlc last{};                                // greater than its last event where others knew more
+    std::deque<const SequencedEvent*> events;  // by mark
   };
 
   explicit Archive(const Options& options) : options_(options) {}
@@ -59,49 +59,49 @@ class Archive {
   bool add(Journal::Content content);
   void clear();
   // Others have delivered events of this topic up to here. False: that was known.
-  bool level(std::string_view topic, Mark last);
+  bool level(std::string_view topic, Hlc last);
 
   // The greatest mark of all.
-  Mark last() const { return last_; }
+  Hlc last() const { return last_; }
   const Topic* topic(std::string_view name) const;
   const std::map<std::string, Topic, std::less<>>& topics() const { return topics_; }
   // nullptr: not known (any more).
-  const MarkedEvent* find(std::string_view topic, std::string_view sender, Mark submitted) const;
+  const SequencedEvent* find(std::string_view topic, std::string_view sender, Hlc submitted) const;
   // The greatest mark that this sender gave to an event that is kept; 0: there is none.
-  Mark last_submitted(std::string_view topic, std::string_view sender) const;
+  Hlc last_submitted(std::string_view topic, std::string_view sender) const;
   // Of a sender that is not known here only greater marks are new.
-  Mark forgotten() const { return batches_.empty() ? Mark{} : batches_.front().settled; }
+  Hlc forgotten() const { return batches_.empty() ? Hlc{} : batches_.front().settled; }
   // Calls `visit` for all events with marks after `after` and up to `until`, in their order.
   template <class Visit>
-  void visit(Mark after, Mark until, Visit&& visit) const {
-    const auto begins_later = [](Mark mark, const Held& batch) { return mark < batch.last(); };
+  void visit(Hlc after, Hlc until, Visit&& visit) const {
+    const auto begins_later = [](Hlc mark, const Held& batch) { return mark < batch.last(); };
     for (auto batch = std::upper_bound(batches_.begin(), batches_.end(), after, begins_later);
          batch != batches_.end() && batch->first() <= until; ++batch) {
-      for (const MarkedEvent& event : batch->events) {
+      for (const SequencedEvent& event : batch->events) {
         if (event.mark > after && event.mark <= until) visit(event);
       }
     }
   }
 
   // From here on the journal must keep its batches.
-  Mark needed() const { return heads_at_; }
+  Hlc needed() const { return heads_at_; }
   // Begins the next batch.
   void begin_batch(Writer& out) const;
 
  private:
   struct Held {
     Journal::Content content;
-    Mark settled{};                   // for all batches before
-    std::vector<MarkedEvent> events;  // views of the content; never empty
-    Mark first() const { return events.front().mark; }
-    Mark last() const { return events.back().mark; }
+    Hlc settled{};                       // for all batches before
+    std::vector<SequencedEvent> events;  // views of the content; never empty
+    Hlc first() const { return events.front().mark; }
+    Hlc last() const { return events.back().mark; }
     std::size_t bytes() const;
   };
-  using Submitted = std::tuple<std::string_view, std::string_view, Mark>;
+  using Submitted = std::tuple<std::string_view, std::string_view, Hlc>;
   struct BySubmission {
     using is_transparent = void;
     static Submitted key(const Submitted& key) { return key; }
-    static Submitted key(const MarkedEvent* event) {
+    static Submitted key(const SequencedEvent* event) {
       return {event->topic, event->sender, event->submitted};
     }
     template <class A, class B>
@@ -111,18 +111,18 @@ class Archive {
   };
 
   Topic& topic_for(std::string_view name);
-  void raise(std::string_view topic, Mark last);
+  void raise(std::string_view topic, Hlc last);
   void forget_oldest();
 
   Options options_;
   std::deque<Held> batches_;
   std::map<std::string, Topic, std::less<>> topics_;
-  std::set<const MarkedEvent*, BySubmission> submissions_;
+  std::set<const SequencedEvent*, BySubmission> submissions_;
   std::size_t bytes_ = 0;
   std::size_t bytes_since_heads_ = 0;
-  Mark last_{};
-  Mark settled_{};          // for all batches so far
-  Mark heads_at_{};         // the batch with the last heads
+  Hlc last_{};
+  Hlc settled_{};           // for all batches so far
+  Hlc heads_at_{};          // the batch with the last heads
   bool heads_due_ = false;  // others knew more
 };
 

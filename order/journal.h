@@ -27,9 +27,9 @@ class Journal {
   using Content = std::shared_ptr<const std::vector<std::byte>>;
 
   struct Batch {
-    Mark first{}, last{};  // of its events; marks grow from batch to batch
+    Hlc first{}, last{};  // of its events; marks grow from batch to batch
     // Batches with marks from here on must be kept. Older ones may go when their room is needed.
-    Mark needed{};
+    Hlc needed{};
     Content content;  // not empty
   };
   enum class Result : std::uint8_t {

@@ -13,19 +13,19 @@ namespace {
 constexpr std::uint32_t redirections_max = 3;
 
 constexpr std::string_view nobody =
-    "no sequencer is known for this topic: start an agent with -sequencer all -journal FOLDER";
+    "no sequencer is known for this topic: start an agent with -sequencer all -journal DIRECTORY";
 constexpr std::string_view silence = "the sequencer has not answered in time";
 
 }  // namespace
 
-Publisher::Publisher(Options options, Post& post, Owner& owner)
+Publisher::Publisher(Options options, DirectSender& post, Delegate& owner)
     : options_(std::move(options)), post_(&post), owner_(&owner) {
   CHECK(options_.self.size() <= UINT8_MAX);
 }
 
 std::expected<void, std::string_view> Publisher::publish(Instant now, const Publication& event) {
   if (event.topic.size() > topic_bytes_max) return std::unexpected("the topic's name is too long");
-  if (event.name.size() + event.payload.size() > event_room(event.topic, options_.self)) {
+  if (event.name.size() + event.payload.size() > event_buffer(event.topic, options_.self)) {
     return std::unexpected(to_text(Refusal::too_large));
   }
   if (waiting_bytes_ >= options_.waiting_bytes_max) {
@@ -39,7 +39,7 @@ std::expected<void, std::string_view> Publisher::publish(Instant now, const Publ
     found = lines_.emplace(event.topic, Line{}).first;
   }
   Line& line = found->second;
-  CHECK(event.mark > (line.events.empty() ? Mark{} : line.events.back().mark));
+  CHECK(event.mark > (line.events.empty() ? Hlc{} : line.events.back().mark));
   const Waiting& waiting =
       line.events.emplace_back(Waiting{.token = event.token,
                                        .mark = event.mark,
@@ -52,13 +52,13 @@ std::expected<void, std::string_view> Publisher::publish(Instant now, const Publ
   return {};
 }
 
-bool Publisher::on_note(Instant now, Bytes note) {
-  const auto read = decode_order_note(note);
+bool Publisher::on_direct_message(Instant now, Bytes note) {
+  const auto read = decode_order_message(note);
   if (!read) return false;
   if (const auto* const accepted = std::get_if<Accepted>(&*read)) {
     on_accepted(now, *accepted);
   } else if (const auto* const refused = std::get_if<Refused>(&*read);
-             refused != nullptr && refused->submitted != Mark{}) {
+             refused != nullptr && refused->submitted != Hlc{}) {
     on_refused(now, *refused);
   } else {
     return false;
@@ -146,13 +146,13 @@ void Publisher::send(Instant now, const std::string& topic, Line& line) {
       line.redirected.empty() ? owner_->sequencer_of(topic, line.attempt) : line.redirected;
   if (sequencer.empty()) return;
 
-  std::array<std::byte, note_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
   begin_submission(topic, options_.self, out);
   // Its answer must fit into a note, too, and may not be longer than it is.
   std::size_t answer = out.size();
   for (Waiting& event : line.events) {
-    if (answer + accepted_bytes_max > note_bytes_max ||
+    if (answer + accepted_bytes_max > direct_message_bytes_max ||
         !put(SubmittedEvent{.mark = event.mark,
                             .name = event.name,
                             .payload = event.payload,
@@ -203,8 +203,8 @@ void Publisher::tell() {
       owner_->on_failure(event.token, *outcome.failure, outcome.why);
       continue;
     }
-    std::array<std::byte, stamp_bytes_max> room;
-    Writer stamp(room);
+    std::array<std::byte, stamp_bytes_max> buffer;
+    Writer stamp(buffer);
     encode_stamp({.order = Order::total,
                   .topic = outcome.topic,
                   .sender = options_.self,
@@ -214,10 +214,10 @@ void Publisher::tell() {
                   .key = outcome.accepted.key,
                   .token = outcome.accepted.token},
                  stamp);
-    owner_->on_marked(event.token, {.name = event.name,
-                                    .payload = event.payload,
-                                    .stamp = stamp.written(),
-                                    .coalesce = event.coalesce});
+    owner_->on_sequenced(event.token, {.name = event.name,
+                                       .payload = event.payload,
+                                       .stamp = stamp.written(),
+                                       .coalesce = event.coalesce});
   }
 }
 

@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "core/base/time.h"
-#include "order/notes.h"
-#include "order/post.h"
+#include "order/direct_sender.h"
+#include "order/messages.h"
 
 namespace starling::order {
 
@@ -33,7 +33,7 @@ struct Publication {
   std::string_view name;
   Bytes payload;
   bool coalesce = false;
-  Mark mark{};  // MarkClock::next; grows from event to event in a topic
+  Hlc mark{};  // HybridClock::next; grows from event to event in a topic
   Duration timeout = std::chrono::seconds(5);
 };
 
@@ -42,14 +42,14 @@ class Publisher {
   enum class Failure : std::uint8_t { refused, unknown };
 
   // What it asks and tells. May publish again, and do nothing else with the publisher.
-  class Owner {
+  class Delegate {
    public:
-    virtual ~Owner() = default;
+    virtual ~Delegate() = default;
     // The member that marks this topic's events, as far as is known; empty: there is none. The
     // attempt grows with each member that does not answer, so that another one can be named.
     virtual std::string_view sequencer_of(std::string_view topic, std::uint32_t attempt) = 0;
     // Gossip it. The views end with the call.
-    virtual void on_marked(std::uint64_t token, const StampedEvent& event) = 0;
+    virtual void on_sequenced(std::uint64_t token, const StampedEvent& event) = 0;
     // `why` is a sentence.
     virtual void on_failure(std::uint64_t token, Failure failure, std::string_view why) = 0;
   };
@@ -64,13 +64,14 @@ class Publisher {
 
   // Both outlive the publisher. The post does not call back: what a member sends to itself comes by
   // a queue, as everything does.
-  Publisher(Options options, Post& post, Owner& owner);
+  Publisher(Options options, DirectSender& post, Delegate& owner);
 
   // The error is a sentence, and nothing was taken. The event leaves with the next turn().
   std::expected<void, std::string_view> publish(Instant now, const Publication& event);
   // Notes that are not for a publisher are ignored: False.
-  bool on_note(Instant now, Bytes note);
-  // Sends, repeats and gives up. Call it when next_due() has come, and after each on_note().
+  bool on_direct_message(Instant now, Bytes note);
+  // Sends, repeats and gives up. Call it when next_due() has come, and after each
+  // on_direct_message().
   void turn(Instant now);
   // Instant::max(): nothing waits.
   Instant next_due() const;
@@ -80,7 +81,7 @@ class Publisher {
  private:
   struct Waiting {
     std::uint64_t token = 0;
-    Mark mark{};
+    Hlc mark{};
     Instant deadline{};
     bool coalesce = false;
     bool sent = false;
@@ -93,7 +94,7 @@ class Publisher {
     std::deque<Waiting> events;  // by mark
     Instant next_send = Instant::min();
     Instant next_deadline = Instant::max();  // not later than the first one
-    Mark in_flight{};                        // the last event of the datagram that is on its way
+    Hlc in_flight{};                         // the last event of the datagram that is on its way
     std::uint32_t unanswered = 0;            // datagrams in a row
     std::uint32_t attempt = 0;
     std::uint32_t redirections = 0;  // since the last event was marked
@@ -118,8 +119,8 @@ class Publisher {
   void tell();
 
   Options options_;
-  Post* post_;
-  Owner* owner_;
+  DirectSender* post_;
+  Delegate* owner_;
   Lines lines_;
   std::size_t waiting_bytes_ = 0;
   std::vector<Outcome> outcomes_;

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "order/marks.h"
+#include "order/hlc.h"
 #include "wire/base/check.h"
 
 namespace starling::order {
@@ -14,14 +14,14 @@ namespace starling::order {
 namespace {
 
 // Datagrams that may answer one question for events, and what all of them may take a second.
-constexpr std::uint32_t answer_notes_max = 16;
+constexpr std::uint32_t response_messages_max = 16;
 constexpr TokenBucket::Rate answer_rate{.bytes_per_second = 1'000'000,
                                         .burst = std::chrono::milliseconds(250)};
 
-using NoteBytes = std::array<std::byte, note_bytes_max>;
+using DirectMessageBytes = std::array<std::byte, direct_message_bytes_max>;
 using StampBytes = std::array<std::byte, stamp_bytes_max>;
 
-StampedEvent stamped(const MarkedEvent& event, TokenKeys& keys, StampBytes& room) {
+StampedEvent stamped(const SequencedEvent& event, TokenKeys& keys, StampBytes& buffer) {
   Stamp stamp{.order = Order::total,
               .topic = event.topic,
               .sender = event.sender,
@@ -31,7 +31,7 @@ StampedEvent stamped(const MarkedEvent& event, TokenKeys& keys, StampBytes& room
   const Token token = keys.make(stamp, event.name, event.payload);
   stamp.key = token.key;
   stamp.token = token.view();
-  Writer out(room);
+  Writer out(buffer);
   encode_stamp(stamp, out);
   return {.name = event.name,
           .payload = event.payload,
@@ -41,7 +41,7 @@ StampedEvent stamped(const MarkedEvent& event, TokenKeys& keys, StampBytes& room
 
 // Of a note that was read before.
 Submission submission_of(Bytes note) {
-  const auto read = decode_order_note(note);
+  const auto read = decode_order_message(note);
   CHECK(read.has_value());
   return std::get<Submission>(*read);
 }
@@ -54,12 +54,12 @@ class Draft {
   // Whether an event is to be marked. A repeated one is not, nor one that comes later than those
   // that its sender has submitted after it. A mark that lies far behind them is no late one: the
   // sender has started anew, and its clock, or somebody who used its name, had been ahead.
-  bool is_new(std::string_view topic, std::string_view sender, Mark mark) {
+  bool is_new(std::string_view topic, std::string_view sender, Hlc mark) {
     const auto [place, fresh] = submitted_.try_emplace({topic, sender});
-    Mark& last = place->second;
+    Hlc& last = place->second;
     if (fresh) last = archive_->last_submitted(topic, sender);
-    if (last == Mark{} || mark <= last) {
-      const bool late = last != Mark{} && to_number(last) - to_number(mark) < mark_lead_max;
+    if (last == Hlc{} || mark <= last) {
+      const bool late = last != Hlc{} && to_number(last) - to_number(mark) < hlc_lead_max;
       if (late || mark <= archive_->forgotten() || archive_->find(topic, sender, mark) != nullptr ||
           taken_.contains({topic, sender, mark})) {
         return false;
@@ -70,22 +70,22 @@ class Draft {
     return true;
   }
   // The last mark in this topic.
-  Mark& last_of(std::string_view topic) {
+  Hlc& last_of(std::string_view topic) {
     const auto [place, fresh] = topics_.try_emplace(topic);
     if (fresh) {
       const Archive::Topic* const known = archive_->topic(topic);
-      place->second = known == nullptr ? Mark{} : known->last;
+      place->second = known == nullptr ? Hlc{} : known->last;
     }
     return place->second;
   }
-  Mark& last() { return last_; }
+  Hlc& last() { return last_; }
 
  private:
   const Archive* archive_;
-  std::map<std::pair<std::string_view, std::string_view>, Mark> submitted_;
-  std::set<std::tuple<std::string_view, std::string_view, Mark>> taken_;
-  std::map<std::string_view, Mark> topics_;
-  Mark last_;
+  std::map<std::pair<std::string_view, std::string_view>, Hlc> submitted_;
+  std::set<std::tuple<std::string_view, std::string_view, Hlc>> taken_;
+  std::map<std::string_view, Hlc> topics_;
+  Hlc last_;
 };
 
 }  // namespace
@@ -94,7 +94,7 @@ std::string_view to_text(Sequencer::State state) {
   switch (state) {
     case Sequencer::State::waiting:
       return "waiting";
-    case Sequencer::State::levelling:
+    case Sequencer::State::recovering:
       return "levelling";
     case Sequencer::State::serving:
       return "serving";
@@ -102,8 +102,8 @@ std::string_view to_text(Sequencer::State state) {
   return "";
 }
 
-Sequencer::Sequencer(Options options, Journal& journal, Post& post, Owner& owner, TokenKeys& keys,
-                     Instant now)
+Sequencer::Sequencer(Options options, Journal& journal, DirectSender& post, Delegate& owner,
+                     TokenKeys& keys, Instant now)
     : options_(std::move(options)),
       journal_(&journal),
       post_(&post),
@@ -136,12 +136,12 @@ void Sequencer::on_appended(Journal::Result result, std::string_view why) {
 
 // ---- submissions --------------------------------------------------------------------------------
 
-bool Sequencer::on_note(Instant now, const Asker& asker, Bytes note) {
-  const auto read = decode_order_note(note);
+bool Sequencer::on_direct_message(Instant now, const ReplyTo& asker, Bytes note) {
+  const auto read = decode_order_message(note);
   if (!read) return false;
   if (const auto* const submission = std::get_if<Submission>(&*read)) {
     take_submission(asker, *submission, note);
-  } else if (const auto* const after = std::get_if<After>(&*read)) {
+  } else if (const auto* const after = std::get_if<FetchRequest>(&*read)) {
     answer_after(now, asker, *after, note.size());
   } else if (const auto* const heads = std::get_if<Heads>(&*read)) {
     // Later ones answer what this member has asked for itself (order/anti_entropy.h).
@@ -152,23 +152,23 @@ bool Sequencer::on_note(Instant now, const Asker& asker, Bytes note) {
   return true;
 }
 
-void Sequencer::take_submission(const Asker& asker, const Submission& submission, Bytes note) {
+void Sequencer::take_submission(const ReplyTo& asker, const Submission& submission, Bytes note) {
   if (submission.events.empty()) return;
-  const auto refuse_it = [&](Mark event, Refusal why) {
+  const auto refuse_it = [&](Hlc event, Refusal why) {
     refuse(asker, note.size(),
            {.topic = submission.topic,
             .submitted = event,
             .why = why,
             .sequencer = why == Refusal::elsewhere ? std::string_view(writer_) : ""});
   };
-  const Mark first = submission.events.begin()->mark;
+  const Hlc first = submission.events.begin()->mark;
   if (!serves(submission.topic)) return refuse_it(first, Refusal::elsewhere);
   if (state_ != State::serving) return refuse_it(first, reason_);
 
-  const std::size_t room = event_room(submission.topic, submission.sender);
+  const std::size_t space = event_buffer(submission.topic, submission.sender);
   bool all_known = true;
   for (const SubmittedEvent& event : submission.events) {
-    if (event.name.size() + event.payload.size() > room) {
+    if (event.name.size() + event.payload.size() > space) {
       return refuse_it(event.mark, Refusal::too_large);
     }
     all_known =
@@ -183,14 +183,14 @@ void Sequencer::take_submission(const Asker& asker, const Submission& submission
   waiting_.push_back(std::move(received));
 }
 
-Mark Sequencer::next_mark(Mark last, Mark submitted) const {
+Hlc Sequencer::next_mark(Hlc last, Hlc submitted) const {
   std::uint64_t mark = std::max(to_number(clock_), to_number(last) + 1);
   // Greater than the sender's own, as all marks are that follow each other, unless its clock is
   // wrong.
-  if (to_number(submitted) <= to_number(clock_) + mark_lead_max) {
+  if (to_number(submitted) <= to_number(clock_) + hlc_lead_max) {
     mark = std::max(mark, to_number(submitted) + 1);
   }
-  return Mark{mark};
+  return Hlc{mark};
 }
 
 void Sequencer::append_next() {
@@ -199,19 +199,19 @@ void Sequencer::append_next() {
   archive_.begin_batch(out);
   const std::size_t head = out.size();
   Draft draft(archive_);
-  Mark first{};
+  Hlc first{};
   for (std::uint32_t count = 0; !waiting_.empty() && count < batch_events_max &&
                                 out.size() < head + batch_event_bytes_max;) {
     Received& received = in_flight_.emplace_back(std::move(waiting_.front()));
     waiting_.pop_front();
     waiting_bytes_ -= received.bytes();
     const Submission submission = submission_of(received.note);
-    Mark& last_of_topic = draft.last_of(submission.topic);
+    Hlc& last_of_topic = draft.last_of(submission.topic);
     for (const SubmittedEvent& event : submission.events) {
       if (!draft.is_new(submission.topic, submission.sender, event.mark)) continue;
-      const Mark mark = next_mark(draft.last(), event.mark);
-      StampBytes room;
-      Writer stamp(room);
+      const Hlc mark = next_mark(draft.last(), event.mark);
+      StampBytes buffer;
+      Writer stamp(buffer);
       encode_stamp({.order = Order::total,
                     .topic = submission.topic,
                     .sender = submission.sender,
@@ -224,13 +224,13 @@ void Sequencer::append_next() {
                             .stamp = stamp.written(),
                             .coalesce = event.coalesce},
                out);
-      if (first == Mark{}) first = mark;
+      if (first == Hlc{}) first = mark;
       draft.last() = last_of_topic = mark;
       ++count;
     }
   }
   CHECK(out.ok());
-  if (first == Mark{}) {  // only repetitions
+  if (first == Hlc{}) {  // only repetitions
     for (const Received& received : std::exchange(in_flight_, {})) answer(received);
     return;
   }
@@ -243,7 +243,7 @@ void Sequencer::append_next() {
 void Sequencer::finish_batch(Instant now, const Appended& appended) {
   switch (appended.result) {
     case Journal::Result::durable: {
-      const Mark before = archive_.last();
+      const Hlc before = archive_.last();
       CHECK(archive_.add(std::exchange(batch_, nullptr)));
       behind_ = false;
       for (const Received& received : std::exchange(in_flight_, {})) answer(received);
@@ -273,8 +273,8 @@ void Sequencer::finish_batch(Instant now, const Appended& appended) {
 void Sequencer::answer(const Received& received) {
   const Submission submission = submission_of(received.note);
   std::size_t left = received.asker.proven ? SIZE_MAX : received.note.size();
-  NoteBytes room;
-  Writer out(room);
+  DirectMessageBytes buffer;
+  Writer out(buffer);
   const auto send = [&](std::size_t head) {
     if (out.size() > head && out.size() <= left) {
       post_->answer(received.asker, out.written());
@@ -285,7 +285,8 @@ void Sequencer::answer(const Received& received) {
   begin_accepted(submission.topic, out);
   const std::size_t head = out.size();
   for (const SubmittedEvent& event : submission.events) {
-    const MarkedEvent* const known = archive_.find(submission.topic, submission.sender, event.mark);
+    const SequencedEvent* const known =
+        archive_.find(submission.topic, submission.sender, event.mark);
     if (known == nullptr) {
       const std::size_t sent =
           refuse(received.asker, left,
@@ -315,9 +316,9 @@ void Sequencer::answer(const Received& received) {
   send(head);
 }
 
-std::size_t Sequencer::refuse(const Asker& asker, std::size_t came, const Refused& refused) {
-  NoteBytes room;
-  Writer out(room);
+std::size_t Sequencer::refuse(const ReplyTo& asker, std::size_t came, const Refused& refused) {
+  DirectMessageBytes buffer;
+  Writer out(buffer);
   put_refused(refused, out);
   if (!asker.proven && out.size() > came) {
     out.rewind(0);
@@ -339,7 +340,7 @@ void Sequencer::refuse_all(std::deque<Received>& all) {
   }
 }
 
-void Sequencer::answer_after(Instant now, const Asker& asker, const After& question,
+void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchRequest& question,
                              std::size_t came) {
   const bool wants_clock = question.mark == mark_of_the_clock;
   if (!wants_clock) note_reached(question.topic, question.mark);
@@ -354,13 +355,14 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
   const Archive::Topic* const known = archive_.topic(question.topic);
   const Archive::Topic& topic = known == nullptr ? nothing : *known;
   if (wants_clock) return tell_clock(now, asker, {.topic = question.topic, .last = topic.last});
-  auto next = std::ranges::upper_bound(topic.events, question.mark, {}, &MarkedEvent::mark);
-  const std::size_t room_wanted = asker.proven ? note_bytes_max : std::min(came, note_bytes_max);
+  auto next = std::ranges::upper_bound(topic.events, question.mark, {}, &SequencedEvent::mark);
+  const std::size_t space_needed =
+      asker.proven ? direct_message_bytes_max : std::min(came, direct_message_bytes_max);
   Events events{.topic = question.topic, .after = question.mark, .last = topic.last};
-  for (std::uint32_t i = 0; i < (asker.proven ? answer_notes_max : 1); ++i) {
-    if (answers_.allowance(now) < room_wanted) return;  // it asks again
-    NoteBytes room;
-    Writer out(MutableBytes(room).first(room_wanted));
+  for (std::uint32_t i = 0; i < (asker.proven ? response_messages_max : 1); ++i) {
+    if (answers_.allowance(now) < space_needed) return;  // it asks again
+    DirectMessageBytes buffer;
+    Writer out(MutableBytes(buffer).first(space_needed));
     begin_events(events, out);
     if (!out.ok()) return;
     events.until = events.after;
@@ -377,7 +379,7 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
     const std::size_t size = out.size();
     out.rewind(0);
     begin_events(events, out);  // now that it is known how far it goes
-    const Bytes note = Bytes(room).first(size);
+    const Bytes note = Bytes(buffer).first(size);
     answers_.spend(size);
     post_->answer(asker, note);
     if (next == topic.events.end() || events.until == events.after) return;
@@ -386,52 +388,52 @@ void Sequencer::answer_after(Instant now, const Asker& asker, const After& quest
 }
 
 // The answer is no longer than any question.
-void Sequencer::tell_clock(Instant now, const Asker& asker, Events answer) {
+void Sequencer::tell_clock(Instant now, const ReplyTo& asker, Events answer) {
   const auto since_turn = std::max<std::int64_t>((now - turned_) / std::chrono::microseconds(1), 0);
-  answer.after = answer.until = Mark{to_number(clock_) + static_cast<std::uint64_t>(since_turn)};
-  NoteBytes room;
-  Writer out(room);
+  answer.after = answer.until = Hlc{to_number(clock_) + static_cast<std::uint64_t>(since_turn)};
+  DirectMessageBytes buffer;
+  Writer out(buffer);
   begin_events(answer, out);
   post_->answer(asker, out.written());
 }
 
-std::vector<std::pair<std::string, Mark>> Sequencer::with_journal(
-    std::vector<std::pair<std::string, Mark>> heads) const {
+std::vector<std::pair<std::string, Hlc>> Sequencer::with_journal(
+    std::vector<std::pair<std::string, Hlc>> heads) const {
   if (state_ != State::serving) return heads;
-  std::map<std::string, Mark> all(heads.begin(), heads.end());
+  std::map<std::string, Hlc> all(heads.begin(), heads.end());
   for (const auto& [name, topic] : archive_.topics()) all[name] = std::max(all[name], topic.last);
   return {all.begin(), all.end()};
 }
 
 // ---- time ---------------------------------------------------------------------------------------
 
-void Sequencer::turn(Instant now, Mark clock) {
+void Sequencer::turn(Instant now, Hlc clock) {
   clock_ = clock;
   turned_ = now;
-  if (started_ == Mark{}) started_ = clock;
+  if (started_ == Hlc{}) started_ = clock;
   if (const auto appended = std::exchange(appended_, std::nullopt)) finish_batch(now, *appended);
   if (std::exchange(news_of_waiting_, false) && state_ == State::waiting) {
     reason_ = writer_.empty() ? Refusal::failed : Refusal::elsewhere;
     owner_->on_state(state_, writer_.empty() ? waiting_why_ : writer_ + " is the one that works");
   }
   if (const auto opened = std::exchange(opened_, std::nullopt)) open(now, *opened);
-  if (state_ == State::levelling &&
-      (now >= levelling_ends_ || levelled_by_.size() >= options_.asked)) {
+  if (state_ == State::recovering &&
+      (now >= recovery_ends_ || recovered_by_.size() >= options_.asked)) {
     serve(now);
   }
   if (now >= asks_again()) ask_for_heads(now);
-  if (now >= rival_.ask_next) ask_rival(now);
-  if (now >= rival_.silent_until) rival_.silent_until = {};
-  const bool marks = state_ == State::serving && rival_.silent_until == Instant{};
+  if (now >= competitor_.ask_next) query_competitor(now);
+  if (now >= competitor_.silent_until) competitor_.silent_until = {};
+  const bool marks = state_ == State::serving && competitor_.silent_until == Instant{};
   while (marks && !batch_ && !waiting_.empty()) append_next();
   check_spread(now);
 }
 
 Instant Sequencer::next_due() const {
-  if (state_ == State::levelling) return std::min(levelling_ends_, asks_again());
-  Instant due = rival_.ask_next;
-  if (!waiting_.empty() && rival_.silent_until != Instant{}) {
-    due = std::min(due, rival_.silent_until);
+  if (state_ == State::recovering) return std::min(recovery_ends_, asks_again());
+  Instant due = competitor_.ask_next;
+  if (!waiting_.empty() && competitor_.silent_until != Instant{}) {
+    due = std::min(due, competitor_.silent_until);
   }
   return checks_.empty() ? due : std::min({due, checks_.front().due, asks_again()});
 }
@@ -440,10 +442,10 @@ void Sequencer::check_spread(Instant now) {
   while (!checks_.empty() && checks_.front().due <= now) {
     const Check check = checks_.front();
     checks_.pop_front();
-    archive_.visit(check.after, check.until, [&](const MarkedEvent& event) {
+    archive_.visit(check.after, check.until, [&](const SequencedEvent& event) {
       if (owner_->has(event.topic, event.mark) || others_have(event)) return;
-      StampBytes room;
-      owner_->gossip(stamped(event, *keys_, room));
+      StampBytes buffer;
+      owner_->gossip(stamped(event, *keys_, buffer));
     });
   }
 }

@@ -32,25 +32,25 @@
 #include "core/base/time.h"
 #include "core/base/token_bucket.h"
 #include "order/archive.h"
+#include "order/direct_sender.h"
 #include "order/journal.h"
-#include "order/notes.h"
-#include "order/post.h"
+#include "order/messages.h"
 #include "order/token.h"
 
 namespace starling::order {
 
 class Sequencer final : private Journal::User {
  public:
-  enum class State : std::uint8_t { waiting, levelling, serving };
+  enum class State : std::uint8_t { waiting, recovering, serving };
 
   // What it asks and tells. Must not call the sequencer.
-  class Owner {
+  class Delegate {
    public:
-    virtual ~Owner() = default;
+    virtual ~Delegate() = default;
     // How long gossip takes to reach everybody.
     virtual Duration spread_time() = 0;
     // Whether this event has come to this member, delivered or not.
-    virtual bool has(std::string_view topic, Mark mark) = 0;
+    virtual bool has(std::string_view topic, Hlc mark) = 0;
     // Nobody seems to have gossiped it: its sender may be gone. The views end with the call.
     virtual void gossip(const StampedEvent& event) = 0;
     // For the log. `why` is a sentence, or empty.
@@ -63,13 +63,13 @@ class Sequencer final : private Journal::User {
     Archive::Options archive;
     // Members that are asked how far they have come, and how long they have for it.
     std::uint32_t asked = 5;
-    Duration levelling = std::chrono::seconds(1);
+    Duration recovering = std::chrono::seconds(1);
   };
   static constexpr std::uint32_t batch_events_max = 256;
   static constexpr std::size_t batch_event_bytes_max = 64u << 10;
 
   // All outlive the sequencer, and none calls it from within a call. It opens the journal at once.
-  Sequencer(Options options, Journal& journal, Post& post, Owner& owner, TokenKeys& keys,
+  Sequencer(Options options, Journal& journal, DirectSender& post, Delegate& owner, TokenKeys& keys,
             Instant now);
   Sequencer(const Sequencer&) = delete;
   Sequencer& operator=(const Sequencer&) = delete;
@@ -78,17 +78,17 @@ class Sequencer final : private Journal::User {
   bool serves(std::string_view topic) const;
   // This member has marked events of our topics, too, and is about to stop. For some seconds it is
   // asked again and again how far it has come; in the first one nothing is marked.
-  void level_with(std::string_view member, Instant now);
+  void recover_from(std::string_view member, Instant now);
   // Notes that are not for a sequencer are ignored: False.
-  bool on_note(Instant now, const Asker& asker, Bytes note);
+  bool on_direct_message(Instant now, const ReplyTo& asker, Bytes note);
   // `clock`: microseconds since 1970.
-  void turn(Instant now, Mark clock);
+  void turn(Instant now, Hlc clock);
   // Instant::max(): nothing waits for the time.
   Instant next_due() const;
 
   // `heads` of this member (Inbox::heads), raised to what the journal has while it is ours.
-  std::vector<std::pair<std::string, Mark>> with_journal(
-      std::vector<std::pair<std::string, Mark>> heads) const;
+  std::vector<std::pair<std::string, Hlc>> with_journal(
+      std::vector<std::pair<std::string, Hlc>> heads) const;
 
   State state() const { return state_; }
   const Archive& archive() const { return archive_; }
@@ -96,13 +96,13 @@ class Sequencer final : private Journal::User {
  private:
   // A note with events that are to be marked, as it came.
   struct Received {
-    Asker asker;
+    ReplyTo asker;
     std::vector<std::byte> note;
     std::size_t bytes() const { return sizeof(Received) + note.size(); }
   };
   struct Check {
     Instant due{};
-    Mark after{}, until{};
+    Hlc after{}, until{};
   };
   struct Appended {
     Journal::Result result{};
@@ -117,32 +117,32 @@ class Sequencer final : private Journal::User {
   void open(Instant now, const std::vector<Journal::Content>& kept);
   void close(Refusal reason, std::string_view why);
   void ask_for_heads(Instant now);
-  void ask_rival(Instant now);
-  void take_heads(const Asker& asker, const Heads& heads);
+  void query_competitor(Instant now);
+  void take_heads(const ReplyTo& asker, const Heads& heads);
   // A member has come so far.
-  void note_reached(std::string_view name, Mark last);
-  Mark surely_gossiped() const;
-  bool others_have(const MarkedEvent& event) const;
+  void note_reached(std::string_view name, Hlc last);
+  Hlc surely_gossiped() const;
+  bool others_have(const SequencedEvent& event) const;
   Instant asks_again() const;
   void serve(Instant now);
 
-  void take_submission(const Asker& asker, const Submission& submission, Bytes note);
+  void take_submission(const ReplyTo& asker, const Submission& submission, Bytes note);
   void append_next();
   void finish_batch(Instant now, const Appended& appended);
-  Mark next_mark(Mark last, Mark submitted) const;
+  Hlc next_mark(Hlc last, Hlc submitted) const;
 
   void answer(const Received& received);
   // The number of bytes that it took; `came` is what an asker without proof may be sent.
-  std::size_t refuse(const Asker& asker, std::size_t came, const Refused& refused);
+  std::size_t refuse(const ReplyTo& asker, std::size_t came, const Refused& refused);
   void refuse_all(std::deque<Received>& all);
-  void answer_after(Instant now, const Asker& asker, const After& after, std::size_t came);
-  void tell_clock(Instant now, const Asker& asker, Events answer);
+  void answer_after(Instant now, const ReplyTo& asker, const FetchRequest& after, std::size_t came);
+  void tell_clock(Instant now, const ReplyTo& asker, Events answer);
   void check_spread(Instant now);
 
   Options options_;
   Journal* journal_;
-  Post* post_;
-  Owner* owner_;
+  DirectSender* post_;
+  Delegate* owner_;
   TokenKeys* keys_;
   Archive archive_;
   State state_ = State::waiting;
@@ -162,23 +162,23 @@ class Sequencer final : private Journal::User {
   bool full_ = false;            // the last batch found no room
   std::vector<std::byte> room_;  // in which batches are written
 
-  bool levelled_ = false;
-  Instant levelling_ends_{}, ask_next_{}, heads_awaited_until_{};
-  std::vector<Endpoint> levelled_by_;
-  struct Rival {
+  bool recovered_ = false;
+  Instant recovery_ends_{}, ask_next_{}, heads_awaited_until_{};
+  std::vector<Endpoint> recovered_by_;
+  struct Competitor {
     std::string name;
     Instant ask_next = Instant::max(), ask_until{};
     Instant silent_until{};  // nothing is marked before
   };
-  Rival rival_;
-  std::map<std::string, Mark, std::less<>> reached_;  // by members, in topics with events
+  Competitor competitor_;
+  std::map<std::string, Hlc, std::less<>> reached_;  // by members, in topics with events
   // Members know more than our journal. It is an old copy, or another member writes it by now; the
   // next batch tells.
   bool behind_ = false;
 
   std::deque<Check> checks_;  // by due
   TokenBucket answers_;       // to `after`
-  Mark clock_{}, started_{};
+  Hlc clock_{}, started_{};
   Instant turned_{};  // when the clock showed that
 };
 

@@ -9,7 +9,7 @@
 
 #include "wire/base/bytes.h"
 #include "wire/base/check.h"
-#include "wire/notes.h"
+#include "wire/direct_message.h"
 #include "wire/varint.h"
 
 namespace starling::order {
@@ -77,14 +77,14 @@ class TokenMessage {
       put_varint(text.size(), out_);
       out_.put(as_bytes(text));
     }
-    for (const Mark mark : {stamp.mark, stamp.before, stamp.submitted}) out_.u64(to_number(mark));
+    for (const Hlc mark : {stamp.mark, stamp.before, stamp.submitted}) out_.u64(to_number(mark));
     out_.put(payload);
   }
   bool fits() const { return out_.ok(); }
   Bytes bytes() const { return out_.written(); }
 
  private:
-  std::array<std::byte, note_bytes_max> room_{};
+  std::array<std::byte, direct_message_bytes_max> room_{};
   Writer out_;
 };
 

@@ -27,7 +27,7 @@ Duration suspicion_max(const SwimOptions& swim, std::size_t nodes) {
   return swim.probe_interval * (mult * thousandths(nodes)) / 1000 * stretch;
 }
 
-Duration hearing_max(const SwimOptions& swim) {
+Duration pause_guard_max(const SwimOptions& swim) {
   return swim.probe_interval + 5 * swim.probe_timeout;
 }
 
@@ -50,7 +50,7 @@ Duration detection(const SwimOptions& swim, std::size_t nodes) {
   const Duration stretched =
       swim.probe_interval * static_cast<std::int64_t>(swim.awareness_max_multiplier);
   const Duration round = swim.probe_interval * static_cast<std::int64_t>(nodes);
-  return round + stretched + 2 * (suspicion_max(swim, nodes) + hearing_max(swim)) +
+  return round + stretched + 2 * (suspicion_max(swim, nodes) + pause_guard_max(swim)) +
          2 * dissemination(swim, nodes) + 2 * push_pull_interval(swim, nodes);
 }
 

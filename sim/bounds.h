@@ -16,8 +16,8 @@ Duration suspicion_min(const SwimOptions& swim);
 Duration suspicion_max(const SwimOptions& swim, std::size_t nodes);
 
 // What may come on top until somebody is declared dead: those who only heard of the suspicion wait
-// for the word of others, and two juries may find nothing out.
-Duration hearing_max(const SwimOptions& swim);
+// for the word of others, and two quorum_probes may find nothing out.
+Duration pause_guard_max(const SwimOptions& swim);
 
 // Gossip has reached everybody or has stopped: a statement is sent at most
 // retransmit_mult * ceil(log10(n + 1)) times by each node, gossip_nodes per tick, and an epidemic

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "sim/bounds.h"
+#include "sim/causal_order_workload.h"
 #include "sim/convergence.h"
-#include "sim/map_talk.h"
-#include "sim/ordered_talk.h"
-#include "sim/total_talk.h"
+#include "sim/kv_workload.h"
+#include "sim/total_order_workload.h"
 
 namespace starling::sim {
 
@@ -38,7 +38,7 @@ LatencyModel draw_latency(Random& random) {
 void switch_everything_on(WorldOptions& world) {
   world.encrypted = world.compress = true;
   world.label = "cluster-a";
-  if (world.guests == 0) world.guests = 2;
+  if (world.hosted_members == 0) world.hosted_members = 2;
   if (!world.swim.detect_others) world.swim.detect_others.within = seconds(3);
   // Not both: Serf's members hand over their list by a stream alone.
   if (world.strangers == 0) world.streamless = 0.5;
@@ -53,7 +53,7 @@ std::string describe(const WorldOptions& options) {
   if (options.encrypted) text += ", encrypted";
   if (options.compress) text += ", compressed";
   if (!options.label.empty()) text += ", labelled";
-  if (options.guests > 0) text += ", " + std::to_string(options.guests) + " guests";
+  if (options.hosted_members > 0) text += ", " + std::to_string(options.hosted_members) + " guests";
   if (options.largest_meta) text += ", largest metadata";
   if (options.strangers > 0) text += ", some as Serf's";
   if (options.streamless > 0) text += ", some without streams";
@@ -96,7 +96,7 @@ class Run {
 
  private:
   std::size_t nodes() const { return world_.options().nodes; }
-  std::size_t members() const { return world_.options().nodes + world_.options().guests; }
+  std::size_t members() const { return world_.options().nodes + world_.options().hosted_members; }
   const SwimOptions& swim() const { return world_.options().swim; }
   NodeId draw_node() { return NodeId{static_cast<std::uint16_t>(random_.below(nodes()))}; }
 
@@ -143,7 +143,7 @@ class Run {
     chaos.calm();
     const Instant calm = world_.now();
     result_.convergence_bound = convergence(swim(), world_.options().serf, members());
-    if (world_.report()[Count::moves] + world_.report()[Count::guests_taken_in] > 0) {
+    if (world_.report()[Count::moves] + world_.report()[Count::hosted_members_admitted] > 0) {
       result_.convergence_bound += moved(swim(), members());
     }
     // Islands have to find each other first.
@@ -236,18 +236,18 @@ class Run {
     queries.expect_answers(world_.now(), name, one_way);
   }
 
-  std::vector<NodeId> guests_of(NodeId node) {
-    std::vector<NodeId> guests;
-    for (std::size_t i = 0; i < world_.guests().count(); ++i) {
-      const NodeId guest = world_.guests().member(i);
-      if (world_.host_of(guest) == node) guests.push_back(guest);
+  std::vector<NodeId> hosted_members_of(NodeId node) {
+    std::vector<NodeId> hosted_members;
+    for (std::size_t i = 0; i < world_.hosted_members().count(); ++i) {
+      const NodeId hosted_member = world_.hosted_members().member(i);
+      if (world_.host_of(hosted_member) == node) hosted_members.push_back(hosted_member);
     }
-    return guests;
+    return hosted_members;
   }
 
   void somebody_leaves() {
     const NodeId node = draw_node();
-    const std::vector<NodeId> guests = guests_of(node);  // they leave with it
+    const std::vector<NodeId> hosted_members = hosted_members_of(node);  // they leave with it
     if (!world_.leave(node)) return fail(Rule::over_bound, "no room for a leave command");
     const Duration bound = 2 * world_.options().serf.broadcast_timeout +
                            world_.options().serf.leave_propagate_delay +
@@ -256,7 +256,9 @@ class Run {
     // forgotten the member before: then it stays failed there, in Serf as here.
     const bool forgotten_early = world_.options().serf.tombstone_timeout < bound;
     const auto seen = [&] {
-      if (!std::ranges::all_of(guests, [&](NodeId guest) { return all_gone(world_, guest); })) {
+      if (!std::ranges::all_of(hosted_members, [&](NodeId hosted_member) {
+            return all_gone(world_, hosted_member);
+          })) {
         return false;
       }
       return forgotten_early ? all_gone(world_, node) : all_show(world_, node, MemberStatus::left);
@@ -272,7 +274,7 @@ class Run {
     NodeId node = draw_node();
     if (node == left_) node = NodeId{static_cast<std::uint16_t>((index_of(node) + 1) % nodes())};
     world_.report().add(Count::crashes);
-    std::vector<NodeId> gone = guests_of(node);
+    std::vector<NodeId> gone = hosted_members_of(node);
     gone.push_back(node);
     world_.stop(node, random_.chance(0.5));
     const auto all_say_so = [&] {
@@ -315,10 +317,10 @@ class Run {
   RunOptions options_;
   RunResult result_;
   World world_;
-  Questions questions_;
-  std::optional<OrderedTalk> ordered_;
-  std::optional<TotalTalk> total_;
-  std::optional<MapTalk> map_;
+  QueryWorkload questions_;
+  std::optional<CausalOrderWorkload> ordered_;
+  std::optional<TotalOrderWorkload> total_;
+  std::optional<KvWorkload> map_;
   NodeId left_{};
 };
 
@@ -335,8 +337,8 @@ WorldOptions draw_world(std::uint64_t seed, const RunOptions& options) {
   world.compress = random.chance(0.7);
   world.label = random.chance(0.3) ? "cluster-a" : "";
   if (options.nodes) world.nodes = *options.nodes;
-  world.lanes = options.lanes;
-  world.guests = random.chance(0.5) ? random.between(1, 3) : 0;
+  world.shards = options.shards;
+  world.hosted_members = random.chance(0.5) ? random.between(1, 3) : 0;
   world.event_ring_bytes = random.chance(0.5) ? 1u << 16 : 1u << 20;
   world.largest_meta = random.chance(0.2);
   Random kinds = Random(seed).fork("kinds");

@@ -19,7 +19,7 @@ namespace starling::sim {
 struct RunOptions {
   FaultMask without;                 // kinds of fault left out
   std::optional<std::size_t> nodes;  // instead of the seed's own choice
-  std::uint32_t lanes = 1;           // of every node
+  std::uint32_t shards = 1;          // of every node
   bool everything = false;           // features and kinds of fault are not drawn: all are on
 };
 

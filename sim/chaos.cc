@@ -48,7 +48,7 @@ std::uint64_t draw_of(const Fault& fault) {
 }
 }  // namespace
 
-Chaos::Chaos(World& world, Questions& questions, FaultPlan plan)
+Chaos::Chaos(World& world, QueryWorkload& questions, FaultPlan plan)
     : world_(world), questions_(questions), plan_(std::move(plan)), active_(plan_.faults.size()) {
   for (const FaultPlan::Change& change : plan_.changes()) {
     world_.at_instant(world_.now() + change.at, [this, change] {
@@ -119,10 +119,11 @@ void Chaos::begin(std::uint32_t number) {
       world_.stop(fault.node, false);
       break;
     case FaultKind::host: {
-      const std::size_t guests = world_.guests().count();
-      if (guests == 0) break;
-      const auto which = static_cast<std::size_t>(fault.amount * static_cast<double>(guests));
-      world_.guests().move(world_.guests().member(which), fault.node);
+      const std::size_t hosted_members = world_.hosted_members().count();
+      if (hosted_members == 0) break;
+      const auto which =
+          static_cast<std::size_t>(fault.amount * static_cast<double>(hosted_members));
+      world_.hosted_members().move(world_.hosted_members().member(which), fault.node);
       break;
     }
     case FaultKind::rotate_keys:
@@ -134,8 +135,8 @@ void Chaos::begin(std::uint32_t number) {
     case FaultKind::odd_message:
       world_.send_odd_message(fault.node, fault.other, draw_of(fault));
       break;
-    case FaultKind::slow_owner:
-      world_.set_owner_slow(fault.node, true);
+    case FaultKind::slow_application:
+      world_.set_application_slow(fault.node, true);
       break;
     case FaultKind::loss:
     case FaultKind::duplicate:
@@ -178,8 +179,8 @@ void Chaos::end(std::uint32_t number) {
       world_.move(fault.node);
       world_.start(fault.node);
       break;
-    case FaultKind::slow_owner:
-      world_.set_owner_slow(fault.node, false);
+    case FaultKind::slow_application:
+      world_.set_application_slow(fault.node, false);
       break;
     case FaultKind::set_meta:
     case FaultKind::user_event:
@@ -235,7 +236,7 @@ void Chaos::calm() {
   world_.links().heal_all();
   for (const NodeId node : world_.all_nodes()) {
     while (world_.paused(node)) world_.resume(node);
-    world_.set_owner_slow(node, false);
+    world_.set_application_slow(node, false);
     while (world_.stalled(node)) world_.go_on(node);
     if (world_.leaving(node)) world_.stop(node, false);
     world_.start(node);

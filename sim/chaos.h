@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sim/faults.h"
-#include "sim/questions.h"
+#include "sim/query_workload.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -28,7 +28,7 @@ StopRule draw_rule(Random random);
 class Chaos {
  public:
   // The plan's instants count from now.
-  Chaos(World& world, Questions& questions, FaultPlan plan);
+  Chaos(World& world, QueryWorkload& questions, FaultPlan plan);
 
   // Ends every fault: the network is sound, everybody runs and goes on. From here the cluster must
   // converge within a bound.
@@ -43,7 +43,7 @@ class Chaos {
   double combined(FaultKind kind) const;
 
   World& world_;
-  Questions& questions_;
+  QueryWorkload& questions_;
   FaultPlan plan_;
   std::vector<bool> active_;
   bool over_ = false;

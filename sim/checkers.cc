@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "core/swim/jury.h"
+#include "core/swim/quorum_rules.h"
 #include "sim/bounds.h"
 
 namespace starling::sim {
@@ -11,7 +11,7 @@ namespace {
 
 SwimLimits limits_of(const SwimOptions& swim, std::size_t nodes) {
   return {.suspicion_min = suspicion_min(swim),
-          .suspicion_max = suspicion_max(swim, nodes) + hearing_max(swim),
+          .suspicion_max = suspicion_max(swim, nodes) + pause_guard_max(swim),
           .reap_after = swim.gossip_to_the_dead_time};
 }
 
@@ -31,9 +31,9 @@ bool about_a_member(TraceKind kind) {
     case TraceKind::suspect_started:
     case TraceKind::suspect_confirmed:
     case TraceKind::suspect_timed_out:
-    case TraceKind::jury_found:
+    case TraceKind::quorum_result:
     case TraceKind::silence_failed:
-    case TraceKind::fell_with_host:
+    case TraceKind::host_failed:
     case TraceKind::process_ended:
     case TraceKind::refuted:
     case TraceKind::member_alive:
@@ -54,7 +54,7 @@ Checkers::Checkers(const EngineOptions& options, std::size_t nodes, Report& repo
       claimed_(nodes),
       swim_(limits_of(options.swim, nodes), nodes, violations_),
       serf_(nodes, violations_),
-      owner_(OwnerLimits::of(options), nodes, violations_),
+      owner_(ApplicationLimits::of(options), nodes, violations_),
       queries_(nodes, violations_) {}
 
 void Checkers::on_start(NodeId node, std::string_view meta) {
@@ -69,20 +69,20 @@ void Checkers::on_leave(NodeId node) {
   serf_.on_leave(node);
 }
 
-void Checkers::on_hosted(NodeId guest, NodeId node, const Endpoint& endpoint,
+void Checkers::on_hosted(NodeId hosted_member, NodeId node, const Endpoint& endpoint,
                          std::string_view meta) {
-  queries_.on_hosted(guest, node);
-  swim_.on_hosted(guest, node);
-  serf_.on_address(guest, endpoint);
-  serf_.on_meta(guest, meta);
-  on_claim(guest);  // what is said of its earlier place
+  queries_.on_hosted(hosted_member, node);
+  swim_.on_hosted(hosted_member, node);
+  serf_.on_address(hosted_member, endpoint);
+  serf_.on_meta(hosted_member, meta);
+  on_claim(hosted_member);  // what is said of its earlier place
 }
 
-void Checkers::on_slow_owner(NodeId node) {
-  swim_.on_slow_owner(node);
-  serf_.on_slow_owner(node);
-  owner_.on_slow_owner(node);
-  queries_.on_slow_owner(node);
+void Checkers::on_slow_application(NodeId node) {
+  swim_.on_slow_application(node);
+  serf_.on_slow_application(node);
+  owner_.on_slow_application(node);
+  queries_.on_slow_application(node);
 }
 
 std::optional<NodeId> Checkers::subject_of(Instant now, NodeId observer, std::string_view name) {
@@ -105,10 +105,10 @@ struct Checkers::Check {
   void operator()(const events::User& event) { checkers.serf_.on_user_event(now, observer, event); }
   void operator()(const events::Done& event) {
     checkers.queries_.on_command_done(now, observer, event);
-    checkers.owner_.on_answer(now, observer, event.token);
+    checkers.owner_.on_answer(now, observer, event.request_id);
   }
   void operator()(const events::Stats& event) {
-    checkers.owner_.on_answer(now, observer, event.token);
+    checkers.owner_.on_answer(now, observer, event.request_id);
     const SwimChecker& swim = checkers.swim_;
     const SerfChecker& serf = checkers.serf_;
     checkers.owner_.on_stats(now, observer, event.stats,
@@ -136,8 +136,8 @@ struct Checkers::Check {
       checkers.violations_.add(Rule::foreign_conflict, now, observer, std::string(event.name));
     }
   }
-  void operator()(const events::EventTale&) {}
-  void operator()(const events::Note&) {}
+  void operator()(const events::DeliveryReport&) {}
+  void operator()(const events::DirectMessage&) {}
   void operator()(const events::Trace& event) { checkers.on_trace(now, observer, event); }
 };
 
@@ -198,10 +198,11 @@ void Checkers::count(const Event& event) {
       return report_.add(Count::confirmations);
     case TraceKind::suspect_timed_out:
       return report_.add(Count::suspicions_timed_out);
-    case TraceKind::jury_found:
-      return report_.add(trace->text == to_text(Finding::alive)  ? Count::juries_alive
-                         : trace->text == to_text(Finding::gone) ? Count::juries_gone
-                                                                 : Count::juries_unclear);
+    case TraceKind::quorum_result:
+      return report_.add(trace->text == to_text(QuorumResult::alive) ? Count::quorum_probes_alive
+                         : trace->text == to_text(QuorumResult::gone)
+                             ? Count::quorum_probes_failed
+                             : Count::quorum_probes_inconclusive);
     case TraceKind::refuted:
       return report_.add(Count::refutations);
     case TraceKind::member_dead:

@@ -4,7 +4,7 @@
 // checker of its layer. Owned by the world; one thread.
 #pragma once
 
-#include "sim/owner_checker.h"
+#include "sim/api_checker.h"
 #include "sim/query_checker.h"
 #include "sim/report.h"
 #include "sim/serf_checker.h"
@@ -20,18 +20,19 @@ class Checkers {
   void on_start(NodeId node, std::string_view meta);
   void on_leave(NodeId node);
   // A guest is about to be taken in by `node`, which lives at `endpoint`.
-  void on_hosted(NodeId guest, NodeId node, const Endpoint& endpoint, std::string_view meta);
+  void on_hosted(NodeId hosted_member, NodeId node, const Endpoint& endpoint,
+                 std::string_view meta);
   // From now on some other process says that it is `node`, or did before it moved.
   void on_claim(NodeId node) { claimed_[index_of(node)] = true; }
   // It drains its events late from now on.
-  void on_slow_owner(NodeId node);
+  void on_slow_application(NodeId node);
   void on_event(Instant now, NodeId observer, const Event& event);
 
   SwimChecker& swim() { return swim_; }
   const SwimChecker& swim() const { return swim_; }
   SerfChecker& serf() { return serf_; }
   const SerfChecker& serf() const { return serf_; }
-  OwnerChecker& owner() { return owner_; }
+  ApiChecker& owner() { return owner_; }
   QueryChecker& queries() { return queries_; }
   Violations& violations() { return violations_; }
   const Violations& violations() const { return violations_; }
@@ -48,7 +49,7 @@ class Checkers {
   Violations violations_;
   SwimChecker swim_;
   SerfChecker serf_;
-  OwnerChecker owner_;
+  ApiChecker owner_;
   QueryChecker queries_;
 };
 

@@ -40,7 +40,7 @@ std::string_view usage() {
          "starling_sim --detect             when do nodes know of a death; raw samples as JSON\n"
          "starling_sim --disseminate        when do nodes have an update; raw samples as JSON\n"
          "starling_sim --weak-links         what is shown of members that are half there: 2 of\n"
-         "                                  128, always one lane; exit status as for --stalls\n"
+         "                                  128, always one shard; exit status as for --stalls\n"
          "starling_sim --stalls             who is taken for dead while some members are "
          "overloaded:\n"
          "                                  Lifeguard's experiment, 80 clusters of 128; exit "
@@ -57,7 +57,7 @@ std::string_view usage() {
          "  --quiet             no line per seed\n"
          "  --demand-all        fail when a kind of fault or behaviour was never seen\n"
          "  --repeat R          repetitions of a measurement (20)\n"
-         "  --lanes L           shards of every node (1)\n"
+         "  --shards L           shards of every node (1)\n"
          "  --victims V         nodes that die at once in --detect (1)\n"
          "  --within TIME       the detection time of all nodes, for measurements\n"
          "  --loss PERCENT      of datagrams, in --detect\n"
@@ -129,9 +129,10 @@ std::expected<CommandLine, std::string> read_command_line(
     } else if (argument == "--nodes") {
       if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes: 2 to 4096");
       line.run.nodes = line.probe.nodes = line.stalls.nodes = line.weak_links.nodes = *number;
-    } else if (argument == "--lanes") {
-      if (*number < 1 || *number > lanes_max) return std::unexpected("--lanes: 1 to 32");
-      line.run.lanes = line.probe.lanes = line.stalls.lanes = static_cast<std::uint32_t>(*number);
+    } else if (argument == "--shards") {
+      if (*number < 1 || *number > shards_max) return std::unexpected("--shards: 1 to 32");
+      line.run.shards = line.probe.shards = line.stalls.shards =
+          static_cast<std::uint32_t>(*number);
     } else if (argument == "--repeat") {
       line.probe.repeats = *number;
     } else if (argument == "--victims") {

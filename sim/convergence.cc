@@ -4,7 +4,7 @@ namespace starling::sim {
 
 namespace {
 bool stays(const World& world, NodeId node) {
-  if (world.is_guest(node)) {
+  if (world.is_hosted_member(node)) {
     const std::optional<NodeId> host = world.host_of(node);
     return host && stays(world, *host);
   }

@@ -79,11 +79,11 @@ Fault draw_fault(FaultKind kind, Random& random, std::size_t nodes, Duration len
       static_cast<std::uint16_t>((index_of(fault.node) + 1 + random.below(nodes - 1)) % nodes)};
   fault.amount = draw_amount(kind, random.unit());
   const std::uint64_t groups = random.between(2, 3);
-  const bool lonely = random.chance(0.3);
+  const bool isolated = random.chance(0.3);
   for (std::size_t i = 0; i < nodes; ++i) {
     const auto group = static_cast<std::uint8_t>(random.below(groups));
     if (kind != FaultKind::partition) continue;
-    fault.group_of_node.push_back(lonely ? (i == index_of(fault.node) ? 1 : 0) : group);
+    fault.group_of_node.push_back(isolated ? (i == index_of(fault.node) ? 1 : 0) : group);
   }
   return fault;
 }

@@ -20,31 +20,32 @@
 namespace starling::sim {
 
 enum class FaultKind : std::uint8_t {
-  loss,          // `amount`: probability per datagram
-  duplicate,     // `amount`
-  reorder,       // `amount`
-  corrupt,       // `amount`
-  one_way,       // `node` no longer reaches `other`
-  partition,     // `group_of_node`
-  crash,         // the process of `node` dies; its kernel resets its streams
-  power_loss,    // the machine of `node` falls silent
-  pause,         // `node` is stopped and goes on later
-  stall,         // messages to and from `node` wait while its timers run (Lifeguard's case)
-  slow_streams,  // `amount`: bytes per second and stream
-  stream_loss,   // `amount`: probability per chunk
-  leave,         // `node` leaves on purpose, and starts again at the end
-  set_meta,      // `node` changes its metadata; no end
-  user_event,    // `node` sends a user event; no end
-  force_leave,   // `node` declares that `other` has left, alive or not; no end
-  query,         // `node` asks everybody, itself and `other`, or `other`: `amount`; no end
-  move,          // the process of `node` dies and starts again at another address
-  host,          // `node` takes over one of the guests (`amount`); no end
-  rotate_keys,   // a new key for everybody, in steps; no end
-  claim,         // somebody tells `other` that `node` lives elsewhere; no end
-  odd_message,   // `other` gets a message that it must refuse: `amount`; no end
-  slow_owner,    // the owner of `node` takes no events
+  loss,              // `amount`: probability per datagram
+  duplicate,         // `amount`
+  reorder,           // `amount`
+  corrupt,           // `amount`
+  one_way,           // `node` no longer reaches `other`
+  partition,         // `group_of_node`
+  crash,             // the process of `node` dies; its kernel resets its streams
+  power_loss,        // the machine of `node` falls silent
+  pause,             // `node` is stopped and goes on later
+  stall,             // messages to and from `node` wait while its timers run (Lifeguard's case)
+  slow_streams,      // `amount`: bytes per second and stream
+  stream_loss,       // `amount`: probability per chunk
+  leave,             // `node` leaves on purpose, and starts again at the end
+  set_meta,          // `node` changes its metadata; no end
+  user_event,        // `node` sends a user event; no end
+  force_leave,       // `node` declares that `other` has left, alive or not; no end
+  query,             // `node` asks everybody, itself and `other`, or `other`: `amount`; no end
+  move,              // the process of `node` dies and starts again at another address
+  host,              // `node` takes over one of the guests (`amount`); no end
+  rotate_keys,       // a new key for everybody, in steps; no end
+  claim,             // somebody tells `other` that `node` lives elsewhere; no end
+  odd_message,       // `other` gets a message that it must refuse: `amount`; no end
+  slow_application,  // the owner of `node` takes no events
 };
-inline constexpr std::size_t fault_kinds = static_cast<std::size_t>(FaultKind::slow_owner) + 1;
+inline constexpr std::size_t fault_kinds =
+    static_cast<std::size_t>(FaultKind::slow_application) + 1;
 using FaultMask = std::bitset<fault_kinds>;
 std::string_view to_text(FaultKind kind);
 std::optional<FaultKind> fault_kind_from(std::string_view text);

@@ -37,7 +37,8 @@ Bytes Forger::sealed(Bytes message) {
   Nonce nonce{};
   std::memcpy(nonce.data(), &++nonces_, sizeof nonces_);
   nonce.back() = std::byte{0xf0};  // engines draw theirs
-  const std::size_t bytes = wrapper_.datagram(message, false, policy_, cipher_, nonce, datagram_);
+  const std::size_t bytes =
+      envelope_encoder_.datagram(message, false, policy_, cipher_, nonce, datagram_);
   CHECK(bytes > 0);
   return Bytes(datagram_).first(bytes);
 }

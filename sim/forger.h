@@ -34,7 +34,7 @@ class Forger {
   std::string label_;
   EnvelopePolicy policy_;
   Cipher cipher_;
-  Wrapper wrapper_;
+  EnvelopeEncoder envelope_encoder_;
   std::vector<std::byte> message_, datagram_;
   std::uint64_t nonces_ = 0;
 };

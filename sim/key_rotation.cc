@@ -54,7 +54,7 @@ void KeyRotation::ask(NodeId node) {
   if (asked.steps.empty() || !world_.running(node)) return;
   const Step& step = asked.steps.front();
   if (world_.command(node, commands::ChangeKeys{step.change, step.key.bytes()})) {
-    asked.token = world_.last_token();
+    asked.request_id = world_.last_token();
     return;
   }
   world_.at_instant(world_.now() + refused_again_after, [this, node, life = world_.life(node)] {
@@ -62,9 +62,9 @@ void KeyRotation::ask(NodeId node) {
   });
 }
 
-void KeyRotation::on_done(NodeId node, std::uint64_t token, CommandResult result) {
+void KeyRotation::on_done(NodeId node, std::uint64_t request_id, CommandResult result) {
   Asked& asked = asked_[index_of(node)];
-  if (asked.steps.empty() || asked.token != token) return;
+  if (asked.steps.empty() || asked.request_id != request_id) return;
   if (result == CommandResult::ok) {
     asked.steps.pop_front();
     return ask(node);

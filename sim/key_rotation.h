@@ -2,7 +2,7 @@
 //
 // A rotation goes as operators do it: everybody installs a new key, then everybody uses it, then
 // everybody forgets the old one, some seconds apart. A node that refuses a step, because the one
-// before is still on its way to all of its lanes, is asked again. Owned by the world; one thread.
+// before is still on its way to all of its shards, is asked again. Owned by the world; one thread.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ class KeyRotation {
 
   // What the world does and hears.
   void on_start(NodeId node) { asked_[index_of(node)] = {}; }
-  void on_done(NodeId node, std::uint64_t token, CommandResult result);
+  void on_done(NodeId node, std::uint64_t request_id, CommandResult result);
 
  private:
   using Change = commands::ChangeKeys::Change;
@@ -43,7 +43,7 @@ class KeyRotation {
   };
   struct Asked {
     std::deque<Step> steps;
-    std::uint64_t token = 0;  // of the first
+    std::uint64_t request_id = 0;  // of the first
   };
   void everybody(Change change, const AesKey& key);
   void ask(NodeId node);

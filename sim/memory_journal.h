@@ -17,12 +17,12 @@ namespace starling::sim {
 
 class MemoryJournal {
  public:
-  class Door final : public order::Journal {
+  class Handle final : public order::Journal {
    public:
-    Door(MemoryJournal& shared, std::string name) : shared_(&shared), name_(std::move(name)) {}
-    ~Door() override { shared_->leave(*this); }
-    Door(const Door&) = delete;
-    Door& operator=(const Door&) = delete;
+    Handle(MemoryJournal& shared, std::string name) : shared_(&shared), name_(std::move(name)) {}
+    ~Handle() override { shared_->leave(*this); }
+    Handle(const Handle&) = delete;
+    Handle& operator=(const Handle&) = delete;
 
     void open(User& user) override {
       user_ = &user;
@@ -105,11 +105,11 @@ class MemoryJournal {
       ++dropped_;
     }
   }
-  void leave(Door& door) {
-    if (writer_ == &door) writer_ = nullptr;
+  void leave(Handle& handle) {
+    if (writer_ == &handle) writer_ = nullptr;
   }
 
-  Door* writer_ = nullptr;
+  Handle* writer_ = nullptr;
   std::deque<order::Journal::Batch> batches_;
   std::size_t kept_ = SIZE_MAX;
   std::size_t dropped_ = 0;

@@ -1,6 +1,6 @@
 // Datagrams in flight: loss, duplication, reordering, corruption, latency, bounded.
 //
-// The world sends what the lanes filled and takes out what is due. Datagrams of one instant come
+// The world sends what the shards filled and takes out what is due. Datagrams of one instant come
 // out in the order they were sent. Every send makes the same number of draws whatever the
 // conditions are, so that switching one fault off keeps the fate of all other datagrams.
 //

@@ -100,7 +100,7 @@ WorldOptions probed_world(const ProbeOptions& options, std::uint64_t seed) {
   WorldOptions world;
   world.seed = seed;
   world.nodes = options.nodes;
-  world.lanes = options.lanes;
+  world.shards = options.shards;
   world.swim = SwimOptions::of(options.profile);
   world.swim.detect_others = options.within;
   // Loopback: what the real clusters beside it run on.

@@ -7,7 +7,7 @@
 namespace starling::sim {
 
 Process::Process(const EngineOptions& options, Instant start) {
-  CHECK(!problem_with(options).has_value());
+  CHECK(!validate(options).has_value());
   const std::size_t bytes = Engine::footprint(options);
   void* const pages =
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);

@@ -43,18 +43,18 @@ std::size_t QueryChecker::responses(const std::string& name) const {
       asked->parts, [](const auto& part) { return part.second.response_came; }));
 }
 
-void QueryChecker::on_asked(Instant now, NodeId asker, std::uint64_t token,
+void QueryChecker::on_asked(Instant now, NodeId asker, std::uint64_t request_id,
                             const Question& question) {
-  names_[token] = question.name;
+  names_[request_id] = question.name;
   asked_[question.name] = {
       .question = question, .asker = asker, .life = lives_[index_of(asker)], .at = now};
 }
 
 void QueryChecker::on_command_done(Instant now, NodeId observer, const events::Done& event) {
-  if (const auto name = names_.find(event.token); name != names_.end()) {
+  if (const auto name = names_.find(event.request_id); name != names_.end()) {
     find(name->second)->begun = now;
   }
-  const auto bad = bad_answers_.find(event.token);
+  const auto bad = bad_answers_.find(event.request_id);
   if (bad == bad_answers_.end()) return;
   if (event.result == CommandResult::ok) {
     violations_.add(Rule::bad_answer_taken, now, observer, bad->second);
@@ -94,9 +94,9 @@ void QueryChecker::on_query(Instant now, NodeId observer, const events::Query& e
   if (by_name_only && asked->question.want_acks && !part.acked_at) part.acked_at = now;
 }
 
-QueryChecker::Asked* QueryChecker::open_at(Instant now, NodeId observer, std::uint64_t token,
+QueryChecker::Asked* QueryChecker::open_at(Instant now, NodeId observer, std::uint64_t request_id,
                                            std::string_view what) {
-  const auto name = names_.find(token);
+  const auto name = names_.find(request_id);
   Asked* const asked = name == names_.end() ? nullptr : find(name->second);
   if (asked != nullptr && asked->asker == observer && asked->life == lives_[index_of(observer)] &&
       !asked->over) {
@@ -133,7 +133,7 @@ bool QueryChecker::heard(const Asked& asked, NodeId node) const {
 
 void QueryChecker::on_ack(Instant now, NodeId observer, std::optional<NodeId> from,
                           const events::QueryAck& event) {
-  Asked* const asked = open_at(now, observer, event.token, "ack");
+  Asked* const asked = open_at(now, observer, event.request_id, "ack");
   if (asked == nullptr) return;
   Part* const part = part_of(now, observer, *asked, from, "ack");
   if (part == nullptr) return;
@@ -149,7 +149,7 @@ void QueryChecker::on_ack(Instant now, NodeId observer, std::optional<NodeId> fr
 
 void QueryChecker::on_response(Instant now, NodeId observer, std::optional<NodeId> from,
                                const events::QueryResponse& event) {
-  Asked* const asked = open_at(now, observer, event.token, "response");
+  Asked* const asked = open_at(now, observer, event.request_id, "response");
   if (asked == nullptr) return;
   Part* const part = part_of(now, observer, *asked, from, "response");
   if (part == nullptr) return;
@@ -165,7 +165,7 @@ void QueryChecker::on_response(Instant now, NodeId observer, std::optional<NodeI
 }
 
 void QueryChecker::on_done(Instant now, NodeId observer, const events::QueryDone& event) {
-  Asked* const asked = open_at(now, observer, event.token, "end");
+  Asked* const asked = open_at(now, observer, event.request_id, "end");
   if (asked == nullptr) return;
   asked->over = now;
   if (!slow_.contains(observer) &&

@@ -37,12 +37,16 @@ class QueryChecker {
   // What the world did.
   void on_start(NodeId node) { ++lives_[index_of(node)]; }
   // An engine acks in the name of everybody it hosts.
-  void on_hosted(NodeId guest, NodeId node) { hosts_[index_of(guest)].insert(node); }
+  void on_hosted(NodeId hosted_member, NodeId node) {
+    hosts_[index_of(hosted_member)].insert(node);
+  }
   // Its owner tells late what it has heard, asked and answered.
-  void on_slow_owner(NodeId node) { slow_.insert(node); }
-  void on_asked(Instant now, NodeId asker, std::uint64_t token, const Question& question);
+  void on_slow_application(NodeId node) { slow_.insert(node); }
+  void on_asked(Instant now, NodeId asker, std::uint64_t request_id, const Question& question);
   // An owner answers too late, a second time or too much, by the command with this token.
-  void on_bad_answer(std::uint64_t token, const std::string& name) { bad_answers_[token] = name; }
+  void on_bad_answer(std::uint64_t request_id, const std::string& name) {
+    bad_answers_[request_id] = name;
+  }
   // A command was done: a query runs from now on, a bad answer must have been refused.
   void on_command_done(Instant now, NodeId observer, const events::Done& event);
   void on_answered(Instant now, NodeId node, const std::string& name, const std::string& payload);
@@ -87,7 +91,7 @@ class QueryChecker {
   // Whether a process in which `node` lives has heard it, or lived once.
   bool heard(const Asked& asked, NodeId node) const;
   // The query that a report with this token is of; nullptr, and a violation, if it is not open.
-  Asked* open_at(Instant now, NodeId observer, std::uint64_t token, std::string_view what);
+  Asked* open_at(Instant now, NodeId observer, std::uint64_t request_id, std::string_view what);
   Part* part_of(Instant now, NodeId observer, Asked& asked, std::optional<NodeId> from,
                 std::string_view what);
 

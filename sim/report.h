@@ -34,21 +34,21 @@ enum class Count : std::uint8_t {
   stalls,
   leaves,
   forced_leaves,
-  moves,            // a node came back at another address
-  guests_taken_in,  // hosted members, again each time
-  key_rotations,    // of all steps
-  false_claims,     // to be a member that lives elsewhere
-  odd_messages,     // that everybody must refuse
-  slow_owners,
+  moves,                    // a node came back at another address
+  hosted_members_admitted,  // hosted members, again each time
+  key_rotations,            // of all steps
+  false_claims,             // to be a member that lives elsewhere
+  odd_messages,             // that everybody must refuse
+  slow_applications,
   probes_failed,
   indirect_probes,
   stream_pings_acked,
   suspicions,
   confirmations,
   suspicions_timed_out,
-  juries_alive,
-  juries_gone,
-  juries_unclear,
+  quorum_probes_alive,
+  quorum_probes_failed,
+  quorum_probes_inconclusive,
   refutations,
   deaths,
   reaps,

@@ -31,7 +31,7 @@ class SerfChecker {
   void on_meta(NodeId node, std::string_view meta);
   void on_address(NodeId node, const Endpoint& endpoint);  // it lives there from now on
   // The owner of `node` is slow: until its next process it may be told several changes as one.
-  void on_slow_owner(NodeId node) { told_in_sums_[index_of(node)] = true; }
+  void on_slow_application(NodeId node) { told_in_sums_[index_of(node)] = true; }
   void on_user_event_sent(std::string_view name, std::string_view payload);
 
   // What `observer` says.

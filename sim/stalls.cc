@@ -31,7 +31,7 @@ void stall_and_go_on(World& world, const std::vector<NodeId>& nodes, const Stall
 StallReports run_stalls(const StallOptions& options) {
   Random random = Random(options.seed).fork("stalls");
   World world(probed_world(
-      {.nodes = options.nodes, .lanes = options.lanes, .within = options.within}, options.seed));
+      {.nodes = options.nodes, .shards = options.shards, .within = options.within}, options.seed));
   settle(world, random);
   std::vector<NodeId> nodes = world.all_nodes();
   random.shuffle(std::span(nodes));

@@ -15,8 +15,8 @@ namespace starling::sim {
 
 struct StallOptions {
   std::size_t nodes = 128;
-  std::uint32_t lanes = 1;  // of every node
-  std::size_t stalled = 4;  // members that stall, all at the same time
+  std::uint32_t shards = 1;  // of every node
+  std::size_t stalled = 4;   // members that stall, all at the same time
   Duration stall = std::chrono::seconds(2);
   Duration go_on = std::chrono::milliseconds(16);
   Duration length = std::chrono::minutes(2);

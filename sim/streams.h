@@ -1,10 +1,10 @@
 // TCP in memory: connect, accept, refuse, ordered chunks, windows, slow links, resets.
 //
-// The world hands in the operations of the lanes and takes out events, with exactly the meaning of
+// The world hands in the operations of the shards and takes out events, with exactly the meaning of
 // core/api/streams.h. What the kernel would do is done here: a chunk that meets a closed link is
 // sent again later, data for a process that is gone is answered with a reset, a paused process
-// keeps its window shut. Bytes of a write are read from the lane's own memory until `written` is
-// due, as a port does it. Everything is bounded by the window and by the lanes' session limits.
+// keeps its window shut. Bytes of a write are read from the shard's own memory until `written` is
+// due, as a port does it. Everything is bounded by the window and by the shards' session limits.
 //
 // Owned by the world; one thread.
 #pragma once
@@ -84,11 +84,11 @@ class Streams {
   struct Side {
     NodeId node{};
     StreamId id{};
-    bool live = false;       // its lane knows the id
+    bool live = false;       // its shard knows the id
     bool finishing = false;  // finish was asked while a write was under way
     bool fin_sent = false;
     bool writing = false;
-    Bytes rest{};                                 // of the write under way; the lane's memory
+    Bytes rest{};                                 // of the write under way; the shard's memory
     std::deque<std::vector<std::byte>> flight{};  // chunks towards the other side
     std::size_t flight_bytes = 0;
     Instant last_arrival{};

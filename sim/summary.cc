@@ -57,13 +57,14 @@ Summary::Summary(const EngineOptions& options)
               .compress = false,
               .encryption_version = 1},
       cipher_(options.keyring),
-      workspace_(Peeler::workspace_bytes(limits)),
-      peeler_(limits, workspace_),
+      workspace_(EnvelopeDecoder::workspace_bytes(limits)),
+      envelope_decoder_(limits, workspace_),
       parts_(limits.parts_max) {}
 
 std::string Summary::of(Bytes datagram) {
-  peeler_.reset();
-  const Peeler::Result result = peeler_.peel(datagram, policy_, cipher_, parts_);
+  envelope_decoder_.reset();
+  const EnvelopeDecoder::Result result =
+      envelope_decoder_.decode_envelope(datagram, policy_, cipher_, parts_);
   std::string text;
   for (std::size_t i = 0; i < result.parts; ++i) {
     if (i > 0) text += ", ";

@@ -25,7 +25,7 @@ class Summary {
   EnvelopePolicy policy_;
   Cipher cipher_;
   std::vector<std::byte> workspace_;
-  Peeler peeler_;
+  EnvelopeDecoder envelope_decoder_;
   std::vector<Bytes> parts_;
 };
 

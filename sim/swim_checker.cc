@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/swim/jury.h"
+#include "core/swim/quorum_rules.h"
 
 namespace starling::sim {
 
@@ -45,7 +45,7 @@ void SwimChecker::on_leave(NodeId node) {
   leaving_now_[index_of(node)] = true;
 }
 
-void SwimChecker::on_slow_owner(NodeId node) {
+void SwimChecker::on_slow_application(NodeId node) {
   traces_lost_[index_of(node)] = true;
   unheard_.insert(name_of(node));
 }
@@ -74,12 +74,12 @@ void SwimChecker::on_trace(Instant now, NodeId observer, NodeId subject,
       return;
     case TraceKind::suspect_timed_out:
       return on_timeout(now, observer, subject);
-    case TraceKind::jury_found:
+    case TraceKind::quorum_result:
       // Its suspicion begins anew.
-      if (event.text == to_text(Finding::alive)) view(observer, subject).changed = now;
+      if (event.text == to_text(QuorumResult::alive)) view(observer, subject).changed = now;
       return;
     case TraceKind::silence_failed:
-    case TraceKind::fell_with_host:
+    case TraceKind::host_failed:
     case TraceKind::process_ended:
       // Others were asked, or its machine was; no suspicion is needed.
       view(observer, subject).timed_out = true;

@@ -29,10 +29,12 @@ class SwimChecker {
   void on_leave(NodeId node);  // told to leave, at any time before
   void on_late(Instant now, NodeId node);  // it was paused until now: its timers fire late
   // `node` takes `guest` in, and may know nothing of its earlier life.
-  void on_hosted(NodeId guest, NodeId node) { answered(node, guest) = Incarnation{}; }
+  void on_hosted(NodeId hosted_member, NodeId node) {
+    answered(node, hosted_member) = Incarnation{};
+  }
   // The owner of `node` is slow: traces are lost, so nothing can be said about what it reports
   // until its next process.
-  void on_slow_owner(NodeId node);
+  void on_slow_application(NodeId node);
 
   // What `observer` says. `subject` is the node that event.name names.
   void on_trace(Instant now, NodeId observer, NodeId subject, const events::Trace& event);

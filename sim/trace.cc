@@ -56,29 +56,31 @@ struct Words {
     return "query " + std::string(event.name) + " time=" + std::to_string(to_number(event.time));
   }
   std::string operator()(const events::QueryAck& event) const {
-    return "query-ack " + std::to_string(event.token) + " from " + std::string(event.from);
+    return "query-ack " + std::to_string(event.request_id) + " from " + std::string(event.from);
   }
   std::string operator()(const events::QueryResponse& event) const {
-    return "query-response " + std::to_string(event.token) + " from " + std::string(event.from);
+    return "query-response " + std::to_string(event.request_id) + " from " +
+           std::string(event.from);
   }
   std::string operator()(const events::QueryDone& event) const {
-    return "query-done " + std::to_string(event.token);
+    return "query-done " + std::to_string(event.request_id);
   }
   std::string operator()(const events::Conflict& event) const {
     return "conflict " + std::string(event.name);
   }
   std::string operator()(const events::Done& event) const {
-    return "done " + std::to_string(event.token) + ": " + std::string(to_text(event.result));
+    return "done " + std::to_string(event.request_id) + ": " + std::string(to_text(event.result));
   }
   std::string operator()(const events::Stats& event) const {
     return "stats " + std::to_string(event.stats.members_alive) + " of " +
            std::to_string(event.stats.members) + " alive, incarnation " +
            std::to_string(event.stats.incarnation);
   }
-  std::string operator()(const events::EventTale& event) const {
-    return "event-tale " + std::to_string(event.token) + (event.has ? ": has it" : ": lacks it");
+  std::string operator()(const events::DeliveryReport& event) const {
+    return "event-tale " + std::to_string(event.request_id) +
+           (event.has ? ": has it" : ": lacks it");
   }
-  std::string operator()(const events::Note& event) const {
+  std::string operator()(const events::DirectMessage& event) const {
     return "note of " + std::to_string(event.content.size()) + " bytes";
   }
   std::string operator()(const events::Trace& event) const {
@@ -105,13 +107,15 @@ struct Numbers {
   Pair operator()(const events::Query& event) const {
     return {to_number(event.time), event.number};
   }
-  Pair operator()(const events::Done& event) const { return {event.token, event.number}; }
+  Pair operator()(const events::Done& event) const { return {event.request_id, event.number}; }
   Pair operator()(const events::Trace& event) const {
     return {static_cast<std::uint64_t>(event.kind), event.number};
   }
   Pair operator()(const events::Conflict&) const { return {}; }
-  Pair operator()(const events::Note& event) const { return {event.proven, event.content.size()}; }
-  Pair operator()(const auto& event) const { return {event.token, 0}; }
+  Pair operator()(const events::DirectMessage& event) const {
+    return {event.proven, event.content.size()};
+  }
+  Pair operator()(const auto& event) const { return {event.request_id, 0}; }
 };
 
 }  // namespace

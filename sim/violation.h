@@ -35,7 +35,7 @@ enum class Rule : std::uint8_t {
   event_lost,          // a user event that a running node never got
   out_of_order,        // an ordered event before one that it must follow
   total_order_broken,  // a rule of order_checker.h
-  never_marked,        // an event in the calm that the sequencer did not acknowledge
+  never_sequenced,     // an event in the calm that the sequencer did not acknowledge
   maps_differ,         // after the calm
   write_lost,          // a map has neither a write that a running process knows, nor a later one
   foreign_entry,       // an entry of a map that nobody wrote
@@ -54,7 +54,7 @@ enum class Rule : std::uint8_t {
   numbers_disagree,    // the engine's own counts differ from what its events say
   reports_lost,        // traces or rows held back although the owner drains
   packet_too_large,
-  never_idle,  // a lane that asks to be polled again and again at one instant
+  never_idle,  // a shard that asks to be polled again and again at one instant
   not_converged,
 };
 inline constexpr std::size_t rule_count = static_cast<std::size_t>(Rule::not_converged) + 1;

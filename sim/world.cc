@@ -10,18 +10,18 @@ namespace starling::sim {
 
 namespace {
 
-constexpr std::uint32_t polls_max = 1000;  // at one instant; more means that a lane never rests
+constexpr std::uint32_t polls_max = 1000;  // at one instant; more means that a shard never rests
 
 // Engines see large instants, lest something takes the clock's zero for "never".
 Instant draw_start(std::uint64_t seed) {
   return Instant{std::chrono::hours(1) + std::chrono::milliseconds(seed % 1000)};
 }
 
-CapacityOptions small_capacity(std::size_t nodes, std::size_t guests) {
+CapacityOptions small_capacity(std::size_t nodes, std::size_t hosted_members) {
   CapacityOptions capacity;
-  const std::size_t members = nodes + guests;
+  const std::size_t members = nodes + hosted_members;
   capacity.members_max = static_cast<std::uint32_t>(std::max<std::size_t>(2 * members, 64));
-  capacity.hosted_max = static_cast<std::uint32_t>(1 + guests);
+  capacity.hosted_max = static_cast<std::uint32_t>(1 + hosted_members);
   capacity.streams_max = 32;
   capacity.relays_max = 256;
   capacity.event_slab_bytes = 1u << 20;
@@ -43,15 +43,15 @@ World::World(const WorldOptions& options, TraceSink sink)
       network_(links_, Random(options.seed).fork("network"), options.encrypted, report_),
       streams_(links_, Random(options.seed).fork("streams"), report_),
       keys_(*this, options.nodes, Random(options.seed).fork("key"), options.encrypted),
-      guests_(*this, options.nodes, options.guests),
+      hosted_members_(*this, options.nodes, options.hosted_members),
       lives_(options.nodes),
-      checkers_(engine_options(NodeId{0}), options.nodes + options.guests, report_),
+      checkers_(engine_options(NodeId{0}), options.nodes + options.hosted_members, report_),
       trace_(start_, std::move(sink), engine_options(NodeId{0})) {
-  CHECK(options.nodes >= 1 && options.nodes + options.guests <= nodes_max);
-  const std::size_t room = engine_options(NodeId{0}).packet_room_bytes();
+  CHECK(options.nodes >= 1 && options.nodes + options.hosted_members <= nodes_max);
+  const std::size_t space = engine_options(NodeId{0}).tx_buffer_bytes();
   for (const NodeId node : all_nodes()) {
-    hosts_.push_back(
-        std::make_unique<Host>(node, room, static_cast<HostOutlet&>(*this), options.short_polls));
+    hosts_.push_back(std::make_unique<Machine>(node, space, static_cast<HostOutlet&>(*this),
+                                               options.short_polls));
   }
 }
 
@@ -65,7 +65,8 @@ std::vector<NodeId> World::all_nodes() const {
 
 std::vector<NodeId> World::all_members() const {
   std::vector<NodeId> all = all_nodes();
-  for (std::size_t i = 0; i < guests_.count(); ++i) all.push_back(guests_.member(i));
+  for (std::size_t i = 0; i < hosted_members_.count(); ++i)
+    all.push_back(hosted_members_.member(i));
   return all;
 }
 
@@ -82,23 +83,23 @@ EngineOptions World::engine_options(NodeId node) const {
   }
   options.label = options_.label;
   options.compress = options_.compress;
-  options.lanes = options_.lanes;
+  options.shards = options_.shards;
   options.swim = options_.swim;
   options.serf = options_.serf;
-  if (is_stranger(options_, node)) options.swim.digests = false;
+  if (is_serf_peer(options_, node)) options.swim.digests = false;
   options.swim.streams = !is_streamless(options_, node);
-  options.capacity = small_capacity(options_.nodes, options_.guests);
+  options.capacity = small_capacity(options_.nodes, options_.hosted_members);
   options.capacity.event_ring_bytes = options_.event_ring_bytes;
   options.envelope_limits = {.inflated_bytes_max = 1u << 18, .nesting_max = 8, .parts_max = 1024};
   return options;
 }
 
-bool is_stranger(const WorldOptions& options, NodeId node) {
+bool is_serf_peer(const WorldOptions& options, NodeId node) {
   return Random(options.seed).fork("stranger", index_of(node)).chance(options.strangers);
 }
 
 bool is_streamless(const WorldOptions& options, NodeId node) {
-  return !is_stranger(options, node) &&
+  return !is_serf_peer(options, node) &&
          Random(options.seed).fork("streamless", index_of(node)).chance(options.streamless);
 }
 
@@ -106,8 +107,8 @@ bool is_streamless(const WorldOptions& options, NodeId node) {
 std::string World::meta_of(NodeId node) const {
   const Life& of = lives_[index_of(node)];
   const std::string version = std::to_string(of.number) + "." + std::to_string(of.meta_version);
-  std::array<std::byte, meta_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, meta_bytes_max> buffer;
+  Writer out(buffer);
   // What is left of the 512 bytes after the other tags.
   const std::string filler(493 - version.size(), 'm');
   const std::array<Tag, 3> tags{Tag{"role", "sim"}, Tag{"v", version}, Tag{"m", filler}};
@@ -127,7 +128,7 @@ void World::start(NodeId node) {
   hosts_[index_of(node)]->start(engine_options(node), now_);
   streams_.set_running(now_, node, true);
   keys_.on_start(node);
-  guests_.on_start(node);
+  hosted_members_.on_start(node);
 
   const std::uint32_t number = of.number;
   const Duration first = joining_.between(Duration::zero(), std::chrono::milliseconds(200));
@@ -145,7 +146,7 @@ void World::stop(NodeId node, bool dark) {
   links_.set_dark(node, dark);
   streams_.set_running(now_, node, false);
   hosts_[index_of(node)]->stop();
-  guests_.on_stop(node);
+  hosted_members_.on_stop(node);
 }
 
 void World::move(NodeId node) {
@@ -157,13 +158,13 @@ void World::move(NodeId node) {
   report_.add(Count::moves);
 }
 
-void World::set_owner_slow(NodeId node, bool slow) {
-  if (!running(node) || hosts_[index_of(node)]->owner_slow() == slow) return;
+void World::set_application_slow(NodeId node, bool slow) {
+  if (!running(node) || hosts_[index_of(node)]->application_slow() == slow) return;
   trace_.note(now_, "owner of " + name_of(node) + (slow ? " is slow" : " goes on"));
-  hosts_[index_of(node)]->set_owner_slow(slow);
+  hosts_[index_of(node)]->set_application_slow(slow);
   if (!slow) return;
-  checkers_.on_slow_owner(node);
-  report_.add(Count::slow_owners);
+  checkers_.on_slow_application(node);
+  report_.add(Count::slow_applications);
 }
 
 void World::on_keys() {
@@ -180,8 +181,8 @@ void World::claim(NodeId node, NodeId to, NodeId who) {
   // A node that does not know the member would take the first word for it, as the protocol has it.
   // So the member must be known to be alive at the moment when the claim is read: what a node
   // reports has to be up to date, and the claim may not wait.
-  const Host& reader = *hosts_[index_of(to)];
-  if (!reader.running() || reader.paused() || reader.stalled() || reader.owner_slow()) return;
+  const Machine& reader = *hosts_[index_of(to)];
+  if (!reader.running() || reader.paused() || reader.stalled() || reader.application_slow()) return;
   if (checkers_.serf().row(to, who).status != MemberStatus::alive) return;
   trace_.note(now_, name_of(node) + " claims to " + name_of(to) + " that " + name_of(who) +
                         " lives elsewhere");
@@ -226,9 +227,9 @@ void World::go_on(NodeId node) {
 }
 
 bool World::command(NodeId node, const commands::Any& what) {
-  const Command command{++tokens_, what};
+  const Command command{++request_ids_, what};
   if (!hosts_[index_of(node)]->send(command)) return false;
-  checkers_.owner().on_command(node, command.token);
+  checkers_.owner().on_command(node, command.request_id);
   return true;
 }
 
@@ -236,8 +237,9 @@ bool World::leave(NodeId node) {
   if (!command(node, commands::Leave{})) return false;
   trace_.note(now_, "leave " + name_of(node));
   checkers_.on_leave(node);
-  for (std::size_t i = 0; i < guests_.count(); ++i) {
-    if (guests_.home_of(guests_.member(i)) == node) checkers_.on_leave(guests_.member(i));
+  for (std::size_t i = 0; i < hosted_members_.count(); ++i) {
+    if (hosted_members_.home_of(hosted_members_.member(i)) == node)
+      checkers_.on_leave(hosted_members_.member(i));
   }
   lives_[index_of(node)].leaving = true;
   report_.add(Count::leaves);
@@ -285,7 +287,7 @@ void World::try_join(NodeId node, std::uint32_t life) {
   if (contact == node) contact = NodeId{static_cast<std::uint16_t>(of.join_attempts++ % contacts)};
   if (contact == node) return;  // alone in the world
   if (command(node, commands::Join{.at = links_.endpoint(contact), .announce = true})) {
-    of.join_token = tokens_;
+    of.join_token = request_ids_;
     of.join_contact = contact;
   } else {
     on_join_done(node, CommandResult::no_capacity);
@@ -308,26 +310,26 @@ void World::on_join_done(NodeId node, CommandResult result) {
 // lets them join again: at once in the first case, and after a patience in the second.
 void World::on_members_changed(NodeId node) {
   const Life& of = lives_[index_of(node)];
-  if (!of.joined || of.leaving || !lonely(node)) return;
+  if (!of.joined || of.leaving || !isolated(node)) return;
   const bool some_failed = checkers_.serf().rows(node, MemberStatus::failed) > 0;
-  at_instant(now_ + (some_failed ? options_.lonely_patience : options_.join_again_after),
+  at_instant(now_ + (some_failed ? options_.isolated_timeout : options_.join_again_after),
              [this, node, life = of.number] {
                Life& later = lives_[index_of(node)];
-               if (!running(node) || later.number != life || !lonely(node)) return;
+               if (!running(node) || later.number != life || !isolated(node)) return;
                later.joined = false;
                try_join(node, life);
              });
 }
 
-bool World::lonely(NodeId node) const {
+bool World::isolated(NodeId node) const {
   const SerfChecker& serf = checkers_.serf();
-  return serf.rows(node, MemberStatus::alive) <= 1 + guests_.at(node) &&
+  return serf.rows(node, MemberStatus::alive) <= 1 + hosted_members_.at(node) &&
          serf.rows(node, MemberStatus::leaving) == 0;
 }
 
 // Nodes that moved may have found each other and nobody else, while the others look for them where
 // they were. So each looks now and then at a contact where it knows of nobody who lives, as agents
-// do (agent/cluster/reunion.h).
+// do (agent/cluster/auto_rejoin.h).
 void World::look_round(NodeId node, std::uint32_t life) {
   Life& of = lives_[index_of(node)];
   if (!running(node) || of.number != life) return;
@@ -374,9 +376,9 @@ void World::on_event(NodeId from, const Event& event) {
   checkers_.on_event(now_, from, event);
   Life& life = lives_[index_of(from)];
   if (const auto* done = event.as<events::Done>()) {
-    if (done->token == life.join_token) on_join_done(from, done->result);
-    keys_.on_done(from, done->token, done->result);
-    guests_.on_done(from, done->token, done->result);
+    if (done->request_id == life.join_token) on_join_done(from, done->result);
+    keys_.on_done(from, done->request_id, done->result);
+    hosted_members_.on_done(from, done->request_id, done->result);
   }
   if (const auto* trace = event.as<events::Trace>()) {
     ++views_changed_;
@@ -461,7 +463,7 @@ void World::poll_ready() {
   for (const NodeId node : ready_) {
     const std::uint32_t polls = hosts_[index_of(node)]->poll(now_, polling_, network_, polls_max);
     checkers_.owner().on_polls(now_, node, polls);
-    // A lane that never rests would keep the clock from moving for ever.
+    // A shard that never rests would keep the clock from moving for ever.
     if (polls > polls_max) stop(node, false);
   }
 }

@@ -1,9 +1,9 @@
 // The world: production engines on one thread, under a virtual clock, from one seed.
 //
 // The clock jumps to the next instant at which anything is due: a datagram or stream event arrives,
-// a lane wants to be polled, something on the agenda happens. Everything due is delivered, then the
-// nodes concerned are polled in an order drawn from the seed, and every event they report goes to
-// the checkers and into the trace. Owned by a test, a campaign or a probe; one thread.
+// a shard wants to be polled, something on the agenda happens. Everything due is delivered, then
+// the nodes concerned are polled in an order drawn from the seed, and every event they report goes
+// to the checkers and into the trace. Owned by a test, a campaign or a probe; one thread.
 #pragma once
 
 #include <functional>
@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "sim/checkers.h"
-#include "sim/guests.h"
-#include "sim/host.h"
+#include "sim/hosted_members.h"
 #include "sim/key_rotation.h"
 #include "sim/links.h"
+#include "sim/machine.h"
 #include "sim/network.h"
 #include "sim/streams.h"
 #include "sim/trace.h"
@@ -31,8 +31,8 @@ struct WorldOptions {
   bool encrypted = false;
   bool compress = true;
   std::string label;
-  std::uint32_t lanes = 1;  // of every node
-  std::size_t guests = 0;   // members that the nodes host besides themselves
+  std::uint32_t shards = 1;        // of every node
+  std::size_t hosted_members = 0;  // members that the nodes host besides themselves
   std::size_t event_ring_bytes = 1u << 20;
   double short_polls = 0.05;  // share of polls in which a port takes but a few packets
   bool largest_meta = false;  // every node has as much metadata as fits
@@ -46,13 +46,13 @@ struct WorldOptions {
   // A started node joins one of the first `contacts` nodes and tries the next until one answers.
   std::size_t contacts = 3;
   Duration join_again_after = std::chrono::seconds(1);
-  Duration lonely_patience = std::chrono::seconds(30);
+  Duration isolated_timeout = std::chrono::seconds(30);
   Duration look_round_interval = std::chrono::minutes(5);
   Duration stats_interval = std::chrono::seconds(2);  // zero: nobody asks
 };
 
 // Whether the node acts as Serf's members do: drawn from the seed.
-bool is_stranger(const WorldOptions& options, NodeId node);
+bool is_serf_peer(const WorldOptions& options, NodeId node);
 // Whether it has no streams. A stranger has.
 bool is_streamless(const WorldOptions& options, NodeId node);
 
@@ -78,7 +78,7 @@ class World : private HostOutlet {
   void resume(NodeId node);
   void move(NodeId node);  // a node that does not run starts at another address next time
   // Its owner takes no events from now on, or takes them again.
-  void set_owner_slow(NodeId node, bool slow);
+  void set_application_slow(NodeId node, bool slow);
   void stall(NodeId node);  // its messages wait, its timers run; nests
   void go_on(NodeId node);
 
@@ -87,9 +87,13 @@ class World : private HostOutlet {
   bool stalled(NodeId node) const { return hosts_[index_of(node)]->stalled(); }
   bool leaving(NodeId node) const { return lives_[index_of(node)].leaving; }
   bool joined(NodeId node) const { return lives_[index_of(node)].joined; }
-  bool is_guest(NodeId member) const { return guests_.is_guest(member); }
-  std::optional<NodeId> host_of(NodeId guest) const { return guests_.host_of(guest); }
-  bool waits_for_host(NodeId member) const { return is_guest(member) && guests_.waits(member); }
+  bool is_hosted_member(NodeId member) const { return hosted_members_.is_hosted_member(member); }
+  std::optional<NodeId> host_of(NodeId hosted_member) const {
+    return hosted_members_.host_of(hosted_member);
+  }
+  bool waits_for_host(NodeId member) const {
+    return is_hosted_member(member) && hosted_members_.waits(member);
+  }
   std::uint32_t life(NodeId node) const { return lives_[index_of(node)].number; }
 
   // Users. False when the node is not running or its ring is full.
@@ -99,7 +103,7 @@ class World : private HostOutlet {
   bool send_user_event(NodeId node, std::string_view name, std::string_view payload,
                        StopRule gossip = {}, Bytes stamp = {});
   bool command(NodeId node, const commands::Any& what);  // see last_token()
-  std::uint64_t last_token() const { return tokens_; }
+  std::uint64_t last_token() const { return request_ids_; }
 
   // Hostile or broken members: `node` tells `to` that `who` lives elsewhere, or something that
   // everybody must refuse; see Forger::odd_message.
@@ -115,7 +119,7 @@ class World : private HostOutlet {
   Links& links() { return links_; }
   Network& network() { return network_; }
   Streams& streams() { return streams_; }
-  Guests& guests() { return guests_; }
+  SimHostedMembers& hosted_members() { return hosted_members_; }
   KeyRotation& keys() { return keys_; }
   void on_keys();  // they have changed
   Checkers& checkers() { return checkers_; }
@@ -168,7 +172,7 @@ class World : private HostOutlet {
   void try_join(NodeId node, std::uint32_t life);
   void on_join_done(NodeId node, CommandResult result);
   void on_members_changed(NodeId node);
-  bool lonely(NodeId node) const;
+  bool isolated(NodeId node) const;
   void look_round(NodeId node, std::uint32_t life);
   bool shows_living_at(NodeId node, const Endpoint& place) const;
   void ask_stats(NodeId node, std::uint32_t life);
@@ -183,16 +187,16 @@ class World : private HostOutlet {
   Network network_;
   Streams streams_;
   KeyRotation keys_;
-  Guests guests_;
+  SimHostedMembers hosted_members_;
   std::vector<Life> lives_;
   Checkers checkers_;
   Trace trace_;
-  std::vector<std::unique_ptr<Host>> hosts_;
+  std::vector<std::unique_ptr<Machine>> hosts_;
   EventHook hook_;
   std::vector<EventHook> listeners_;
   PacketHook packet_hook_;
   std::uint64_t order_ = 0;
-  std::uint64_t tokens_ = 0;
+  std::uint64_t request_ids_ = 0;
   std::uint64_t views_changed_ = 0;
   std::vector<Appointment> agenda_;  // a heap, earliest first
   std::vector<NodeId> ready_;

@@ -54,7 +54,7 @@ struct IpsecMbGcm::State {
     schedules.clear();
   }
   // Growing would leave copies of keys behind.
-  void make_room(std::size_t keys) {
+  void make_space(std::size_t keys) {
     if (keys <= schedules.capacity()) return;
     forget();
     schedules = std::vector<Schedule>();
@@ -78,7 +78,7 @@ IpsecMbGcm& IpsecMbGcm::operator=(IpsecMbGcm&&) noexcept = default;
 void IpsecMbGcm::reserve(std::size_t keys) {
   if (!state_->kept) state_->kept = make_manager();
   std::vector<Schedule> before(state_->schedules);
-  state_->make_room(keys);
+  state_->make_space(keys);
   state_->schedules.assign(before.begin(), before.end());
   OPENSSL_cleanse(before.data(), before.size() * sizeof(Schedule));
 }
@@ -86,7 +86,7 @@ void IpsecMbGcm::reserve(std::size_t keys) {
 void IpsecMbGcm::rekey(std::span<const AesKey> keys) {
   state_->forget();
   if (keys.empty()) return;
-  state_->make_room(keys.size());
+  state_->make_space(keys.size());
   state_->schedules.resize(keys.size());
   Manager lent;
   if (!state_->kept) lent = make_manager();

@@ -41,7 +41,7 @@ class CompoundReader {
 class CompoundBuilder {
  public:
   // `room` bounds the finished datagram, header included.
-  explicit CompoundBuilder(MutableBytes room) : room_(room) {}
+  explicit CompoundBuilder(MutableBytes buffer) : room_(buffer) {}
 
   // False (and no change) when the part is empty, does not fit, or 127 parts are in.
   bool add(Bytes part);

@@ -1,7 +1,7 @@
 #include "wire/envelope.h"
 
 #include "wire/base/check.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 #include "wire/sync.h"
 
 namespace starling {
@@ -26,7 +26,7 @@ WireError error_of(const char* layer, WireFault fault, const char* field = "") {
 
 bool may_stand_in_a_datagram(MessageType type) {
   const auto number = static_cast<std::uint8_t>(type);
-  if (number == sync_message_type || number == rumour_message_type) return true;
+  if (number == sync_message_type || number == extension_message_type) return true;
   switch (type) {
     case MessageType::ping:
     case MessageType::indirect_ping:
@@ -45,7 +45,7 @@ bool may_stand_in_a_datagram(MessageType type) {
 }  // namespace
 
 // What one datagram's unfolding carries along.
-struct Peeler::Pass {
+struct EnvelopeDecoder::Pass {
   std::span<Bytes> parts;
   std::size_t inflate_left;
   Result result;
@@ -58,17 +58,17 @@ struct Peeler::Pass {
   bool full() const { return result.parts == parts.size(); }
 };
 
-std::size_t Peeler::workspace_bytes(const EnvelopeLimits& limits) {
+std::size_t EnvelopeDecoder::workspace_bytes(const EnvelopeLimits& limits) {
   return datagram_bytes_max + limits.inflated_bytes_max;
 }
 
-Peeler::Peeler(const EnvelopeLimits& limits, MutableBytes workspace)
+EnvelopeDecoder::EnvelopeDecoder(const EnvelopeLimits& limits, MutableBytes workspace)
     : limits_(limits), workspace_(workspace) {
   CHECK(limits.nesting_max <= nesting_allowed);
 }
 
-auto Peeler::peel(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
-                  std::span<Bytes> parts) -> Result {
+auto EnvelopeDecoder::decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
+                                      std::span<Bytes> parts) -> Result {
   Pass pass{parts.first(std::min(parts.size(), limits_.parts_max)), limits_.inflated_bytes_max, {}};
   const auto unlabelled = strip_label(packet, policy.label);
   if (!unlabelled) {
@@ -102,7 +102,7 @@ auto Peeler::peel(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): bounded by nesting_max
-void Peeler::unfold(Pass& pass, Bytes message, std::size_t depth) {
+void EnvelopeDecoder::unfold(Pass& pass, Bytes message, std::size_t depth) {
   if (message.empty()) return pass.fail(error_of("message", WireFault::truncated, "type"));
   const auto type = static_cast<MessageType>(message[0]);
   if (type == MessageType::compound || type == MessageType::compress) {
@@ -120,7 +120,7 @@ void Peeler::unfold(Pass& pass, Bytes message, std::size_t depth) {
   pass.parts[pass.result.parts++] = message;
 }
 
-void Peeler::unfold_compound(Pass& pass, Bytes body, std::size_t depth) {
+void EnvelopeDecoder::unfold_compound(Pass& pass, Bytes body, std::size_t depth) {
   auto reader = CompoundReader::open(body);
   if (!reader) return pass.fail(reader.error());
   Bytes part;
@@ -132,15 +132,15 @@ void Peeler::unfold_compound(Pass& pass, Bytes body, std::size_t depth) {
   if (reader->cut_short()) pass.fail(error_of("compound", WireFault::truncated, "part"));
 }
 
-void Peeler::unfold_compressed(Pass& pass, Bytes body, std::size_t depth) {
+void EnvelopeDecoder::unfold_compressed(Pass& pass, Bytes body, std::size_t depth) {
   Scratch scratch;
-  const auto wrapper = decode_compressed(body, scratch);
-  if (!wrapper) return pass.fail(wrapper.error());
-  if (wrapper->algorithm != Compressed::lzw) {
+  const auto envelope_encoder = decode_compressed(body, scratch);
+  if (!envelope_encoder) return pass.fail(envelope_encoder.error());
+  if (envelope_encoder->algorithm != Compressed::lzw) {
     return pass.fail(error_of("compress", WireFault::unsupported, "Algo"));
   }
   const std::size_t space = workspace_.size() - used_;
-  const auto size = lzw_decode(decoder_, wrapper->data,
+  const auto size = lzw_decode(decoder_, envelope_encoder->data,
                                workspace_.subspan(used_, std::min(space, pass.inflate_left)));
   if (!size) {
     if (size.error().fault != WireFault::too_large) return pass.fail(size.error());
@@ -154,14 +154,14 @@ void Peeler::unfold_compressed(Pass& pass, Bytes body, std::size_t depth) {
   unfold(pass, inflated, depth);
 }
 
-std::size_t Wrapper::datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy,
-                              Cipher& cipher, const Nonce& nonce, MutableBytes out) {
+std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy,
+                                      Cipher& cipher, const Nonce& nonce, MutableBytes out) {
   CHECK(!message.empty());
   Bytes compressed;
   if (policy.compress && message.size() > compressed_size(0)) {
     // Room for less than what would pay off, so that a hopeless encoding stops early.
-    const std::size_t room = std::min(compressed_.size(), message.size() - compressed_size(0));
-    const std::size_t size = lzw_encode(encoder_, message, MutableBytes(compressed_).first(room));
+    const std::size_t space = std::min(compressed_.size(), message.size() - compressed_size(0));
+    const std::size_t size = lzw_encode(encoder_, message, MutableBytes(compressed_).first(space));
     if (size > 0 && compressed_size(size) < message.size()) {
       compressed = Bytes(compressed_).first(size);
     }
@@ -197,9 +197,9 @@ std::size_t Wrapper::datagram(Bytes message, bool with_crc, const EnvelopePolicy
   return sealed == 0 ? 0 : front.size() + sealed;
 }
 
-std::size_t Wrapper::stream(Bytes message, bool with_label, std::size_t compress_bytes_max,
-                            const EnvelopePolicy& policy, Cipher& cipher, const Nonce& nonce,
-                            MutableBytes scratch, MutableBytes out) {
+std::size_t EnvelopeEncoder::stream(Bytes message, bool with_label, std::size_t compress_bytes_max,
+                                    const EnvelopePolicy& policy, Cipher& cipher,
+                                    const Nonce& nonce, MutableBytes scratch, MutableBytes out) {
   CHECK(!message.empty());
   Bytes compressed;
   if (policy.compress && message.size() <= compress_bytes_max) {
@@ -234,7 +234,7 @@ std::size_t Wrapper::stream(Bytes message, bool with_label, std::size_t compress
   return sealed == 0 ? 0 : front.size() + sealed;
 }
 
-std::size_t Wrapper::stream_bound(std::size_t message_bytes) {
+std::size_t EnvelopeEncoder::stream_bound(std::size_t message_bytes) {
   return 2 + label_bytes_max + FrameHeader::size + encrypt_overhead_v0_max + compress_header_bytes +
          raw_header_bytes_max + LzwEncoder::bound(message_bytes);
 }

@@ -48,12 +48,12 @@ struct EnvelopePolicy {
   unsigned encryption_version = 1;  // 0 for nodes of protocol version 1
 };
 
-// Unfolds datagrams. Owned by one lane; its workspace comes from the lane's memory.
-class Peeler {
+// Unfolds datagrams. Owned by one shard; its workspace comes from the shard's memory.
+class EnvelopeDecoder {
  public:
   // Bytes of workspace that make every permitted single datagram fit.
   static std::size_t workspace_bytes(const EnvelopeLimits& limits);
-  Peeler(const EnvelopeLimits& limits, MutableBytes workspace);
+  EnvelopeDecoder(const EnvelopeLimits& limits, MutableBytes workspace);
 
   struct Result {
     std::size_t parts = 0;  // messages appended to the list
@@ -64,7 +64,8 @@ class Peeler {
   // empty. Only types that may stand in a datagram come out: 0..5, 8 and 11. They are views into
   // `packet` or into the workspace and stay valid until reset(). A fault inside a compound loses
   // the part it is in, not its neighbours.
-  Result peel(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher, std::span<Bytes> parts);
+  Result decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
+                         std::span<Bytes> parts);
 
   // Frees the workspace: every part handed out becomes invalid.
   void reset() { used_ = 0; }
@@ -81,8 +82,8 @@ class Peeler {
   LzwDecoder decoder_;
 };
 
-// Wraps outgoing messages. Owned by one lane.
-class Wrapper {
+// Wraps outgoing messages. Owned by one shard.
+class EnvelopeEncoder {
  public:
   // The datagram form of `message` (bare or compound, type byte first): compress when enabled and
   // strictly smaller, crc when asked, encrypt, label. Bytes written to `out`; 0 when it is too

@@ -178,7 +178,7 @@ Decoded<std::size_t> lzw_decode(LzwDecoder& decoder, Bytes input, MutableBytes o
   if (step->done) return step->produced;
   if (const auto again = decoder.decode({}, {}); !again) return std::unexpected(again.error());
   return std::unexpected(
-      WireError{"lzw", "", decoder.needs_room() ? WireFault::too_large : WireFault::truncated,
+      WireError{"lzw", "", decoder.needs_space() ? WireFault::too_large : WireFault::truncated,
                 static_cast<std::uint32_t>(step->consumed)});
 }
 

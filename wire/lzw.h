@@ -28,7 +28,7 @@ class LzwDecoder {
 
   // The last call stopped because the next bytes had no room in the output, or in front of an
   // error: call again, also without input.
-  bool needs_room() const { return pending_ || failed_; }
+  bool needs_space() const { return pending_ || failed_; }
 
  private:
   static constexpr std::size_t codes_max = 4096;

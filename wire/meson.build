@@ -19,17 +19,17 @@ wire_sources += files(
   'envelope.cc',
   'keyring.cc',
   'ping_payload.cc',
-  'rumours.cc',
+  'extension.cc',
   'serf_answers.cc',
   'serf_messages.cc',
   'serf_queries.cc',
   'serf_state.cc',
   'stamp.cc',
-  'standing.cc',
+  'digest_summary.cc',
   'sync.cc',
   'sync_records.cc',
   'tags.cc',
-  'tether.cc',
+  'liveness.cc',
 )
 
 # Debian's libipsec-mb-dev has no pkg-config file. Without it OpenSSL does the same, slower.

@@ -33,12 +33,12 @@ Incarnation read_incarnation(Reader& in) {
 bool read_canonical(Bytes body, Ping& ping) {
   CanonicalReader in(body);
   std::uint32_t sequence = 0;
-  const bool with_standing = in.map(6);
-  const bool read = (with_standing || in.map(5)) && in.key("Node") && in.text(ping.node) &&
+  const bool with_digest_summary = in.map(6);
+  const bool read = (with_digest_summary || in.map(5)) && in.key("Node") && in.text(ping.node) &&
                     in.key("SeqNo") && in.u32(sequence) && in.key("SourceAddr") &&
                     in.bytes(ping.source.address) && in.key("SourceNode") &&
                     in.text(ping.source.node) && in.key("SourcePort") && in.u16(ping.source.port) &&
-                    (!with_standing || (in.key("~") && in.bytes(ping.standing)));
+                    (!with_digest_summary || (in.key("~") && in.bytes(ping.digest_summary)));
   ping.sequence = SequenceNumber{sequence};
   return read;
 }
@@ -46,10 +46,10 @@ bool read_canonical(Bytes body, Ping& ping) {
 bool read_canonical(Bytes body, Ack& ack) {
   CanonicalReader in(body);
   std::uint32_t sequence = 0;
-  const bool with_standing = in.map(3);
-  const bool read = (with_standing || in.map(2)) && in.key("Payload") && in.bytes(ack.payload) &&
-                    in.key("SeqNo") && in.u32(sequence) &&
-                    (!with_standing || (in.key("~") && in.bytes(ack.standing)));
+  const bool with_digest_summary = in.map(3);
+  const bool read = (with_digest_summary || in.map(2)) && in.key("Payload") &&
+                    in.bytes(ack.payload) && in.key("SeqNo") && in.u32(sequence) &&
+                    (!with_digest_summary || (in.key("~") && in.bytes(ack.digest_summary)));
   ack.sequence = SequenceNumber{sequence};
   return read;
 }
@@ -113,14 +113,14 @@ void write_sequence(SequenceNumber sequence, Writer& out) {
 // shortcut: one look at the room instead of one for each field.
 template <class Out>
 void put_fields(const Ack& message, Out& out) {
-  out.map(message.standing.empty() ? 2 : 3);
+  out.map(message.digest_summary.empty() ? 2 : 3);
   out.key("Payload");
   out.bytes(message.payload);
   out.key("SeqNo");
   out.number(to_number(message.sequence));
-  if (message.standing.empty()) return;
+  if (message.digest_summary.empty()) return;
   out.key("~");
-  out.bytes(message.standing);
+  out.bytes(message.digest_summary);
 }
 template <class Out>
 void put_fields(const Alive& message, Out& out) {
@@ -157,7 +157,7 @@ template <class Message>
 void lay_out(MessageType type, const Message& message, std::size_t bytes, Writer& out) {
   constexpr std::size_t overhead = 2 + 6 * CanonicalWriter::value_overhead_max;
   out.u8(static_cast<std::uint8_t>(type));
-  if (overhead + bytes > std::min(out.room(), CanonicalWriter::text_bytes_max)) {
+  if (overhead + bytes > std::min(out.space(), CanonicalWriter::text_bytes_max)) {
     CheckedWriter checked{out};
     return put_fields(message, checked);
   }
@@ -171,14 +171,14 @@ std::size_t present(const Source& source) {
          std::size_t{!source.node.empty()};
 }
 
-std::size_t present(Bytes standing) {
-  return standing.empty() ? 0 : 1;
+std::size_t present(Bytes digest_summary) {
+  return digest_summary.empty() ? 0 : 1;
 }
 // Last, behind all of Go's keys.
-void write_standing_key(Bytes standing, Writer& out) {
-  if (standing.empty()) return;
+void write_digest_summary_key(Bytes digest_summary, Writer& out) {
+  if (digest_summary.empty()) return;
   msgpack::write_key(out, "~");
-  msgpack::write_bytes(out, standing);
+  msgpack::write_bytes(out, digest_summary);
 }
 void write_source(const Source& source, Writer& out) {
   if (!source.address.empty()) {
@@ -253,7 +253,7 @@ Decoded<Ping> decode_any_ping(Bytes body, Scratch& scratch) {
         message.source.node = msgpack::read_text(in, scratch);
         break;
       default:
-        message.standing = msgpack::read_bytes(in, scratch);
+        message.digest_summary = msgpack::read_bytes(in, scratch);
         break;
     }
   });
@@ -314,7 +314,7 @@ Decoded<Ack> decode_ack(Bytes body, Scratch& scratch) {
     } else if (field == 1) {
       message.payload = msgpack::read_bytes(in, scratch);
     } else {
-      message.standing = msgpack::read_bytes(in, scratch);
+      message.digest_summary = msgpack::read_bytes(in, scratch);
     }
   });
   if (!in.ok()) return std::unexpected(in.error());
@@ -434,12 +434,12 @@ Decoded<Compressed> decode_compressed(Bytes body, Scratch& scratch) {
 }
 
 void encode(const Ping& message, Writer& out) {
-  begin(MessageType::ping, 2 + present(message.source) + present(message.standing), out);
+  begin(MessageType::ping, 2 + present(message.source) + present(message.digest_summary), out);
   msgpack::write_key(out, "Node");
   msgpack::write_text(out, message.node);
   write_sequence(message.sequence, out);
   write_source(message.source, out);
-  write_standing_key(message.standing, out);
+  write_digest_summary_key(message.digest_summary, out);
 }
 
 void encode(const IndirectPing& message, Writer& out) {
@@ -458,8 +458,8 @@ void encode(const IndirectPing& message, Writer& out) {
 
 void encode(const Ack& message, Writer& out) {
   constexpr std::size_t keys_bytes = 8 + 6 + 2;
-  lay_out(MessageType::ack, message, keys_bytes + message.payload.size() + message.standing.size(),
-          out);
+  lay_out(MessageType::ack, message,
+          keys_bytes + message.payload.size() + message.digest_summary.size(), out);
 }
 
 void encode(const Nack& message, Writer& out) {

@@ -51,7 +51,7 @@ struct Ping {
   SequenceNumber sequence{};
   std::string_view node;  // the intended receiver; empty: anybody
   Source source;
-  Bytes standing = {};  // see wire/standing.h; empty from Go peers
+  Bytes digest_summary = {};  // see wire/digest_summary.h; empty from Go peers
 };
 
 struct IndirectPing {
@@ -65,8 +65,8 @@ struct IndirectPing {
 
 struct Ack {
   SequenceNumber sequence{};
-  Bytes payload;        // empty is written as nil
-  Bytes standing = {};  // as in a ping
+  Bytes payload;              // empty is written as nil
+  Bytes digest_summary = {};  // as in a ping
 };
 
 struct Nack {

@@ -167,17 +167,17 @@ bool PushPullReader::next_header(Bytes& chunk) {
   return true;
 }
 
-std::span<const NodeState> PushPullReader::next_nodes(Bytes& chunk, std::span<NodeState> room) {
+std::span<const NodeState> PushPullReader::next_nodes(Bytes& chunk, std::span<NodeState> buffer) {
   if (carry_.held() != 0) return {};
   const auto missing = static_cast<std::uint64_t>(header_.nodes - nodes_read_);
-  const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(missing, room.size()));
+  const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(missing, buffer.size()));
   std::size_t count = 0;
   for (std::size_t used = 0; count < wanted; ++count) {
-    if (!read_canonical(chunk, room[count], used) || used > carry_.room()) break;
+    if (!read_canonical(chunk, buffer[count], used) || used > carry_.space()) break;
     chunk = chunk.subspan(used);
     offset_ += used;
   }
-  return room.first(count);
+  return buffer.first(count);
 }
 
 bool PushPullReader::next_node(Bytes& chunk, NodeState& node) {

@@ -16,7 +16,7 @@ struct PushPullHeader {
   std::int64_t nodes = 0;
   std::int64_t user_state_bytes = 0;
   bool join = false;
-  bool digests = false;  // the sender is of this kind, see wire/standing.h
+  bool digests = false;  // the sender is of this kind, see wire/digest_summary.h
 };
 
 struct NodeState {
@@ -134,7 +134,7 @@ class PushPullReader {
   bool next_item(Bytes& chunk, Bytes& item);
   bool next_header(Bytes& chunk);
   // The nodes at the front of `chunk` that are whole and laid out as Go writes them.
-  std::span<const NodeState> next_nodes(Bytes& chunk, std::span<NodeState> room);
+  std::span<const NodeState> next_nodes(Bytes& chunk, std::span<NodeState> buffer);
   bool next_node(Bytes& chunk, NodeState& node);
   Bytes next_user_state(Bytes& chunk);
   bool fail(WireError error);

@@ -1,6 +1,6 @@
 #include "wire/serf_messages.h"
 
-#include "wire/rumours.h"
+#include "wire/extension.h"
 
 namespace starling {
 namespace {

@@ -63,7 +63,7 @@ bool SerfStateReader::step(Bytes& chunk, const Calls& calls, void* sink) {
   return false;
 }
 
-auto SerfStateReader::collect(Bytes& chunk, MutableBytes room, Bytes& item) -> Item {
+auto SerfStateReader::collect(Bytes& chunk, MutableBytes buffer, Bytes& item) -> Item {
   if (value_bytes_ == 0) item_offset_ = offset_;
   const auto taken = scanner_.scan(chunk);
   if (!taken) {
@@ -73,14 +73,14 @@ auto SerfStateReader::collect(Bytes& chunk, MutableBytes room, Bytes& item) -> I
   const Bytes piece = chunk.first(*taken);
   take(chunk, *taken);
   value_bytes_ += *taken;
-  const bool fits = value_bytes_ <= room.size();
+  const bool fits = value_bytes_ <= buffer.size();
   const bool complete = scanner_.complete();
   if (fits && complete && held_ == 0) {
     item = piece;
   } else if (fits) {
-    std::memcpy(room.data() + held_, piece.data(), piece.size());
+    std::memcpy(buffer.data() + held_, piece.data(), piece.size());
     held_ += piece.size();
-    item = room.first(held_);
+    item = buffer.first(held_);
   }
   if (!complete) return Item::incomplete;
   scanner_.reset();
@@ -107,7 +107,7 @@ bool SerfStateReader::collect_header(Bytes& chunk, bool map, std::uint64_t& coun
 
 bool SerfStateReader::collect_time(Bytes& chunk, LamportTime& time) {
   Bytes item;
-  const Item state = collect(chunk, time_room(), item);
+  const Item state = collect(chunk, time_buffer(), item);
   if (state == Item::incomplete) return false;
   if (state == Item::oversized) return fail(WireFault::wrong_type);
   Reader in(item);
@@ -117,7 +117,7 @@ bool SerfStateReader::collect_time(Bytes& chunk, LamportTime& time) {
 
 bool SerfStateReader::collect_text(Bytes& chunk, std::string_view& text) {
   Bytes item;
-  const Item state = collect(chunk, item_room(), item);
+  const Item state = collect(chunk, item_buffer(), item);
   if (state == Item::incomplete) return false;
   if (state == Item::oversized) return fail(WireFault::too_large);
   Reader in(item);
@@ -194,7 +194,7 @@ bool SerfStateReader::read_status(Bytes& chunk, const Calls& calls, void* sink) 
 
 bool SerfStateReader::read_slot(Bytes& chunk, const Calls& calls, void* sink) {
   Bytes slot;
-  const Item state = collect(chunk, item_room(), slot);
+  const Item state = collect(chunk, item_buffer(), slot);
   if (state == Item::incomplete) return false;
   if (state == Item::oversized) {
     ++slots_dropped_;

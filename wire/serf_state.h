@@ -95,9 +95,9 @@ class SerfStateReader {
   bool step(Bytes& chunk, const Calls& calls, void* sink);
   // The next whole value, removed from the front of `chunk`. `room` bounds it and holds it when it
   // is split.
-  Item collect(Bytes& chunk, MutableBytes room, Bytes& item);
-  MutableBytes item_room() const { return carry_.first(carry_.size() - small_bytes); }
-  MutableBytes time_room() const { return carry_.last(small_bytes); }
+  Item collect(Bytes& chunk, MutableBytes buffer, Bytes& item);
+  MutableBytes item_buffer() const { return carry_.first(carry_.size() - small_bytes); }
+  MutableBytes time_buffer() const { return carry_.last(small_bytes); }
   // The number that an array or map header announces (nil: 0); false when more bytes are needed.
   bool collect_header(Bytes& chunk, bool map, std::uint64_t& count);
   bool collect_time(Bytes& chunk, LamportTime& time);

@@ -25,14 +25,14 @@ void put_text(std::string_view text, Writer& out) {
 }
 
 // A mark that is not greater than `mark`, by how far it lies back.
-Mark take_back(Reader& in, const char* field, Mark mark) {
+Hlc take_back(Reader& in, const char* field, Hlc mark) {
   in.set_field(field);
   const std::size_t start = in.offset();
   const std::uint64_t back = read_varint(in);
   if (in.ok() && back > to_number(mark)) in.fail_at(WireFault::out_of_range, start);
-  return in.ok() ? Mark{to_number(mark) - back} : Mark{};
+  return in.ok() ? Hlc{to_number(mark) - back} : Hlc{};
 }
-void put_back(Mark earlier, Mark mark, Writer& out) {
+void put_back(Hlc earlier, Hlc mark, Writer& out) {
   CHECK(earlier <= mark);
   put_varint(to_number(mark) - to_number(earlier), out);
 }
@@ -74,21 +74,21 @@ Decoded<Stamp> decode_stamp(Bytes part) {
   stamp.topic = take_text(in, "topic", topic_bytes_max);
   stamp.sender = take_text(in, "sender", UINT8_MAX);
   in.set_field("mark");
-  stamp.mark = Mark{in.u64()};
-  const Mark before = take_back(in, "back", stamp.mark);
+  stamp.mark = Hlc{in.u64()};
+  const Hlc before = take_back(in, "back", stamp.mark);
   if (before != stamp.mark) {
-    if (in.ok() && before == Mark{}) in.fail(WireFault::out_of_range);
+    if (in.ok() && before == Hlc{}) in.fail(WireFault::out_of_range);
     stamp.before = before;
   }
   if (stamp.order == Order::total) {
     in.set_field("submitted");
-    stamp.submitted = Mark{in.u64()};
+    stamp.submitted = Hlc{in.u64()};
     in.set_field("token");
     stamp.key = in.u8();
     stamp.token = as_bytes(take_text(in, "token", token_bytes_max));
   } else {
     stamp.first = take_back(in, "first", stamp.mark);
-    const bool first = stamp.before == Mark{};
+    const bool first = stamp.before == Hlc{};
     if (in.ok() && (first ? stamp.first != stamp.mark : stamp.first > stamp.before)) {
       in.fail(WireFault::malformed);
     }
@@ -106,7 +106,7 @@ void encode_stamp(const Stamp& stamp, Writer& out) {
   put_text(stamp.topic, out);
   put_text(stamp.sender, out);
   out.u64(to_number(stamp.mark));
-  put_back(stamp.before == Mark{} ? stamp.mark : stamp.before, stamp.mark, out);
+  put_back(stamp.before == Hlc{} ? stamp.mark : stamp.before, stamp.mark, out);
   if (stamp.order == Order::total) {
     out.u64(to_number(stamp.submitted));
     out.u8(stamp.key);

@@ -1,7 +1,7 @@
 // Stamps: what an ordered event has besides Serf's own fields, so that whoever receives it can put
 // it into its place.
 //
-// A stamp is a part of the event's key "~" (wire/rumours.h). Serf members skip it and pass it on.
+// A stamp is a part of the event's key "~" (wire/extension.h). Serf members skip it and pass it on.
 // An event belongs to a topic, and there to a chain: what one giver has marked, be it a sender in
 // one life or the sequencer. Each names the one before it in its chain, so a receiver knows exactly
 // what it lacks. Integers are big-endian, varint as in wire/varint.h:
@@ -38,12 +38,12 @@ std::string_view to_text(Order order);
 std::optional<Order> parse_order(std::string_view text);
 
 // Microseconds since 1970, made unique: grows along a chain, and is the event's id for users.
-enum class Mark : std::uint64_t {};
-constexpr std::uint64_t to_number(Mark mark) {
+enum class Hlc : std::uint64_t {};
+constexpr std::uint64_t to_number(Hlc mark) {
   return static_cast<std::uint64_t>(mark);
 }
 
-// Names a chain in 48 bits; order/marks.h makes them.
+// Names a chain in 48 bits; order/hlc.h makes them.
 enum class ChainId : std::uint64_t {};
 constexpr std::uint64_t to_number(ChainId chain) {
   return static_cast<std::uint64_t>(chain);
@@ -59,7 +59,7 @@ inline constexpr std::size_t stamp_bytes_max = 950;
 // An event of another chain that must be delivered first, and with it all before it there.
 struct Dependency {
   ChainId chain{};
-  Mark mark{};
+  Hlc mark{};
   friend bool operator==(const Dependency&, const Dependency&) = default;
 };
 
@@ -67,15 +67,15 @@ struct Stamp {
   Order order = Order::fifo;
   std::string_view topic;
   std::string_view sender;
-  Mark mark{};
-  Mark before{};  // the one before it in its chain; 0: it is the first
+  Hlc mark{};
+  Hlc before{};  // the one before it in its chain; 0: it is the first
   // Of its chain: a sender's next life has another one. Not in total order.
-  Mark first{};
+  Hlc first{};
   // Causal order. By chain, each once.
   std::array<Dependency, dependencies_max> named{};
   std::uint8_t named_count = 0;
   // Total order: the mark that the sender had given, and what proves the sequencer's.
-  Mark submitted{};
+  Hlc submitted{};
   std::uint8_t key = 0;  // which key the token was made with
   Bytes token;
 

@@ -28,7 +28,7 @@
 
 #include "wire/base/bytes.h"
 #include "wire/base/types.h"
-#include "wire/standing.h"
+#include "wire/digest_summary.h"
 
 namespace starling {
 

@@ -174,12 +174,12 @@ Decoded<std::size_t> ValueScanner::scan(Bytes input) {
 
 Decoded<Bytes> ValueCarry::next(Bytes& chunk) {
   // What lies behind the limit is not looked at: a fault there must not hide that it is too large.
-  const std::size_t room = room_.size() - held_;
-  const auto taken = scanner_.scan(chunk.first(std::min(chunk.size(), room)));
+  const std::size_t space = room_.size() - held_;
+  const auto taken = scanner_.scan(chunk.first(std::min(chunk.size(), space)));
   if (!taken) return std::unexpected(taken.error());
-  if (!scanner_.complete() && chunk.size() > room) {
+  if (!scanner_.complete() && chunk.size() > space) {
     return std::unexpected(
-        WireError{"msgpack", "", WireFault::too_large, static_cast<std::uint32_t>(room)});
+        WireError{"msgpack", "", WireFault::too_large, static_cast<std::uint32_t>(space)});
   }
   const Bytes piece = chunk.first(*taken);
   chunk = chunk.subspan(*taken);

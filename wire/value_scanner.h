@@ -47,7 +47,7 @@ class ValueCarry {
  public:
   // `room` holds a value that a chunk boundary splits; the owner keeps it alive. No value may be
   // longer than `room`, split or not, so that the result never depends on the boundaries.
-  explicit ValueCarry(MutableBytes room) : room_(room) {}
+  explicit ValueCarry(MutableBytes buffer) : room_(buffer) {}
 
   // The next whole value: a view into `chunk` when all of it is there, into the room otherwise,
   // valid until the next call. Removes its bytes from the front of `chunk`. Empty when the chunk
@@ -56,7 +56,7 @@ class ValueCarry {
   // Bytes of a split value held at the moment.
   std::size_t held() const { return held_; }
   // The longest value.
-  std::size_t room() const { return room_.size(); }
+  std::size_t space() const { return room_.size(); }
 
  private:
   MutableBytes room_;

@@ -22,7 +22,7 @@ struct ContainerPaths {
 };
 ContainerLimits container_limits(const ContainerPaths& paths = {});
 
-// Lanes or threads that make sense on `cores` cores: no more than there is time for, at least one.
+// Shards or threads that make sense on `cores` cores: no more than there is time for, at least one.
 unsigned worth_of(unsigned cores, const ContainerLimits& limits);
 
 // Bytes free for a new program, on the machine and in the container; 0 when neither is known.

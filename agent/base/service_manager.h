@@ -2,7 +2,7 @@
 // the unit's environment names.
 //
 // With Type=notify a unit counts as started when the agent is ready, `systemctl status` says how
-// many members there are, and with WatchdogSec an agent whose lanes hang is started anew. The
+// many members there are, and with WatchdogSec an agent whose shards hang is started anew. The
 // variables stay in the environment: of what the agent starts systemd believes nothing, unless
 // NotifyAccess says so. Does nothing where there is no such socket. Never waits: what is lost is
 // said again soon. Owned by the agent, control thread only.
@@ -29,7 +29,7 @@ class ServiceManager {
 
   explicit ServiceManager(const Place& place);
 
-  // To be called about once a second, but only while all lanes answer. `unreadiness` says what
+  // To be called about once a second, but only while all shards answer. `unreadiness` says what
   // keeps the agent from its work; empty: it is ready.
   void alive(Instant now, std::string_view unreadiness, const starling::Stats& stats);
   // Calls `read`, which takes the configuration anew.

@@ -17,8 +17,8 @@ std::unexpected<std::string> file_failure(std::string_view call, const std::stri
 std::expected<std::string, std::string> read_text_file(const std::string& path);
 
 // Gives the file this content. Written beside it with mode 0600 and renamed, so that a crash leaves
-// the old or the new content. Where that cannot be, the file is overwritten where it is: a folder
-// that we may not write, or a file that is mounted by itself.
+// the old or the new content. Where that cannot be, the file is overwritten where it is: a
+// directory that we may not write, or a file that is mounted by itself.
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text);
 
 // Where results go that take long: opened before the work begins, so that a wrong path costs none
@@ -47,8 +47,8 @@ std::string behind_links(const std::string& path);
 // A device, a pipe or a socket: no file of ours may take its place.
 bool is_special_file(const std::string& path);
 
-// Whether an errno of creating or renaming a file beside `path` says that the folder or the file is
-// not to be changed that way, while its content may be.
+// Whether an errno of creating or renaming a file beside `path` says that the directory or the file
+// is not to be changed that way, while its content may be.
 bool only_in_place(int error);
 
 // Gives the file at `path`, which may be open elsewhere, the content of `source`; an errno, or 0.

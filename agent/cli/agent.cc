@@ -6,7 +6,7 @@
 
 #include "agent/base/machine_name.h"
 #include "agent/cli/command.h"
-#include "agent/log/patient_output.h"
+#include "agent/log/async_output.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -75,7 +75,7 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
   }
   if (&console.out != &std::cout) return run_with(std::move(*loaded), arguments, console.out);
   std::cout.flush();
-  PatientOutput output(STDOUT_FILENO, {.loss_text = loss_text});
+  AsyncOutput output(STDOUT_FILENO, {.loss_text = loss_text});
   std::ostream out(&output);
   return run_with(std::move(*loaded), arguments, out);
 }

@@ -8,7 +8,7 @@ Help completion_help() {
   return help_text("completion bash|zsh|fish",
                    "  Prints a script that makes a shell complete commands, flags and values.\n"
                    "  For bash: source <(starling completion bash). For zsh: put it as\n"
-                   "  _starling into a folder of fpath. For fish: put it as starling.fish into\n"
+                   "  _starling into a directory of fpath. For fish: put it as starling.fish into\n"
                    "  ~/.config/fish/completions.\n",
                    FlagSet());
 }

@@ -11,7 +11,7 @@ namespace {
 enum class ValueKind : std::uint8_t { none, any, choice, file };
 
 ValueKind kind_of(const FlagDescription& flag) {
-  constexpr std::array<std::string_view, 4> files{"file", "path", "folder", "dir"};
+  constexpr std::array<std::string_view, 4> files{"file", "path", "directory", "dir"};
   if (flag.boolean) return ValueKind::none;
   if (std::ranges::find(files, flag.text.hint) != files.end()) return ValueKind::file;
   if (flag.text.name == "rpc-addr")

@@ -12,7 +12,7 @@ namespace starling::agent::cli {
 
 // To be sourced; /usr/share/bash-completion/completions/starling.
 std::string bash_completion(std::span<const Command> commands);
-// The function _starling; to lie in a folder of fpath as _starling.
+// The function _starling; to lie in a directory of fpath as _starling.
 std::string zsh_completion(std::span<const Command> commands);
 // ~/.config/fish/completions/starling.fish
 std::string fish_completion(std::span<const Command> commands);

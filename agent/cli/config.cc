@@ -2,8 +2,8 @@
 
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
-#include "agent/config/door.h"
 #include "agent/config/file.h"
+#include "agent/config/listen_socket.h"
 #include "agent/config/node_addresses.h"
 #include "agent/dns/addresses.h"
 #include "agent/engine_settings.h"
@@ -17,10 +17,10 @@ Help config_help() {
   format.define(flags);
   return help_text(
       "config check [options] path ...",
-      "  Reads configuration files, and folders of them, as an agent would: in their\n"
+      "  Reads configuration files, and directories of them, as an agent would: in their\n"
       "  order, later ones over earlier ones. Says what is wrong and in which line.\n"
       "  The files that they name are read too, such as the keyring; no name is looked\n"
-      "  up and no port opened. The exit status is 0 when nothing is wrong; a folder\n"
+      "  up and no port opened. The exit status is 0 when nothing is wrong; a directory\n"
       "  without any file is an error.\n",
       flags);
 }

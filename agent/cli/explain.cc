@@ -99,9 +99,9 @@ void print_text(const std::string& name, const Stats& answer, std::ostream& out)
   out << "  seen lately"
       << (dropped.empty() ? "" : ", after " + dropped + " that are no longer kept") << "\n";
   for (const auto& [number, line] : history->second) {
-    const std::size_t blank = std::min(line.find(' '), line.size());
-    out << fmt::format("  {:>10} s ago  {}\n", line.substr(0, blank),
-                       line.substr(std::min(blank + 1, line.size())));
+    const std::size_t tx_buffer = std::min(line.find(' '), line.size());
+    out << fmt::format("  {:>10} s ago  {}\n", line.substr(0, tx_buffer),
+                       line.substr(std::min(tx_buffer + 1, line.size())));
   }
 }
 

@@ -10,11 +10,11 @@ namespace starling::agent::cli {
 namespace {
 
 struct ManFlags {
-  std::string folder;
+  std::string directory;
   FlagSet flags() {
     FlagSet set;
-    set.text({"dir", "folder", "Write all pages into this folder, which is made if need be."},
-             folder);
+    set.text({"dir", "directory", "Write all pages into this directory, which is made if need be."},
+             directory);
     return set;
   }
 };
@@ -34,17 +34,17 @@ bool write_page(const std::filesystem::path& path, const std::string& page) {
   return file.good();
 }
 
-int write_all(const std::filesystem::path& folder, Console& console) {
+int write_all(const std::filesystem::path& directory, Console& console) {
   const std::vector<Command> commands = all_commands();
   std::error_code problem;
-  std::filesystem::create_directories(folder, problem);
-  bool written = !problem && write_page(folder / "starling.1", man_overview(commands));
+  std::filesystem::create_directories(directory, problem);
+  bool written = !problem && write_page(directory / "starling.1", man_overview(commands));
   for (const Command& command : commands) {
     const std::string file = "starling-" + std::string(command.name) + ".1";
-    written = written && write_page(folder / file, man_page(command));
+    written = written && write_page(directory / file, man_page(command));
   }
   if (written) return 0;
-  console.err << "Error: cannot write manual pages into " << folder.string() << "\n";
+  console.err << "Error: cannot write manual pages into " << directory.string() << "\n";
   return 1;
 }
 
@@ -54,7 +54,7 @@ int run_man(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, man_help(), console);
   if (!positional) return positional.error();
   if (positional->size() > 1) return refuse("One command at most.", man_help(), console);
-  if (!options.folder.empty()) return write_all(options.folder, console);
+  if (!options.directory.empty()) return write_all(options.directory, console);
   const std::vector<Command> commands = all_commands();
   if (positional->empty()) {
     console.out << man_overview(commands);

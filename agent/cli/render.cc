@@ -11,10 +11,10 @@
 #include "agent/dns/addresses.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/service_tag.h"
-#include "agent/render/settling.h"
+#include "agent/render/debouncer.h"
 #include "agent/render/swap.h"
 #include "agent/render/template.h"
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -119,7 +119,7 @@ int follow(RpcClient& client, const RenderFlags& options, const SettlingTimes& t
            const Console& console) {
   const InterruptDescriptor interrupt;
   client.interrupt_by(interrupt.descriptor());
-  Settling settling(times);
+  Debouncer settling(times);
   std::optional<std::vector<ServedInstance>> before;
   Instant retry = Instant::max();
   for (;;) {

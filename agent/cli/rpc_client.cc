@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/config/door.h"
+#include "agent/config/listen_socket.h"
 #include "agent/dns/addresses.h"
 #include "agent/rpc/members_decoder.h"
 #include "io/address.h"

@@ -23,7 +23,7 @@ namespace starling::agent::cli {
 
 class RpcClient {
  public:
-  // Dials, shakes hands and, with a token, authenticates. `address` is that of RpcDoor.
+  // Dials, shakes hands and, with a token, authenticates. `address` is that of RpcListenSocket.
   static std::expected<RpcClient, std::string> connect(std::string_view address,
                                                        std::string_view token);
   ~RpcClient();

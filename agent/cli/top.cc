@@ -59,7 +59,7 @@ class Page {
   Page(const Page&) = delete;
   Page& operator=(const Page&) = delete;
 
-  void show(const TopFigures& figures) {
+  void show(const TopStats& figures) {
     winsize window{};
     TopSize size;
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0) {
@@ -109,8 +109,8 @@ int run_top(std::span<const std::string> arguments, Console& console) {
       return console.fail("Error querying agent: " + stats.error());
     }
     const bool json = options.format.json();
-    const TopFigures figures =
-        top_figures(json ? *stats : printable_stats(*stats), before, asked - asked_before);
+    const TopStats figures =
+        top_stats(json ? *stats : printable_stats(*stats), before, asked - asked_before);
     if (json) {
       print_json(console.out, top_json(figures));
     } else if (lines) {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 #include "agent/cli/colour.h"
 
 namespace starling::agent::cli {
@@ -34,7 +34,7 @@ std::string queue(std::uint64_t waiting, std::string_view what, std::uint64_t ag
 
 }  // namespace
 
-std::vector<std::string> top_frame(const TopFigures& top, const TopSize& size, bool coloured) {
+std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, bool coloured) {
   const auto strong = [&](const std::string& text) {
     return coloured ? paint(text, Colour::bold) : text;
   };
@@ -98,7 +98,7 @@ std::vector<std::string> top_frame(const TopFigures& top, const TopSize& size, b
   return lines;
 }
 
-std::string top_line(const TopFigures& top) {
+std::string top_line(const TopStats& top) {
   std::string line = fmt::format(
       "{}: {} alive, {} leaving, {} failed, {} left, {} suspected, health {}, {:.1f} probes/s, "
       "{:.1f} "

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/metrics/top_figures.h"
+#include "agent/metrics/top_stats.h"
 
 namespace starling::agent::cli {
 
@@ -13,8 +13,8 @@ namespace starling::agent::cli {
 struct TopSize {
   std::size_t columns = 80, rows = 24;
 };
-std::vector<std::string> top_frame(const TopFigures& figures, const TopSize& size, bool coloured);
+std::vector<std::string> top_frame(const TopStats& figures, const TopSize& size, bool coloured);
 // The most important on one line.
-std::string top_line(const TopFigures& figures);
+std::string top_line(const TopStats& figures);
 
 }  // namespace starling::agent::cli

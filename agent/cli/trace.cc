@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "agent/base/figures.h"
 #include "agent/base/go_text.h"
+#include "agent/base/humanize.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 
@@ -42,8 +42,8 @@ Help trace_help() {
       options.flags());
 }
 
-std::chrono::microseconds age_of(const MemberTale& tale) {
-  return std::chrono::microseconds(tale.age_us);
+std::chrono::microseconds age_of(const MemberDelivery& delivery_report) {
+  return std::chrono::microseconds(delivery_report.age_us);
 }
 
 // One number of all members that were not the sender.
@@ -65,7 +65,7 @@ class Summary {
  public:
   explicit Summary(const EventTrace& trace) : trace_(trace), event_(trace.events.front()) {
     add(event_.own);
-    for (const MemberTale& tale : trace.tales) add(tale);
+    for (const MemberDelivery& delivery_report : trace.reports) add(delivery_report);
     std::ranges::sort(ages_, std::greater{});
   }
 
@@ -78,7 +78,7 @@ class Summary {
       out << "seen first " << time_text(ages_.empty() ? Duration{} : ages_.front()) << " ago\n";
     }
     const std::size_t silent =
-        trace_.asked - std::min<std::size_t>(trace_.asked, trace_.tales.size());
+        trace_.asked - std::min<std::size_t>(trace_.asked, trace_.reports.size());
     out << fmt::format("asked {} of {} members: {} have it", grouped(trace_.asked + 1),
                        grouped(trace_.members), grouped(having_));
     if (!unaware_.empty()) out << ", " << grouped(unaware_.size()) << " do not know it";
@@ -106,23 +106,23 @@ class Summary {
   }
 
  private:
-  void add(const MemberTale& tale) {
-    if (!tale.has) return unaware_.push_back(named(tale));
+  void add(const MemberDelivery& delivery_report) {
+    if (!delivery_report.has) return unaware_.push_back(named(delivery_report));
     ++having_;
-    sent_.add(tale.sent);
-    answers_.add(tale.answers);
-    within_ = std::max(within_, std::chrono::microseconds(tale.within_us));
-    if (tale.source == "sent") {
-      sender_ = &tale;
+    sent_.add(delivery_report.sent);
+    answers_.add(delivery_report.answers);
+    within_ = std::max(within_, std::chrono::microseconds(delivery_report.within_us));
+    if (delivery_report.source == "sent") {
+      sender_ = &delivery_report;
       return;
     }
-    ages_.push_back(age_of(tale));
-    ++ways_[printable(tale.source)];
-    copies_.add(tale.copies);
-    ids_.add(tale.ids);
+    ages_.push_back(age_of(delivery_report));
+    ++ways_[printable(delivery_report.source)];
+    copies_.add(delivery_report.copies);
+    ids_.add(delivery_report.ids);
   }
-  static std::string named(const MemberTale& tale) {
-    return tale.member.empty() ? "?" : printable(tale.member);
+  static std::string named(const MemberDelivery& delivery_report) {
+    return delivery_report.member.empty() ? "?" : printable(delivery_report.member);
   }
   // Until when this share of the members had it, since it was sent or first seen.
   std::string after(double share) const {
@@ -135,7 +135,7 @@ class Summary {
 
   const EventTrace& trace_;
   const TracedEvent& event_;
-  const MemberTale* sender_ = nullptr;           // if it is among them
+  const MemberDelivery* sender_ = nullptr;       // if it is among them
   std::vector<std::chrono::microseconds> ages_;  // of the others, the first that had it first
   std::vector<std::string> unaware_;
   std::map<std::string, std::size_t> ways_;
@@ -164,17 +164,17 @@ void print_recent(const EventTrace& trace, const Console& console) {
   }
 }
 
-nlohmann::ordered_json tale_json(const MemberTale& tale) {
-  nlohmann::ordered_json shown{{"member", tale.member}, {"has", tale.has}};
-  if (!tale.has) return shown;
-  shown.update({{"age_us", tale.age_us},
-                {"within_us", tale.within_us},
-                {"source", tale.source},
-                {"hops", tale.hops},
-                {"copies", tale.copies},
-                {"ids", tale.ids},
-                {"sent", tale.sent},
-                {"answers", tale.answers}});
+nlohmann::ordered_json report_json(const MemberDelivery& delivery_report) {
+  nlohmann::ordered_json shown{{"member", delivery_report.member}, {"has", delivery_report.has}};
+  if (!delivery_report.has) return shown;
+  shown.update({{"age_us", delivery_report.age_us},
+                {"within_us", delivery_report.within_us},
+                {"source", delivery_report.source},
+                {"hops", delivery_report.hops},
+                {"copies", delivery_report.copies},
+                {"ids", delivery_report.ids},
+                {"sent", delivery_report.sent},
+                {"answers", delivery_report.answers}});
   return shown;
 }
 
@@ -188,9 +188,10 @@ nlohmann::ordered_json trace_json(const EventTrace& trace) {
                                {"time", event.time},
                                {"bytes", event.payload_bytes},
                                {"gossip", event.gossip},
-                               {"own", tale_json(event.own)}});
+                               {"own", report_json(event.own)}});
   }
-  for (const MemberTale& tale : trace.tales) shown["tales"].push_back(tale_json(tale));
+  for (const MemberDelivery& delivery_report : trace.reports)
+    shown["tales"].push_back(report_json(delivery_report));
   return shown;
 }
 

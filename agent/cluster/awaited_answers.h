@@ -3,8 +3,8 @@
 // Serf lets a query run until its time-out, whoever has answered. It can end sooner when each
 // member that was there when it was asked has answered, or is gone. A member that came later is not
 // waited for. Only the members themselves know which of them a filter by tags means, so a query
-// with one has its time-out alone. One for each open query, owned by the QueryDesk; control thread.
-// Bound: a hash for each answer and for each member that came or went meanwhile.
+// with one has its time-out alone. One for each open query, owned by the QueryManager; control
+// thread. Bound: a hash for each answer and for each member that came or went meanwhile.
 #pragma once
 
 #include <cstdint>

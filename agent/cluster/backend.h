@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "agent/cluster/key_change.h"
-#include "agent/cluster/query_desk.h"
+#include "agent/cluster/query_manager.h"
 #include "agent/events/event.h"
 #include "agent/log/log.h"
 #include "agent/members/mirror.h"

@@ -36,40 +36,41 @@ std::int64_t whole_microseconds(Duration time) {
 // What has been told so far.
 struct Gathered {
   EventTrace trace;
-  std::map<Endpoint, std::size_t> tale_of;  // by address: the place in trace.tales
+  std::map<Endpoint, std::size_t> delivery_report_of;  // by address: the place in trace.tales
   Instant asked = EventLoop::now();
 
-  void add(const events::EventTale& tale, const std::string& own_name) {
-    const bool own = tale.at.address.empty();
-    const EventAccount& account = tale.account;
-    MemberTale told{.member = own ? own_name : "",
-                    .has = tale.has,
-                    .age_us = tale.has ? whole_microseconds(asked - tale.came) : 0,
-                    .within_us = static_cast<std::uint64_t>(whole_microseconds(tale.within)),
-                    .source = tale.has ? std::string(word_for(account.source)) : "",
-                    .hops = account.hops,
-                    .copies = account.copies,
-                    .ids = account.ids,
-                    .answers = account.answers,
-                    .sent = account.sent};
+  void add(const events::DeliveryReport& delivery_report, const std::string& own_name) {
+    const bool own = delivery_report.at.address.empty();
+    const DeliveryStats& account = delivery_report.account;
+    MemberDelivery told{
+        .member = own ? own_name : "",
+        .has = delivery_report.has,
+        .age_us = delivery_report.has ? whole_microseconds(asked - delivery_report.came) : 0,
+        .within_us = static_cast<std::uint64_t>(whole_microseconds(delivery_report.within)),
+        .source = delivery_report.has ? std::string(word_for(account.source)) : "",
+        .hops = account.hops,
+        .copies = account.copies,
+        .ids = account.ids,
+        .answers = account.answers,
+        .sent = account.sent};
     if (!own) {
-      tale_of.emplace(tale.at, trace.tales.size());
-      return trace.tales.push_back(std::move(told));
+      delivery_report_of.emplace(delivery_report.at, trace.reports.size());
+      return trace.reports.push_back(std::move(told));
     }
-    trace.members = tale.members;
-    trace.events.push_back({.name = std::string(tale.name),
-                            .time = to_number(tale.time),
-                            .payload_bytes = tale.payload_bytes,
-                            .gossip = to_text(tale.gossip),
+    trace.members = delivery_report.members;
+    trace.events.push_back({.name = std::string(delivery_report.name),
+                            .time = to_number(delivery_report.time),
+                            .payload_bytes = delivery_report.payload_bytes,
+                            .gossip = to_text(delivery_report.gossip),
                             .own = std::move(told)});
   }
 
   // Of several members that one agent hosts any will do.
   void name_member(const MemberView& member) {
-    const auto at = tale_of.find(member.endpoint);
-    if (at == tale_of.end() || !lives(member.status)) return;
-    trace.tales[at->second].member = member.name;
-    tale_of.erase(at);
+    const auto at = delivery_report_of.find(member.endpoint);
+    if (at == delivery_report_of.end() || !lives(member.status)) return;
+    trace.reports[at->second].member = member.name;
+    delivery_report_of.erase(at);
   }
 };
 
@@ -81,7 +82,7 @@ void name_members(EventLoop& loop, const MembersMirror& members,
                   const TraceDone& done) {
   const bool more = members.visit_more(
       walk, rows_at_once, [&](const MemberView& member) { gathered->name_member(member); });
-  if (!more || gathered->tale_of.empty()) return done(gathered->trace, "");
+  if (!more || gathered->delivery_report_of.empty()) return done(gathered->trace, "");
   loop.post([&loop, &members, gathered, walk, done] {
     name_members(loop, members, gathered, walk, done);
   });
@@ -89,14 +90,14 @@ void name_members(EventLoop& loop, const MembersMirror& members,
 
 }  // namespace
 
-void trace_event(EngineHost& engine, TraceParts parts, const TraceEventRequest& request,
+void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest& request,
                  std::function<void(const EventTrace& trace, const std::string& error)> done) {
   const std::string unknown = "no recent event has the name " + go_quote(request.name);
   // No event's name is longer, so the ring need not carry it.
   if (request.name.size() > user_event_bytes_sane) return done({}, unknown);
   const auto gathered = std::make_shared<Gathered>();
   const auto sample = static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(request.sample, commands::event_tales_max));
+      std::min<std::uint64_t>(request.sample, commands::delivery_reports_max));
   engine.send(
       commands::TraceEvent{.name = request.name, .sample = sample},
       [gathered, &loop = engine.loop(), &members = parts.members, named = !request.name.empty(),
@@ -107,8 +108,8 @@ void trace_event(EngineHost& engine, TraceParts parts, const TraceEventRequest& 
         gathered->trace.asked = answer.number;
         name_members(loop, members, gathered, {}, done);
       },
-      [gathered, own_name = parts.own_name](const events::EventTale& tale) {
-        gathered->add(tale, own_name);
+      [gathered, own_name = parts.own_name](const events::DeliveryReport& delivery_report) {
+        gathered->add(delivery_report, own_name);
       });
 }
 

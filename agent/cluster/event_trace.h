@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-#include "agent/cluster/engine_host.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/members/mirror.h"
 #include "agent/members/requests.h"
 
@@ -18,7 +18,7 @@ struct TraceParts {
   std::string own_name;
 };
 // `done` is called once, with an error when no event of that name is remembered.
-void trace_event(EngineHost& engine, TraceParts parts, const TraceEventRequest& request,
+void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest& request,
                  std::function<void(const EventTrace& trace, const std::string& error)> done);
 
 }  // namespace starling::agent

@@ -41,7 +41,8 @@ std::expected<std::vector<HostedMember>, std::string> hosted_options(
   return all;
 }
 
-Hosting::Hosting(EngineHost& engine, Log& log, Options options, std::vector<HostedSpec> from_start)
+Hosting::Hosting(EngineRunner& engine, Log& log, Options options,
+                 std::vector<HostedSpec> from_start)
     : engine_(engine),
       log_(log),
       options_(std::move(options)),

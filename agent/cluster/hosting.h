@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/cluster/engine_host.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/cluster/process_watch.h"
 #include "agent/config/hosted_members.h"
 #include "agent/log/log.h"
@@ -30,7 +30,7 @@ class Hosting {
     std::uint8_t protocol = 5;
   };
   // `from_start` are in the engine's options, but for those with a pid file.
-  Hosting(EngineHost& engine, Log& log, Options options, std::vector<HostedSpec> from_start);
+  Hosting(EngineRunner& engine, Log& log, Options options, std::vector<HostedSpec> from_start);
 
   // Done when the member is alive in this engine.
   void host(const HostMemberRequest& request, Done done);
@@ -44,7 +44,9 @@ class Hosting {
   // Also while it leaves.
   bool hosts(std::string_view name) const { return members_.contains(name); }
   // Also while it is taken in: the engine tells of the member before it answers the command.
-  bool is_guest(std::string_view name) const { return hosts(name) || arriving_.contains(name); }
+  bool is_hosted_member(std::string_view name) const {
+    return hosts(name) || arriving_.contains(name);
+  }
   std::size_t size() const { return members_.size(); }
   std::vector<std::string> names() const;
 
@@ -59,7 +61,7 @@ class Hosting {
   void ended(const std::string& name);
   void fail(const std::string& name);
 
-  EngineHost& engine_;
+  EngineRunner& engine_;
   Log& log_;
   Options options_;
   std::map<std::string, Member, std::less<>> members_;

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/base/one_by_one.h"
-#include "agent/cluster/engine_host.h"
+#include "agent/base/serial_queue.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/dns/resolver.h"
 #include "agent/log/log.h"
 
@@ -21,7 +21,7 @@ class Joiner {
   // How many addresses were reached; the error is empty if at least one was or none was given.
   using Done = std::function<void(std::size_t count, const std::string& error)>;
 
-  Joiner(EngineHost& engine, Resolver& resolver, Log& log, std::uint16_t default_port)
+  Joiner(EngineRunner& engine, Resolver& resolver, Log& log, std::uint16_t default_port)
       : engine_(engine), resolver_(resolver), log_(log), default_port_(default_port) {}
   Joiner(const Joiner&) = delete;
   Joiner& operator=(const Joiner&) = delete;
@@ -46,11 +46,11 @@ class Joiner {
   void try_endpoint();
   void finish();
 
-  EngineHost& engine_;
+  EngineRunner& engine_;
   Resolver& resolver_;
   Log& log_;
   std::uint16_t default_port_;
-  OneByOne<Attempt> attempts_{[this](Attempt&) { advance(); }};
+  SerialQueue<Attempt> attempts_{[this](Attempt&) { advance(); }};
 };
 
 // Go's multierror: "1 error occurred:\n\t* ...\n\n".

@@ -28,8 +28,8 @@ std::optional<std::string> key_in(std::string_view query) {
 
 std::string encoded(const KeyResponse& response, std::span<const std::string_view> keys = {}) {
   // A key of 32 bytes takes 46; names and message add less than 256.
-  std::vector<std::byte> room(512 + response.message.size() + keys.size() * 64);
-  Writer out{MutableBytes(room)};
+  std::vector<std::byte> buffer(512 + response.message.size() + keys.size() * 64);
+  Writer out{MutableBytes(buffer)};
   encode(response, keys, out);
   CHECK(out.ok());
   return std::string(as_text(out.written()));
@@ -62,7 +62,7 @@ Keyring changed(Keyring keyring, KeyChange change, const AesKey& key) {
 
 }  // namespace
 
-void change_own_keys(EngineHost& engine, KeyChange change, const AesKey& key,
+void change_own_keys(EngineRunner& engine, KeyChange change, const AesKey& key,
                      KeyManager::Applied done) {
   using Change = commands::ChangeKeys::Change;
   const Change what = change == KeyChange::install ? Change::install
@@ -74,7 +74,7 @@ void change_own_keys(EngineHost& engine, KeyChange change, const AesKey& key,
   });
 }
 
-KeyManager::KeyManager(QueryDesk& desk, MembersMirror& members, Log& log, Apply apply,
+KeyManager::KeyManager(QueryManager& desk, MembersMirror& members, Log& log, Apply apply,
                        Options options)
     : desk_(desk),
       members_(members),
@@ -83,7 +83,7 @@ KeyManager::KeyManager(QueryDesk& desk, MembersMirror& members, Log& log, Apply 
       options_(std::move(options)) {
   for (const KeyChange change : key_changes) {
     desk_.on_internal(query_name(to_text(change)), [this, change](const SeenQuery& query,
-                                                                  QueryDesk::Responder respond) {
+                                                                  QueryManager::Responder respond) {
       if (changes_.size() == changes_max) {
         return respond.for_everybody(encoded({.message = "too many keys are being changed"}));
       }
@@ -92,7 +92,7 @@ KeyManager::KeyManager(QueryDesk& desk, MembersMirror& members, Log& log, Apply 
   }
   desk_.on_internal(
       query_name("list-keys"),
-      [this](const SeenQuery&, QueryDesk::Responder respond) { answer_list(respond); });
+      [this](const SeenQuery&, QueryManager::Responder respond) { answer_list(respond); });
 }
 
 void KeyManager::begin_change() {
@@ -144,7 +144,7 @@ void KeyManager::end_change(const std::string& error) {
       [&](const OwnChange& own) { own.respond.for_everybody(encoded({.message = error})); });
 }
 
-void KeyManager::answer_list(const QueryDesk::Responder& respond) const {
+void KeyManager::answer_list(const QueryManager::Responder& respond) const {
   log_.told("key-query").info("serf: Received list-keys query");
   if (options_.keyring.empty()) {
     return respond.for_everybody(encoded({.message = "Keyring is empty (encryption not enabled)"}));
@@ -172,8 +172,8 @@ void KeyManager::answer_list(const QueryDesk::Responder& respond) const {
 void KeyManager::change(KeyChange change, const std::string& base64_key, Done done) {
   const auto raw = base64_decode(base64_key);
   if (!raw) return done({}, raw.error());
-  std::vector<std::byte> room(64 + raw->size());
-  Writer out{MutableBytes(room)};
+  std::vector<std::byte> buffer(64 + raw->size());
+  Writer out{MutableBytes(buffer)};
   encode(KeyRequest{as_bytes(*raw)}, out);
   questions_.add({.name = query_name(to_text(change)),
                   .payload = std::string(as_text(out.written())),
@@ -182,8 +182,8 @@ void KeyManager::change(KeyChange change, const std::string& base64_key, Done do
 }
 
 void KeyManager::list(Done done) {
-  std::array<std::byte, 16> room;
-  Writer out{MutableBytes(room)};
+  std::array<std::byte, 16> buffer;
+  Writer out{MutableBytes(buffer)};
   encode(KeyRequest{}, out);
   questions_.add({.name = query_name("list-keys"),
                   .payload = std::string(as_text(out.written())),

@@ -13,10 +13,10 @@
 #include <string>
 #include <string_view>
 
-#include "agent/base/one_by_one.h"
-#include "agent/cluster/engine_host.h"
+#include "agent/base/serial_queue.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/cluster/key_change.h"
-#include "agent/cluster/query_desk.h"
+#include "agent/cluster/query_manager.h"
 #include "agent/log/log.h"
 #include "agent/members/mirror.h"
 #include "agent/members/requests.h"
@@ -39,7 +39,7 @@ class KeyManager {
   using Done = std::function<void(const KeyOutcome&, const std::string& error)>;
 
   // Registers with the desk for the cluster's queries about keys.
-  KeyManager(QueryDesk& desk, MembersMirror& members, Log& log, Apply apply, Options options);
+  KeyManager(QueryManager& desk, MembersMirror& members, Log& log, Apply apply, Options options);
   KeyManager(const KeyManager&) = delete;
   KeyManager& operator=(const KeyManager&) = delete;
 
@@ -54,7 +54,7 @@ class KeyManager {
   struct OwnChange {
     KeyChange change{};
     std::string query;  // the payload
-    QueryDesk::Responder respond;
+    QueryManager::Responder respond;
   };
   // A question to the cluster.
   struct Question {
@@ -66,25 +66,25 @@ class KeyManager {
 
   void begin_change();
   void end_change(const std::string& error);
-  void answer_list(const QueryDesk::Responder& respond) const;
+  void answer_list(const QueryManager::Responder& respond) const;
 
   void ask(const Question& question);
   void on_response(std::string_view from, std::string_view payload);
   void end_question(const std::string& error);
 
-  QueryDesk& desk_;
+  QueryManager& desk_;
   MembersMirror& members_;
   Log& log_;
   Apply apply_;
   Options options_;
-  OneByOne<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
-  OneByOne<Question> questions_{[this](const Question& question) { ask(question); }};
+  SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
+  SerialQueue<Question> questions_{[this](const Question& question) { ask(question); }};
   KeyOutcome outcome_;      // of the current question
   QueryTicket ticket_ = 0;  // 0: the current question has come to its end by itself
 };
 
 // KeyManager::Apply for an engine: it changes its keyring.
-void change_own_keys(EngineHost& engine, KeyChange change, const AesKey& key,
+void change_own_keys(EngineRunner& engine, KeyChange change, const AesKey& key,
                      KeyManager::Applied done);
 
 }  // namespace starling::agent

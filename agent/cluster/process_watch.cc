@@ -95,10 +95,10 @@ std::optional<ProcessWatch::PidFile> ProcessWatch::read(const std::string& path)
   if (!file.open() || ::fstat(file.descriptor(), &status) != 0 || !S_ISREG(status.st_mode)) {
     return std::nullopt;
   }
-  std::array<char, 64> room;
-  const ssize_t got = ::read(file.descriptor(), room.data(), room.size());
+  std::array<char, 64> buffer;
+  const ssize_t got = ::read(file.descriptor(), buffer.data(), buffer.size());
   if (got <= 0) return std::nullopt;
-  std::string_view text(room.data(), static_cast<std::size_t>(got));
+  std::string_view text(buffer.data(), static_cast<std::size_t>(got));
   text.remove_prefix(std::min(text.find_first_not_of(" \t\n"), text.size()));
   PidFile found{.inode = status.st_ino,
                 .seconds = status.st_mtim.tv_sec,

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/base/outside_expression.h"
+#include "agent/base/bounded_regex.h"
 #include "agent/members/info.h"
 #include "wire/serf_messages.h"
 
@@ -30,7 +30,7 @@ class QueryFilters {
  private:
   struct ByTag {
     std::string tag;
-    OutsideExpression expression;
+    BoundedRegex expression;
   };
   void add(std::string_view tag, std::string_view expression);
 

@@ -16,9 +16,9 @@ namespace {
 
 constexpr std::string_view etcd_prefix = "etcd:";
 // How long a sequencer waits for other members before it goes on without asking any.
-constexpr Duration lonely_time = std::chrono::seconds(2);
+constexpr Duration isolated_start_delay = std::chrono::seconds(2);
 // And how long after it has seen the first: then it knows all, and who orders what.
-constexpr Duration company_time = std::chrono::milliseconds(500);
+constexpr Duration peers_settle_time = std::chrono::milliseconds(500);
 // How long one that has left or failed may take to come back before another looks at its topics.
 constexpr Duration return_time = Sequencers::tag_time;
 // Who has begun alone asks so often, return_time apart, who had the topics before: whoever it meets
@@ -30,7 +30,7 @@ std::unique_ptr<order::Store> store_for(const Config& config, std::uint64_t seed
   const std::string_view journal = config.journal;
   if (!shares_journal(config)) {
     return std::make_unique<order::FileStore>(
-        order::FileStore::Options{.folder = config.journal, .writer = config.node_name});
+        order::FileStore::Options{.directory = config.journal, .writer = config.node_name});
   }
   // Those who mark the same topics replace each other.
   return std::make_unique<order::EtcdStore>(
@@ -48,15 +48,16 @@ std::optional<std::vector<std::byte>> key_from(const std::string& base64) {
   return std::vector<std::byte>(bytes.begin(), bytes.end());
 }
 
-HandlerEvent early_event(HandlerEvent::Kind kind, const order::Early::Event& event) {
+HandlerEvent optimistic_event(HandlerEvent::Kind kind,
+                              const order::OptimisticDelivery::Event& event) {
   HandlerEvent told;
   told.kind = kind;
   told.name = event.name;
   told.payload = as_text(event.payload);
-  told.place = EventPlace{.topic = std::string(event.topic),
-                          .order = std::string(to_text(Order::total)),
-                          .sender = std::string(event.sender),
-                          .id = to_number(event.mark)};
+  told.place = EventPosition{.topic = std::string(event.topic),
+                             .order = std::string(to_text(Order::total)),
+                             .sender = std::string(event.sender),
+                             .id = to_number(event.mark)};
   return told;
 }
 
@@ -70,22 +71,24 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
     : parts_(std::move(parts)),
       keys_(keyring),
       publisher_({.self = parts_.config.node_name}, parts_.notes, *this),
-      early_({.self = parts_.config.node_name}, parts_.notes, *this, EventLoop::now()),
-      hearsay_(parts_.config.sequencer, parts_.notes, sequencers_),
+      optimistic_({.self = parts_.config.node_name}, parts_.notes, *this, EventLoop::now()),
+      failed_sequencer_query_(parts_.config.sequencer, parts_.notes, sequencers_),
       anti_entropy_(parts_.notes, parts_.seed + 2),
       rng_(parts_.seed + 1) {
-  parts_.notes.read({NoteKind::submit, NoteKind::accepted, NoteKind::refused, NoteKind::after,
-                     NoteKind::events, NoteKind::heads_wanted, NoteKind::heads, NoteKind::early,
-                     NoteKind::withdrawn, NoteKind::failed_wanted, NoteKind::failed},
-                    [this](const order::Asker& from, Bytes note) { read(from, note); });
+  parts_.notes.read(
+      {DirectMessageKind::submit, DirectMessageKind::accepted, DirectMessageKind::refused,
+       DirectMessageKind::after, DirectMessageKind::events, DirectMessageKind::heads_wanted,
+       DirectMessageKind::heads, DirectMessageKind::early, DirectMessageKind::withdrawn,
+       DirectMessageKind::failed_wanted, DirectMessageKind::failed},
+      [this](const order::ReplyTo& from, Bytes note) { read(from, note); });
   parts_.ordering.set_total_side(
       {.check = [this](const Stamp& stamp, std::string_view name,
                        Bytes payload) { return keys_.check(stamp, name, payload); },
        .on_missing = [this] { turn(); },
        .settle =
            [this](const Stamp& stamp) {
-             return early_.settle(stamp.topic, stamp.sender, order::submitted_mark(stamp),
-                                  stamp.order == Order::total);
+             return optimistic_.settle(stamp.topic, stamp.sender, order::submitted_mark(stamp),
+                                       stamp.order == Order::total);
            },
        .sequencer_of = [this](std::string_view topic) { return sequencer_of(topic, 0); }});
   if (const auto secret = key_from(parts_.config.sequencer_key)) keys_.sign_with(*secret);
@@ -96,7 +99,7 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
   keys_.trust(std::vector<Bytes>(trusted.begin(), trusted.end()));
   if (parts_.config.sequencer.empty()) return;
   // Members are asked how far they have come. If none is known by then, there is none.
-  open_soon(lonely_time);
+  open_soon(isolated_start_delay);
 }
 
 TotalOrder::~TotalOrder() {
@@ -105,9 +108,9 @@ TotalOrder::~TotalOrder() {
 
 // Another member that orders our topics, with a journal that is not ours, and has them rather than
 // this agent. Each journal has an order of its own, and members that are told two lose events.
-std::optional<Sequencers::Rival> TotalOrder::rival() const {
+std::optional<Sequencers::Competitor> TotalOrder::competitor() const {
   if (shares_journal(parts_.config)) return std::nullopt;
-  return sequencers_.rival(candidate(since_), EventLoop::now());
+  return sequencers_.competitor(candidate(since_), EventLoop::now());
 }
 
 Sequencers::Candidate TotalOrder::candidate(std::uint64_t since) const {
@@ -117,7 +120,7 @@ Sequencers::Candidate TotalOrder::candidate(std::uint64_t since) const {
           .predecessors = predecessors_};
 }
 
-void TotalOrder::give_way(const Sequencers::Rival& other) {
+void TotalOrder::step_down(const Sequencers::Competitor& other) {
   parts_.engine.loop().cancel(std::exchange(opening_, 0));
   sequencer_.reset();
   journal_.reset();
@@ -145,27 +148,27 @@ void TotalOrder::open_journal() {
   EventLoop& loop = parts_.engine.loop();
   opening_ = 0;
   if (sequencer_) {  // it has begun alone, where others may know better
-    hearsay_.ask(EventLoop::now());
+    failed_sequencer_query_.ask(EventLoop::now());
     if (--asks_left_ > 0) open_soon(return_time);
     return;
   }
   const bool begins = !shares_journal(parts_.config) && since_ == 0;
   if (begins) {
     predecessors_ = order::FileStore::writers(parts_.config.journal);
-    if (const auto other = rival(); other && !other->told) return give_way(*other);
-    if (in_company_ && !std::exchange(has_asked_, true)) {
-      hearsay_.ask(EventLoop::now());
-      return open_soon(Hearsay::answer_time);
+    if (const auto other = competitor(); other && !other->told) return step_down(*other);
+    if (has_peers_ && !std::exchange(has_asked_, true)) {
+      failed_sequencer_query_.ask(EventLoop::now());
+      return open_soon(FailedSequencerQuery::answer_time);
     }
     has_asked_ = false;
   }
-  if (const auto other = rival()) return give_way(*other);
+  if (const auto other = competitor()) return step_down(*other);
   if (begins) {
     since_ = to_number(wall_clock());
     gave_way_to_ = {};
     if (claim_) claim_(since_);
     // Another may do the same at this moment. Only one of them must give marks.
-    if (in_company_) return open_soon(spread_time());
+    if (has_peers_) return open_soon(spread_time());
   }
   journal_ = std::make_unique<order::JournalThread>(store_for(parts_.config, parts_.seed),
                                                     [this, &loop](std::function<void()> what) {
@@ -174,7 +177,7 @@ void TotalOrder::open_journal() {
                                                         turn();
                                                       });
                                                     });
-  order::Sequencer::Owner& owner = *this;
+  order::Sequencer::Delegate& owner = *this;
   sequencer_ = std::make_unique<order::Sequencer>(
       order::Sequencer::Options{.topics = topics_of_sequencer(parts_.config.sequencer)}, *journal_,
       parts_.notes, owner, keys_, EventLoop::now());
@@ -193,12 +196,12 @@ void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
                         " is one of order_verified: its events are not told before their time");
   }
   const Duration timeout = std::min<Duration>(Duration(request.timeout_ns), longest_timeout);
-  if (request.early && timeout > order::early_time_max) {
+  if (request.early && timeout > order::optimistic_time_max) {
     return done({}, "an event that is told early waits for a minute at most");
   }
   const std::string payload = request.payload.value_or("");
   const std::uint64_t token = ++last_token_;
-  const Mark mark = parts_.ordering.next_mark(request.topic);
+  const Hlc mark = parts_.ordering.next_mark(request.topic);
   const auto taken = publisher_.publish(
       EventLoop::now(),
       {.token = token,
@@ -211,12 +214,12 @@ void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
   requests_.emplace(token, Request{request, gossip, mark, std::move(done)});
   turn();  // the sequencer comes first
   if (request.early) {
-    early_.tell(EventLoop::now(), request.topic,
-                {.mark = mark, .name = request.name, .payload = as_bytes(payload)});
+    optimistic_.tell(EventLoop::now(), request.topic,
+                     {.mark = mark, .name = request.name, .payload = as_bytes(payload)});
   }
 }
 
-void TotalOrder::on_marked(std::uint64_t token, const order::StampedEvent& event) {
+void TotalOrder::on_sequenced(std::uint64_t token, const order::StampedEvent& event) {
   const auto request = requests_.extract(token);
   const auto stamp = decode_stamp(event.stamp);
   if (!request || !stamp) return;
@@ -241,7 +244,7 @@ void TotalOrder::on_failure(std::uint64_t token, order::Publisher::Failure failu
     return parts_.ordering.publish_unordered(asked.mark, asked.what, asked.gossip, asked.done);
   }
   if (asked.what.early && failure == order::Publisher::Failure::refused) {
-    early_.withdraw(EventLoop::now(), asked.what.topic, asked.mark);
+    optimistic_.withdraw(EventLoop::now(), asked.what.topic, asked.mark);
   }
   std::string error(why);
   if (failure == order::Publisher::Failure::unknown) error += "; the event may still come";
@@ -258,10 +261,10 @@ void TotalOrder::open_soon(Duration time) {
   opening_ = loop.after(time, [this] { open_journal(); });
 }
 
-void TotalOrder::on_company() {
-  in_company_ = true;
+void TotalOrder::on_first_peer() {
+  has_peers_ = true;
   if (sequencer_ && since_ != 0) asks_left_ = asks_alone;
-  if (opening_ != 0 || asks_left_ > 0) open_soon(company_time);
+  if (opening_ != 0 || asks_left_ > 0) open_soon(peers_settle_time);
 }
 
 void TotalOrder::on_member(const events::Member& member, std::size_t living) {
@@ -271,10 +274,10 @@ void TotalOrder::on_member(const events::Member& member, std::size_t living) {
   if (change.came) doubt_topics_of(member.name);
   if (!ourselves && !parts_.config.sequencer.empty()) {
     if (change.came) warn_of_overlap(member.name);
-    if (change.is_one) compete();
+    if (change.is_one) check_election();
     if (change.came && sequencer_ && since_ != 0 &&
         share_topics(change.topics, topics_of_sequencer(parts_.config.sequencer))) {
-      sequencer_->level_with(member.name, EventLoop::now());
+      sequencer_->recover_from(member.name, EventLoop::now());
     }
     // We may have given way to it. It may take a while to come back.
     if (change.went && since_ == 0 && !shares_journal(parts_.config) &&
@@ -295,78 +298,79 @@ void TotalOrder::warn_of_overlap(std::string_view name) {
 }
 
 // There are two: the one that has begun later goes.
-void TotalOrder::compete() {
+void TotalOrder::check_election() {
   if (since_ == 0) return;
-  if (const auto other = rival()) give_way(*other);
+  if (const auto other = competitor()) step_down(*other);
 }
 
 // What the one that goes has marked counts: whoever has seen that would drop lesser marks of ours.
 void TotalOrder::level_with_younger() {
   if (!sequencer_ || since_ == 0) return;
-  const auto younger = sequencers_.rival(candidate(0), EventLoop::now());
-  if (younger && younger->alive) sequencer_->level_with(younger->name, EventLoop::now());
+  const auto younger = sequencers_.competitor(candidate(0), EventLoop::now());
+  if (younger && younger->alive) sequencer_->recover_from(younger->name, EventLoop::now());
 }
 
 // ---- early events -------------------------------------------------------------------------------
 
-bool TotalOrder::is_delivered(std::string_view topic, std::string_view sender, Mark mark) {
+bool TotalOrder::is_delivered(std::string_view topic, std::string_view sender, Hlc mark) {
   return parts_.ordering.delivered(topic, sender, mark);
 }
-void TotalOrder::on_tentative(const order::Early::Event& event) {
-  parts_.ordering.tell_early(early_event(HandlerEvent::Kind::tentative, event));
+void TotalOrder::on_tentative(const order::OptimisticDelivery::Event& event) {
+  parts_.ordering.deliver_optimistic(optimistic_event(HandlerEvent::Kind::tentative, event));
 }
-void TotalOrder::on_void(const order::Early::Event& event) {
-  parts_.ordering.tell_early(early_event(HandlerEvent::Kind::voided, event));
+void TotalOrder::on_void(const order::OptimisticDelivery::Event& event) {
+  parts_.ordering.deliver_optimistic(optimistic_event(HandlerEvent::Kind::voided, event));
 }
 
 // ---- notes --------------------------------------------------------------------------------------
 
-void TotalOrder::read(const order::Asker& from, Bytes note) {
+void TotalOrder::read(const order::ReplyTo& from, Bytes note) {
   const Instant now = EventLoop::now();
-  const auto decoded = order::decode_order_note(note);
+  const auto decoded = order::decode_order_message(note);
   if (!decoded) return;
   // Answers come from whom we have asked, and show what was sent there.
   const bool question = std::holds_alternative<order::Submission>(*decoded) ||
-                        std::holds_alternative<order::After>(*decoded) ||
-                        std::holds_alternative<order::HeadsWanted>(*decoded) ||
+                        std::holds_alternative<order::FetchRequest>(*decoded) ||
+                        std::holds_alternative<order::HeadsRequest>(*decoded) ||
                         std::holds_alternative<order::FailedWanted>(*decoded);
-  if (const auto* const early = std::get_if<order::EarlyNote>(&*decoded)) {
+  if (const auto* const early = std::get_if<order::OptimisticMessage>(&*decoded)) {
     // Nobody could prove it, and these topics want proof.
-    if (!parts_.ordering.only_verified(early->topic)) early_.take(now, wall_clock(), *early, note);
+    if (!parts_.ordering.only_verified(early->topic))
+      optimistic_.take(now, wall_clock(), *early, note);
     return turn();
   }
   if (!question && !from.proven) return;
   if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
     anti_entropy_.take(now, *heads, spread_time(), living_,
                        std::bind_front(&TotalOrder::has, this));
-    if (sequencer_) sequencer_->on_note(now, from, note);
+    if (sequencer_) sequencer_->on_direct_message(now, from, note);
   } else if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
     take_missing(*events);
-  } else if (const auto* const wanted = std::get_if<order::HeadsWanted>(&*decoded)) {
+  } else if (const auto* const wanted = std::get_if<order::HeadsRequest>(&*decoded)) {
     tell_heads(from, *wanted, note.size());
   } else if (const auto* const asked = std::get_if<order::FailedWanted>(&*decoded)) {
-    hearsay_.answer(from, *asked, note.size(), now);
+    failed_sequencer_query_.answer(from, *asked, note.size(), now);
   } else if (const auto* const failed = std::get_if<order::Failed>(&*decoded)) {
-    hearsay_.take(*failed, now);
-    compete();
-  } else if (!publisher_.on_note(now, note)) {
+    failed_sequencer_query_.take(*failed, now);
+    check_election();
+  } else if (!publisher_.on_direct_message(now, note)) {
     // Not everybody may know yet whose topic it is.
     const auto* const submission = std::get_if<order::Submission>(&*decoded);
     const bool ours =
         submission == nullptr ||
         sequencers_.may_order(topics_of_sequencer(parts_.config.sequencer), submission->topic, now);
-    if (!ours || !sequencer_ || !sequencer_->on_note(now, from, note)) refuse(from, note);
+    if (!ours || !sequencer_ || !sequencer_->on_direct_message(now, from, note)) refuse(from, note);
   }
   turn();
 }
 
 // Somebody takes this agent for a sequencer. The answer is shorter than any question.
-void TotalOrder::refuse(const order::Asker& from, Bytes note) {
-  const auto decoded = order::decode_order_note(note);
+void TotalOrder::refuse(const order::ReplyTo& from, Bytes note) {
+  const auto decoded = order::decode_order_message(note);
   const auto* const submission = std::get_if<order::Submission>(&*decoded);
   if (submission == nullptr || submission->events.empty()) return;
-  std::array<std::byte, note_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
   order::put_refused({.topic = submission->topic,
                       .submitted = submission->events.begin()->mark,
                       .why = order::Refusal::elsewhere,
@@ -381,7 +385,7 @@ Duration TotalOrder::spread_time() {
   return 2 * SwimOptions::of(*profile_from(parts_.config.profile)).probe_interval;
 }
 
-bool TotalOrder::has(std::string_view topic, Mark mark) {
+bool TotalOrder::has(std::string_view topic, Hlc mark) {
   return parts_.ordering.has(topic, mark);
 }
 
@@ -410,8 +414,8 @@ void TotalOrder::turn() {
   if (!sequencers_.empty()) compare_heads(now);
   if (sequencer_) sequencer_->turn(now, wall_clock());
   ask_for_missing(now);
-  early_.turn(now);
-  Instant due = std::min(publisher_.next_due(), early_.next_due());
+  optimistic_.turn(now);
+  Instant due = std::min(publisher_.next_due(), optimistic_.next_due());
   if (!sequencers_.empty()) due = std::min(due, anti_entropy_.next_due());
   if (!doubts_.empty()) due = std::min(due, doubts_.begin()->first);
   if (sequencer_) due = std::min(due, sequencer_->next_due());

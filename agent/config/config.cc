@@ -6,11 +6,11 @@
 #include <cctype>
 
 #include "agent/base/go_text.h"
-#include "agent/config/door.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
-#include "agent/config/lane_choice.h"
+#include "agent/config/listen_socket.h"
 #include "agent/config/services.h"
+#include "agent/config/shard_choice.h"
 #include "agent/events/filter.h"
 #include "agent/log/log.h"
 #include "agent/log/syslog.h"
@@ -26,14 +26,14 @@ void merge(Config& config, const PartialConfig& over) {
 }
 
 void define_agent_flags(FlagSet& flags, AgentFlags& target) {
-  const auto path = [&target](bool folder) {
-    return [&target, folder](std::string_view value) {
-      target.files.push_back({std::string(value), folder});
+  const auto path = [&target](bool directory) {
+    return [&target, directory](std::string_view value) {
+      target.files.push_back({std::string(value), directory});
       return std::optional<std::string>();
     };
   };
   flags.custom({"config-file", "path", "JSON configuration; may be repeated."}, path(false));
-  flags.custom({"config-dir", "path", "Every *.json in this folder, by name."}, path(true));
+  flags.custom({"config-dir", "path", "Every *.json in this directory, by name."}, path(true));
   for (std::size_t i = 0; i < all_options.size(); ++i) {
     if (all_options[i].flag.name.empty()) continue;
     define_flag(all_options[i], flags, target.config.values, target.faults[i]);
@@ -134,10 +134,10 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto problem = detect_problem("-detect", config.detect)) return problem;
   if (auto problem = detect_problem("-detect-others", config.detect_others)) return problem;
   if (!config.sequencer.empty() && config.journal.empty()) {
-    return "A sequencer needs a journal: a folder, or etcd:http://HOST:PORT";
+    return "A sequencer needs a journal: a directory, or etcd:http://HOST:PORT";
   }
   if (config.journal.contains("://") && !config.journal.starts_with("etcd:http")) {
-    return "-journal must be a folder, or etcd:http://HOST:PORT; not " + config.journal;
+    return "-journal must be a directory, or etcd:http://HOST:PORT; not " + config.journal;
   }
   std::vector<std::string> keys = config.order_public_keys;
   if (!config.sequencer_key.empty()) keys.push_back(config.sequencer_key);
@@ -168,9 +168,9 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   for (const Option& option : all_options) {
     if (auto problem = out_of_bounds(option, config)) return problem;
   }
-  if (!lane_count(config.lanes, 1)) {
-    return "-lanes must be a number from 1 to " + std::to_string(lanes_max) +
-           ", or auto: " + config.lanes;
+  if (!shard_count(config.shards, 1)) {
+    return "-shards must be a number from 1 to " + std::to_string(shards_max) +
+           ", or auto: " + config.shards;
   }
   if (!config.dpdk_args.empty() && config.io != "dpdk") return "-dpdk-args goes with -io=dpdk only";
   if (!socket_mode_from(config.rpc_socket_mode)) {

@@ -28,7 +28,7 @@ void merge(Config& config, const PartialConfig& over);
 
 struct ConfigPath {
   std::string path;
-  bool folder = false;
+  bool directory = false;
 };
 
 // The command line of the agent, while it is parsed.

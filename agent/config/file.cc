@@ -91,17 +91,17 @@ std::string parse_error_text(std::string_view what) {
   return std::string(bracket == std::string_view::npos ? what : what.substr(bracket + 2));
 }
 
-std::expected<std::vector<std::string>, std::string> json_files_of(const std::string& folder) {
-  DIR* const directory = opendir(folder.c_str());
-  if (directory == nullptr) {
-    return std::unexpected("open " + folder + ": " + io::errno_text(errno));
+std::expected<std::vector<std::string>, std::string> json_files_of(const std::string& directory) {
+  DIR* const handle = opendir(directory.c_str());
+  if (handle == nullptr) {
+    return std::unexpected("open " + directory + ": " + io::errno_text(errno));
   }
   std::vector<std::string> paths;
-  while (const dirent* const entry = readdir(directory)) {
+  while (const dirent* const entry = readdir(handle)) {
     const std::string name = entry->d_name;
-    if (name.ends_with(".json") && entry->d_type != DT_DIR) paths.push_back(folder + "/" + name);
+    if (name.ends_with(".json") && entry->d_type != DT_DIR) paths.push_back(directory + "/" + name);
   }
-  closedir(directory);
+  closedir(handle);
   std::ranges::sort(paths);
   return paths;
 }
@@ -153,7 +153,7 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
 namespace {
 
 std::expected<std::vector<std::string>, std::string> files_of(const ConfigPath& path) {
-  if (!path.folder) return std::vector{path.path};
+  if (!path.directory) return std::vector{path.path};
   auto inside = json_files_of(path.path);
   if (!inside) return std::unexpected("Error reading '" + path.path + "': " + inside.error());
   return std::move(*inside);

@@ -18,11 +18,11 @@ namespace starling::agent {
 std::expected<PartialConfig, std::string> decode_config(std::string_view json,
                                                         const std::string& file = {});
 
-// Every file in order; a folder is read one level deep, "*.json" by name.
+// Every file in order; a directory is read one level deep, "*.json" by name.
 std::expected<std::vector<PartialConfig>, std::string> read_config_files(
     const std::vector<ConfigPath>& paths);
 
-// What is wrong with a file, or with every file of a folder: one text a file.
+// What is wrong with a file, or with every file of a directory: one text a file.
 std::vector<std::string> config_faults(const ConfigPath& path);
 
 }  // namespace starling::agent

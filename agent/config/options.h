@@ -49,8 +49,8 @@ struct Config {
   Duration dns_ttl = std::chrono::seconds(1);
   std::vector<std::string> services;      // see services.h
   std::vector<std::string> service_tags;  // none: role
-  std::string lanes = "1";                // see lane_count()
-  bool pin_lanes = false;                 // see io::LaneGroup
+  std::string shards = "1";               // see shard_count()
+  bool pin_shards = false;                // see io::ShardGroup
   std::string wait = "block";
   std::string io = "auto";
   std::string dpdk_args;
@@ -69,7 +69,7 @@ struct Config {
   Duration retry_interval = std::chrono::seconds(30);
   int retry_max_attempts = 0;
   bool replay_on_join = false;
-  bool disable_reunion = false;  // see Reunion
+  bool disable_auto_rejoin = false;  // see Reunion
   std::string snapshot_path;
   bool rejoin_after_leave = false;
   std::string profile = "lan";
@@ -90,8 +90,8 @@ struct Config {
   std::vector<std::string> event_handlers;
   Duration event_handler_timeout{};                    // zero: they may take for ever
   std::vector<std::string> event_gossip;               // see event_rules.h
-  Duration order_gap_time = std::chrono::seconds(30);  // see order::InboxLimits
-  std::string kv_file;                                 // see MapHost
+  Duration order_gap_time = std::chrono::seconds(30);  // see order::HoldbackLimits
+  std::string kv_file;                                 // see KvManager
   int kv_keys_max = 4096;
   int kv_bytes_max = 1 << 20;
   std::vector<std::string> order_verified;  // topics
@@ -263,21 +263,21 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"service_tags",
      &Config::service_tags,
      {"", "role", "Tags whose values are names of services, too."}},
-    {"lanes",
-     &Config::lanes,
-     {"lanes", "N|auto",
+    {"shards",
+     &Config::shards,
+     {"shards", "N|auto",
       "Threads that share the members among them; auto: one for\n"
       "each physical core that it may use. Default 1."}},
     // Not by default: agents that share a machine would all bind theirs to the same cores.
-    {"pin_lanes",
-     &Config::pin_lanes,
-     {"pin-lanes", "",
-      "Bind each lane to a physical core of its own, from the\n"
+    {"pin_shards",
+     &Config::pin_shards,
+     {"pin-shards", "",
+      "Bind each shard to a physical core of its own, from the\n"
       "first one on. Not for several agents on one machine."}},
     {"wait",
      &Config::wait,
      {"wait", "block|adaptive|busy",
-      "What an idle lane does: sleep at once, look for 50 us\n"
+      "What an idle shard does: sleep at once, look for 50 us\n"
       "first, or never sleep. Default block."},
      {.choice = true}},
     {"io",
@@ -357,8 +357,8 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"replay_on_join",
      &Config::replay_on_join,
      {"replay", "", "Deliver user events from before the join too."}},
-    {"disable_reunion",
-     &Config::disable_reunion,
+    {"disable_auto_rejoin",
+     &Config::disable_auto_rejoin,
      {"", "", "Do not look for the others once all are lost."}},
     {"snapshot_path",
      &Config::snapshot_path,
@@ -495,7 +495,7 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"journal",
      &Config::journal,
      {"journal", "place",
-      "Where a sequencer keeps what it has ordered: a folder, or\n"
+      "Where a sequencer keeps what it has ordered: a directory, or\n"
       "etcd:http://HOST:PORT,... for several sequencers."}},
     {"sequencer_key",
      &Config::sequencer_key,

@@ -151,12 +151,12 @@ bool Decoder::inflate(Pass& pass, Bytes body, const Place& place,
     return pass.fail({"compress", field, fault, 0}, place.part);
   };
   Scratch scratch;
-  const auto wrapper = decode_compressed(body, scratch);
-  if (!wrapper) return pass.fail(wrapper.error(), place.part);
-  if (wrapper->algorithm != Compressed::lzw) return fail(WireFault::unsupported, "Algo");
+  const auto envelope_encoder = decode_compressed(body, scratch);
+  if (!envelope_encoder) return pass.fail(envelope_encoder.error(), place.part);
+  if (envelope_encoder->algorithm != Compressed::lzw) return fail(WireFault::unsupported, "Algo");
 
   lzw_->reset();
-  Bytes input = wrapper->data;
+  Bytes input = envelope_encoder->data;
   std::size_t size = 0;
   for (bool done = false; !done;) {
     // One byte more than permitted proves that there is too much.
@@ -169,7 +169,7 @@ bool Decoder::inflate(Pass& pass, Bytes body, const Place& place,
     size += step->produced;
     done = step->done;
     if (size > pass.inflate_left) return fail(WireFault::too_large, "Buf");
-    if (!done && input.empty() && !lzw_->needs_room()) return fail(WireFault::truncated, "Buf");
+    if (!done && input.empty() && !lzw_->needs_space()) return fail(WireFault::truncated, "Buf");
   }
   pass.inflate_left -= size;
   inflated.resize(size);

@@ -5,11 +5,11 @@
 #include <variant>
 
 #include "agent/decode/serf_json.h"
+#include "wire/extension.h"
+#include "wire/liveness.h"
 #include "wire/push_pull.h"
-#include "wire/rumours.h"
 #include "wire/sync.h"
 #include "wire/sync_records.h"
-#include "wire/tether.h"
 
 namespace starling::agent::decode {
 namespace {
@@ -220,10 +220,10 @@ DescribedMessage unsupported() {
 
 // Sums and roots are keyed and mean nothing to a reader but to be equal or not.
 std::string root_text(std::uint64_t root) {
-  std::array<std::byte, 8> room;
-  Writer out(room);
+  std::array<std::byte, 8> buffer;
+  Writer out(buffer);
   out.u64(root);
-  return to_hex(room);
+  return to_hex(buffer);
 }
 
 void add_counts(Json& shown, const SyncDigest& digest) {
@@ -335,48 +335,48 @@ Json shown_members(const MemberIds& ids) {
   return all;
 }
 
-struct RumourShown {
-  Json operator()(const RumourKnown& message) const {
+struct ExtensionShown {
+  Json operator()(const EventIHave& message) const {
     return {{"kind", "known"}, {"events", shown_ids(message.ids)}};
   }
-  Json operator()(const RumourWanted& message) const {
+  Json operator()(const EventIWant& message) const {
     return {{"kind", "wanted"}, {"events", shown_ids(message.ids)}};
   }
-  Json operator()(const RumourClocks& message) const {
+  Json operator()(const ClockSync& message) const {
     if (message.asks) return {{"kind", "clocks_wanted"}};
     return {{"kind", "clocks"},
             {"member_time", to_number(message.members)},
             {"event_time", to_number(message.events)},
             {"query_time", to_number(message.queries)}};
   }
-  Json operator()(const RumourList& message) const {
+  Json operator()(const EventIdList& message) const {
     return {{"kind", "list"},
             {"from", to_number(message.from)},
             {"to", to_number(message.to)},
             {"events", message.marks.size()}};
   }
-  Json operator()(const RumourSum& message) const {
+  Json operator()(const EventChecksum& message) const {
     return {{"kind", "sum"}, {"sum", message.sum}};
   }
-  Json operator()(const RumourAnswer& message) const {
+  Json operator()(const EventChecksumReply& message) const {
     return {{"kind", "answer"}, {"equal", message.equal}};
   }
-  Json operator()(const RumourTaleWanted& message) const {
+  Json operator()(const TraceRequest& message) const {
     return {{"kind", "tale_wanted"}, {"event", shown_id(message.id)}};
   }
-  Json operator()(const RumourNote& message) const {
+  Json operator()(const DirectMessageFrame& message) const {
     return {{"kind", "note"}, {"bytes", message.content.size()}};
   }
-  Json operator()(const RumourMembers& message) const {
+  Json operator()(const MemberIHave& message) const {
     return {{"kind", "members"}, {"members", shown_members(message.ids)}};
   }
-  Json operator()(const RumourMembersWanted& message) const {
+  Json operator()(const MemberIWant& message) const {
     return {{"kind", "members_wanted"}, {"members", shown_members(message.ids)}};
   }
-  Json operator()(const RumourTale& message) const {
+  Json operator()(const TraceResponse& message) const {
     Json shown{{"kind", "tale"}, {"event", shown_id(message.id)}, {"has", message.has}};
     if (!message.has) return shown;
-    const EventAccount& account = message.account;
+    const DeliveryStats& account = message.account;
     shown.update({{"age_us", message.age},
                   {"source", static_cast<unsigned>(account.source)},
                   {"hops", account.hops},
@@ -388,16 +388,16 @@ struct RumourShown {
   }
 };
 
-DescribedMessage describe_rumour(Bytes body) {
-  const auto message = decode_rumour(body);
+DescribedMessage describe_extension(Bytes body) {
+  const auto message = decode_extension(body);
   if (!message) return failed(message.error(), Json{{"type", "rumour"}});
   Json shown{{"type", "rumour"}};
-  shown.update(std::visit(RumourShown{}, message->body));
+  shown.update(std::visit(ExtensionShown{}, message->body));
   return {std::move(shown), {}};
 }
 
-DescribedMessage describe_tether(Bytes body) {
-  const auto message = decode_tether(body);
+DescribedMessage describe_liveness_hello(Bytes body) {
+  const auto message = decode_liveness_hello(body);
   if (!message) return failed(message.error(), Json{{"type", "tether"}});
   return {{{"type", "tether"},
            {"meant_hash", shown_id(EventId{message->meant})},
@@ -411,7 +411,7 @@ DescribedMessage datagram_message_json(Bytes message) {
   if (message.empty()) return failed({"message", "type", WireFault::truncated, 0});
   const Bytes body = message.subspan(1);
   if (message[0] == std::byte{sync_message_type}) return describe_sync(body);
-  if (message[0] == std::byte{rumour_message_type}) return describe_rumour(body);
+  if (message[0] == std::byte{extension_message_type}) return describe_extension(body);
   Scratch scratch;
   switch (static_cast<MessageType>(message[0])) {
     case MessageType::ping:
@@ -438,7 +438,7 @@ DescribedMessage datagram_message_json(Bytes message) {
 DescribedMessage stream_message_json(Bytes message) {
   if (message.empty()) return failed({"message", "type", WireFault::truncated, 0});
   const Bytes body = message.subspan(1);
-  if (message[0] == std::byte{tether_message_type}) return describe_tether(body);
+  if (message[0] == std::byte{liveness_message_type}) return describe_liveness_hello(body);
   Scratch scratch;
   switch (static_cast<MessageType>(message[0])) {
     case MessageType::ping:

@@ -218,7 +218,7 @@ Decoded<Json> message_json(Bytes message, std::size_t depth) {
 // A list that stops growing at listed_max and counts the rest.
 class BoundedList {
  public:
-  bool room() {
+  bool space() {
     if (listed_ < listed_max) return ++listed_ > 0;
     ++left_out_;
     return false;
@@ -236,19 +236,19 @@ struct StateSink {
   Json statuses = Json::object();
   Json slots = Json::array();
   LamportTime slot_time{};
-  BoundedList left_room, status_room, event_room;
+  BoundedList left_buffer, status_buffer, event_buffer;
 
   void on_member_clock(LamportTime time) { clocks.member = time; }
   void on_event_clock(LamportTime time) { clocks.event = time; }
   void on_query_clock(LamportTime time) { clocks.query = time; }
   void on_left_member(std::string_view name) {
-    if (left_room.room()) left.push_back(text_value(name));
+    if (left_buffer.space()) left.push_back(text_value(name));
   }
   void on_status(std::string_view name, LamportTime time) {
-    if (status_room.room()) append_pair(statuses, std::string(name), to_number(time));
+    if (status_buffer.space()) append_pair(statuses, std::string(name), to_number(time));
   }
   void on_event(const UserEvent& event) {
-    if (!event_room.room()) return;
+    if (!event_buffer.space()) return;
     if (slots.empty() || slot_time != event.time) {
       slot_time = event.time;
       slots.push_back(Json{{"LTime", to_number(event.time)}, {"Events", Json::array()}});
@@ -305,7 +305,7 @@ Decoded<Json> state_json(Bytes state) {
                  {"empty_slots", ring.slots - ring.filled.size()},
                  {"Events", std::move(sink.slots)}};
   const std::uint64_t left_out =
-      sink.left_room.left_out() + sink.status_room.left_out() + sink.event_room.left_out();
+      sink.left_buffer.left_out() + sink.status_buffer.left_out() + sink.event_buffer.left_out();
   if (left_out > 0) described["not_listed"] = left_out;
   if (reader.slots_dropped() > 0) described["slots_too_large"] = reader.slots_dropped();
   return described;

@@ -49,7 +49,7 @@ class Discovery {
   std::optional<DnsAnswers> answers_;
   std::unique_ptr<DnsServer> dns_;
   ServiceChecks checks_;
-  ListenerSeat own_tags_;
+  CallbackHandle own_tags_;
 };
 
 }  // namespace starling::agent

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "agent/base/go_text.h"
+#include "core/base/endpoint.h"
 #include "core/base/hash.h"
-#include "core/base/place.h"
 
 namespace starling::agent {
 namespace {
@@ -28,7 +28,7 @@ void add_if_wanted(const DnsQuestion& question, const IpAddress& address, DnsAns
   if (address.empty()) return;
   const bool v4 = address.bytes().size() == 4;
   const bool wanted = question.type == (v4 ? DnsType::a : DnsType::aaaa);
-  if (wanted && answer.room() >= DnsAnswer::address_bytes(v4)) answer.add_address(address);
+  if (wanted && answer.space() >= DnsAnswer::address_bytes(v4)) answer.add_address(address);
 }
 
 }  // namespace
@@ -134,9 +134,9 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
     return places ? answer.place_bytes(v4, 2 * address.bytes().size() + behind_label.size())
                   : DnsAnswer::address_bytes(v4);
   };
-  std::size_t room = answer.room();
+  std::size_t space = answer.space();
   // Twice as many as fit, since some may have addresses of the other kind.
-  const std::size_t looked_at_max = 2 * (room / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
+  const std::size_t looked_at_max = 2 * (space / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
   const std::string asked =
       fmt::format("{} {} {}", options_.own_name, address_label(asker.address), service->name);
   const std::vector<RowSet::Row> rows =
@@ -151,11 +151,11 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
     if (place.address.empty() || (places && place.port == 0)) continue;
     const bool v4 = place.address.bytes().size() == 4;
     if (!places && question.type != (v4 ? DnsType::a : DnsType::aaaa)) continue;
-    if (bytes_of(place.address) > room) {
+    if (bytes_of(place.address) > space) {
       all = false;
       break;
     }
-    room -= bytes_of(place.address);
+    space -= bytes_of(place.address);
     chosen.push_back(place);
   }
   if (!all && !asker.stream) answer.truncate();  // over a stream there is nowhere to go for more

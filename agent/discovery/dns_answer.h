@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/discovery/capital_names.h"
+#include "agent/discovery/case_index.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
 #include "agent/members/mirror.h"
@@ -59,7 +59,7 @@ class DnsAnswers {
   const MembersMirror& members_;
   const ServiceIndex& services_;
   const Options options_;
-  CapitalNames capitals_;
+  CaseIndex capitals_;
   Rng rng_;
 };
 

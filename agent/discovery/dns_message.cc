@@ -116,7 +116,7 @@ void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
   constexpr std::string_view server = "ns", owner = "hostmaster";
   constexpr std::size_t bytes =
       pointer_bytes + record_bytes + server.size() + owner.size() + 2 * (1 + pointer_bytes) + 20;
-  if (room() < bytes || question_.name.size() < domain.size()) return;
+  if (space() < bytes || question_.name.size() < domain.size()) return;
   const std::size_t at = header_bytes + question_.name.size() - domain.size();
   out_.name({}, at);
   out_.begin_data(DnsType::soa, ttl_seconds_);

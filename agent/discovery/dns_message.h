@@ -52,7 +52,7 @@ class DnsAnswer {
 
   // What there is still room for, and what records take of it: an address, or a port at a host
   // whose name has so many bytes. `v4`: of the address.
-  std::size_t room() const { return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + owed_); }
+  std::size_t space() const { return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + owed_); }
   static std::size_t address_bytes(bool v4);
   std::size_t place_bytes(bool v4, std::size_t host_bytes) const;
   bool empty() const { return answers_ == 0; }

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 
 #include "agent/dns/addresses.h"
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 #include "io/address.h"
 #include "io/errno_text.h"
 
@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::size_t question_bytes_max = 1024;
 constexpr std::size_t length_bytes = 2;  // before each message of a stream
-constexpr std::size_t packets_a_turn = 64;
+constexpr std::size_t packets_per_poll = 64;
 // Nor more than this; a long answer takes two milliseconds.
 constexpr Duration packets_time_max = std::chrono::milliseconds(2);
 // What passes every network whole, and what one packet can have.
@@ -117,21 +117,21 @@ std::expected<std::unique_ptr<DnsServer>, std::string> DnsServer::listen(const s
   if (!unix_path_of(address).empty()) {
     return std::unexpected("listen udp: " + address + " is not host:port");
   }
-  auto door = RpcDoor::open(address);
-  if (!door) return std::unexpected(door.error());
-  auto packets = open_packets(door->bound());
+  auto listen_socket = RpcListenSocket::open(address);
+  if (!listen_socket) return std::unexpected(listen_socket.error());
+  auto packets = open_packets(listen_socket->bound());
   if (!packets) return std::unexpected(packets.error());
   return std::unique_ptr<DnsServer>(
-      new DnsServer(loop, log, answers, options, std::move(*door), std::move(*packets)));
+      new DnsServer(loop, log, answers, options, std::move(*listen_socket), std::move(*packets)));
 }
 
 DnsServer::DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
-                     RpcDoor door, io::File packets)
+                     RpcListenSocket listen_socket, io::File packets)
     : loop_(loop),
       answers_(answers),
       options_(options),
-      porter_(loop, log, std::move(door), {"agent.dns", "dns-accept-failed"},
-              [this](RpcDoor::Guest guest) { welcome(std::move(guest)); }),
+      acceptor_(loop, log, std::move(listen_socket), {"agent.dns", "dns-accept-failed"},
+                [this](RpcListenSocket::Connection connection) { welcome(std::move(connection)); }),
       packets_(std::move(packets)) {
   loop_.watch(packets_.descriptor(), POLLIN, [this](short) { on_packets(); });
 }
@@ -162,7 +162,7 @@ bool DnsServer::is_flood(const IpAddress& from) {
 void DnsServer::on_packets() {
   Packet packet;
   const Instant until = EventLoop::now() + packets_time_max;
-  for (std::size_t i = 0; i < packets_a_turn && EventLoop::now() < until; ++i) {
+  for (std::size_t i = 0; i < packets_per_poll && EventLoop::now() < until; ++i) {
     if (packet.receive(packets_.descriptor()) != 0) return;
     const IpAddress from = packet.from();
     std::vector<std::byte> answer = answers_.answer(
@@ -173,17 +173,17 @@ void DnsServer::on_packets() {
   }
 }
 
-void DnsServer::welcome(RpcDoor::Guest guest) {
+void DnsServer::welcome(RpcListenSocket::Connection connection) {
   if (streams_.size() >= options_.streams_max) {
     const auto quietest = std::ranges::min_element(
         streams_, {}, [](const auto& stream) { return stream.second.since; });
     drop(quietest->first);
   }
-  const int descriptor = guest.socket.descriptor();
+  const int descriptor = connection.socket.descriptor();
   loop_.watch(descriptor, POLLIN,
               [this, descriptor](short events) { on_stream(descriptor, events); });
-  streams_.emplace(descriptor, Stream{.socket = std::move(guest.socket),
-                                      .from = guest.from,
+  streams_.emplace(descriptor, Stream{.socket = std::move(connection.socket),
+                                      .from = connection.from,
                                       .since = EventLoop::now(),
                                       .received = {},
                                       .to_send = {}});
@@ -205,11 +205,11 @@ void DnsServer::on_stream(int descriptor, short events) {
 }
 
 bool DnsServer::read_from(Stream& stream) {
-  std::array<std::byte, length_bytes + question_bytes_max> room;
-  const ssize_t count = recv(stream.socket.descriptor(), room.data(), room.size(), 0);
+  std::array<std::byte, length_bytes + question_bytes_max> buffer;
+  const ssize_t count = recv(stream.socket.descriptor(), buffer.data(), buffer.size(), 0);
   if (count < 0) return errno == EAGAIN || errno == EINTR;
   stream.ended = count == 0;
-  stream.received.insert(stream.received.end(), room.begin(), room.begin() + count);
+  stream.received.insert(stream.received.end(), buffer.begin(), buffer.begin() + count);
   return announced_bytes(stream.received) <= question_bytes_max;
 }
 

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/base/place_key.h"
-#include "agent/config/porter.h"
+#include "agent/base/hash_key.h"
+#include "agent/config/acceptor.h"
 #include "agent/discovery/dns_answer.h"
 #include "agent/log/log.h"
 #include "agent/loop/event_loop.h"
@@ -45,7 +45,7 @@ class DnsServer {
   DnsServer& operator=(const DnsServer&) = delete;
 
   // The port is known even when 0 was asked for.
-  const Endpoint& bound() const { return porter_.bound(); }
+  const Endpoint& bound() const { return acceptor_.bound(); }
   std::size_t streams() const { return streams_.size(); }
 
  private:
@@ -57,14 +57,14 @@ class DnsServer {
     std::size_t sent = 0;
     bool ended = false;  // nothing more comes
   };
-  DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options, RpcDoor door,
-            io::File packets);
+  DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
+            RpcListenSocket listen_socket, io::File packets);
 
   void on_packets();
   bool is_near(const IpAddress& from) const;  // nothing that it is sent can harm others
   bool is_flood(const IpAddress& from);
 
-  void welcome(RpcDoor::Guest guest);
+  void welcome(RpcListenSocket::Connection connection);
   void on_stream(int descriptor, short events);
   bool read_from(Stream& stream);  // false: it is over
   bool write_to(Stream& stream);
@@ -75,7 +75,7 @@ class DnsServer {
   EventLoop& loop_;
   DnsAnswers& answers_;
   const Options options_;
-  Porter porter_;  // for streams
+  Acceptor acceptor_;  // for streams
   io::File packets_;
   std::map<int, Stream> streams_;
   EventLoop::TimerId check_timer_ = 0;
@@ -83,7 +83,7 @@ class DnsServer {
   // Answers in this second by source; sources that share a place share the bound.
   std::array<unsigned, 1024> answered_{};
   Instant second_{};
-  const PlaceKey key_ = random_place_key();
+  const HashKey key_ = random_place_key();
 };
 
 }  // namespace starling::agent

@@ -70,7 +70,7 @@ class ServiceIndex {
   std::vector<HeldOffer*> of_row_;  // nullptr: nothing
   std::size_t entries_ = 0;
   std::uint64_t left_out_ = 0;
-  ListenerSeat seat_;
+  CallbackHandle seat_;
 };
 
 }  // namespace starling::agent

@@ -10,10 +10,10 @@
 
 #include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
+#include "agent/http/member_cursor.h"
 #include "agent/http/member_json.h"
-#include "agent/http/wanted_members.h"
+#include "core/base/endpoint.h"
 #include "core/base/hash.h"
-#include "core/base/place.h"
 
 namespace starling::agent {
 namespace {
@@ -31,8 +31,8 @@ class InstancesWalk {
   bool visit_portion(Visit&& visit) {
     const ServiceIndex::Service* const service = services_.find(name_);
     if (service == nullptr) return false;
-    const Instant until = EventLoop::now() + WantedMembers::portion_time;
-    for (std::size_t i = 0; i < WantedMembers::portion_rows; ++i) {
+    const Instant until = EventLoop::now() + MemberCursor::portion_time;
+    for (std::size_t i = 0; i < MemberCursor::portion_rows; ++i) {
       if (i > 0 && EventLoop::now() > until) break;
       const auto row = service->rows.next(row_);
       if (!row) return false;
@@ -187,7 +187,7 @@ void ServicePages::instances(const HttpRequest& request, const HttpDone& done) c
 }
 
 void ServicePages::targets(const HttpRequest& request, const HttpDone& done) const {
-  auto wanted = WantedMembers::from(request, members_);
+  auto wanted = MemberCursor::from(request, members_);
   if (!wanted) return done(http_error(400, wanted.error()));
   const std::string service = to_lower(request.argument("service"));
   const auto port = static_cast<std::uint16_t>(request.number("port", 0, UINT16_MAX));
@@ -196,7 +196,7 @@ void ServicePages::targets(const HttpRequest& request, const HttpDone& done) con
   }
   TargetsBody::Portion portion;
   if (service.empty()) {
-    portion = [members = std::make_shared<WantedMembers>(std::move(*wanted)),
+    portion = [members = std::make_shared<MemberCursor>(std::move(*wanted)),
                port](const TargetsBody::OnTarget& on_target) {
       return members->visit_portion([&](const MemberView& member) {
         on_target(member, port);
@@ -204,7 +204,7 @@ void ServicePages::targets(const HttpRequest& request, const HttpDone& done) con
       });
     };
   } else {
-    portion = [members = std::make_shared<WantedMembers>(std::move(*wanted)),
+    portion = [members = std::make_shared<MemberCursor>(std::move(*wanted)),
                walk = std::make_shared<InstancesWalk>(services_, service, 0)](
                   const TargetsBody::OnTarget& on_target) {
       return walk->visit_portion([&](const ServiceIndex::Instance& instance) {

@@ -2,7 +2,7 @@
 //
 // A balancer wants the healthy, monitoring wants the sick: targets are also those that have failed
 // or are down, until they are forgotten, so that somebody is told. Who has left is gone. Answers
-// come in portions, as of members (agent/http/wanted_members.h). Owned by Discovery, control thread
+// come in portions, as of members (agent/http/member_cursor.h). Owned by Discovery, control thread
 // only.
 #pragma once
 

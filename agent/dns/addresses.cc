@@ -130,7 +130,7 @@ std::expected<JoinTarget, std::string> resolve_join_target(std::string_view text
     const auto places = look_up_service(parts->host);
     if (!places) return std::unexpected(places.error());
     std::string problem;
-    for (const ServicePlace& each : *places) {
+    for (const ServiceEndpoint& each : *places) {
       const auto found = resolve(each.host);
       if (!found) problem = found.error();
       for (const IpAddress& address : found.value_or(std::vector<IpAddress>{})) {

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::uint16_t mdns_port = 5353;
 constexpr std::size_t packet_bytes_max = 9'000;
-constexpr std::size_t packets_per_turn = 64;
+constexpr std::size_t packets_per_poll = 64;
 // Of one question: answers that come later are not to it.
 constexpr std::size_t entries_max = 4'096;
 
@@ -146,14 +146,14 @@ void Mdns::watch(Wire& wire) {
 }
 
 void Mdns::on_packets(const io::File& socket, bool asked) {
-  std::array<std::byte, packet_bytes_max> room;
-  for (std::size_t i = 0; i < packets_per_turn; ++i) {
+  std::array<std::byte, packet_bytes_max> buffer;
+  for (std::size_t i = 0; i < packets_per_poll; ++i) {
     io::SocketAddress from;
     from.bytes = sizeof from.storage;
     const ssize_t count =
-        recvfrom(socket.descriptor(), room.data(), room.size(), 0, from.get(), &from.bytes);
+        recvfrom(socket.descriptor(), buffer.data(), buffer.size(), 0, from.get(), &from.bytes);
     if (count < 0) return;
-    const Bytes packet = Bytes(room).first(static_cast<std::size_t>(count));
+    const Bytes packet = Bytes(buffer).first(static_cast<std::size_t>(count));
     const std::optional<MdnsMessage> message = decode_mdns(packet);
     if (!message) continue;
     if (message->response) {

@@ -34,8 +34,9 @@ class Query {
     state_.retrans = 1;
     state_.retry = 2;
   }
-  int run(const char* name, std::span<unsigned char> room) {
-    return res_nquery(&state_, name, ns_c_in, ns_t_srv, room.data(), static_cast<int>(room.size()));
+  int run(const char* name, std::span<unsigned char> buffer) {
+    return res_nquery(&state_, name, ns_c_in, ns_t_srv, buffer.data(),
+                      static_cast<int>(buffer.size()));
   }
   int problem() const { return state_.res_h_errno; }
 
@@ -52,11 +53,11 @@ bool is_service_name(std::string_view host) {
          host.find('.', dot + 2) != std::string_view::npos;
 }
 
-std::optional<std::vector<ServicePlace>> read_service_answer(Bytes answer) {
+std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer) {
   ns_msg message;
   const auto* const bytes = reinterpret_cast<const unsigned char*>(answer.data());
   if (ns_initparse(bytes, static_cast<int>(answer.size()), &message) != 0) return std::nullopt;
-  std::vector<ServicePlace> places;
+  std::vector<ServiceEndpoint> places;
   const int count = ns_msg_count(message, ns_s_an);
   for (int i = 0; i < count && places.size() < service_places_max; ++i) {
     ns_rr record;
@@ -74,14 +75,14 @@ std::optional<std::vector<ServicePlace>> read_service_answer(Bytes answer) {
                       .weight = static_cast<std::uint16_t>(ns_get16(data + 2))});
   }
   // Names and ports decide where the records leave it open, so that the order is always the same.
-  std::ranges::sort(places, {}, [](const ServicePlace& place) {
+  std::ranges::sort(places, {}, [](const ServiceEndpoint& place) {
     return std::tuple(place.priority, -static_cast<int>(place.weight), std::string_view(place.host),
                       place.port);
   });
   return places;
 }
 
-std::expected<std::vector<ServicePlace>, std::string> look_up_service(
+std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
     const std::string& name, std::optional<Endpoint> server) {
   const auto failed = [&](std::string_view why) {
     return std::unexpected("lookup " + name + ": " + std::string(why));
@@ -89,18 +90,18 @@ std::expected<std::vector<ServicePlace>, std::string> look_up_service(
   Query query;
   if (!query.ready()) return failed("no resolver");
   if (server) query.ask_only(*server);
-  std::vector<unsigned char> room(NS_MAXMSG);
-  const int size = query.run(name.c_str(), room);
+  std::vector<unsigned char> buffer(NS_MAXMSG);
+  const int size = query.run(name.c_str(), buffer);
   if (size < 0) {
     const int problem = query.problem();
     return failed(problem == HOST_NOT_FOUND || problem == NO_DATA ? "no such host"
                                                                   : hstrerror(problem));
   }
-  const auto length = std::min(room.size(), static_cast<std::size_t>(size));
-  auto places = read_service_answer(std::as_bytes(std::span(room).first(length)));
+  const auto length = std::min(buffer.size(), static_cast<std::size_t>(size));
+  auto places = read_service_answer(std::as_bytes(std::span(buffer).first(length)));
   if (!places) return failed("cannot unmarshal DNS message");
   // A single "." says that the service is not there.
-  std::erase_if(*places, [](const ServicePlace& place) { return place.host.empty(); });
+  std::erase_if(*places, [](const ServiceEndpoint& place) { return place.host.empty(); });
   if (places->empty()) return failed("no such host");
   return std::move(*places);
 }

@@ -15,7 +15,7 @@
 
 namespace starling::agent {
 
-struct ServicePlace {
+struct ServiceEndpoint {
   std::string host;
   std::uint16_t port = 0;
   std::uint16_t priority = 0;
@@ -28,10 +28,10 @@ bool is_service_name(std::string_view host);
 
 // By the system's name servers, or by `server`. The error is worded as that of other look-ups:
 // "lookup _serf._tcp.example.com: no such host".
-std::expected<std::vector<ServicePlace>, std::string> look_up_service(
+std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
     const std::string& name, std::optional<Endpoint> server = std::nullopt);
 
 // The places in a DNS answer; nullopt when it cannot be read.
-std::optional<std::vector<ServicePlace>> read_service_answer(Bytes answer);
+std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer);
 
 }  // namespace starling::agent

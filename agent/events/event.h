@@ -22,7 +22,7 @@ struct HandlerSelf {
 };
 
 // Where an ordered event stands among others.
-struct EventPlace {
+struct EventPosition {
   std::string topic;
   std::string order;   // "fifo" and so on
   std::string sender;  // a member
@@ -37,7 +37,7 @@ struct EventPlace {
 struct HandlerEvent {
   // A gap stands for ordered events that nobody has any more. Only who asked for its topic is told.
   // An event that waits for its sequencer may be told early, as tentative, and then be void
-  // (order/early.h). Only who asked for that is told.
+  // (order/optimistic.h). Only who asked for that is told.
   enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided };
   Kind kind = Kind::member;
 
@@ -52,7 +52,7 @@ struct HandlerEvent {
   LamportTime time{};
   std::string payload;
 
-  std::optional<EventPlace> place;  // user: of an ordered one; and all that only starling has
+  std::optional<EventPosition> place;  // user: of an ordered one; and all that only starling has
 
   // query: how the agent finds it again to answer it, and until when it may
   std::uint64_t query = 0;

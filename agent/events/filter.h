@@ -16,7 +16,7 @@ namespace starling::agent {
 // One element of a filter list: "*", a member event, "user", "query", "user:NAME" or "query:NAME";
 // or "ordered" and "ordered:TOPIC", which are told of gaps as well; or "early" and "early:TOPIC",
 // for what is tentative or void. Of streams alone also "kv" and "kv:PREFIX", for changes of the
-// shared map; of handlers alone "member-failed+30s" and so on, see patient_events.h.
+// shared map; of handlers alone "member-failed+30s" and so on, see delayed_events.h.
 struct EventFilter {
   std::string kind = "*";
   std::string name;  // of user events and queries, or a topic, or a prefix of keys; empty: any

@@ -216,7 +216,7 @@ class ScriptRunner::Run {
 
   void gone_if_silent() {
     if (ended_ && !output_.open()) return runner_.forget(*this);
-    runner_.make_room_for_left();
+    runner_.make_space_for_left();
   }
 
   ScriptRunner& runner_;
@@ -255,7 +255,7 @@ void ScriptRunner::forget(const Run& run) {
   std::erase_if(runs_, [&](const auto& each) { return each.get() == &run; });
 }
 
-void ScriptRunner::make_room_for_left() {
+void ScriptRunner::make_space_for_left() {
   const auto left = [](const auto& run) { return run->is_left(); };
   if (static_cast<std::size_t>(std::ranges::count_if(runs_, left)) <= limits_.left_max) return;
   const auto oldest = std::ranges::find_if(runs_, left);

@@ -83,7 +83,7 @@ class ScriptRunner {
  private:
   class Run;
   void forget(const Run& run);
-  void make_room_for_left();
+  void make_space_for_left();
   void reap_orphans();
 
   EventLoop& loop_;

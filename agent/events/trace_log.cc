@@ -109,14 +109,14 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
               fmt::format("memberlist: Marking {} as failed, suspect timeout reached ({} peer "
                           "confirmations)",
                           trace.name, trace.number)};
-    case TraceKind::jury_found:
+    case TraceKind::quorum_result:
       return {debug, fmt::format("memberlist: {} others were asked about {}, it is {}",
                                  trace.number, trace.name, trace.text)};
     case TraceKind::silence_failed:
       return {info, fmt::format("memberlist: Marking {} as failed: it does not answer, and {} "
                                 "others do not reach it",
                                 trace.name, trace.number)};
-    case TraceKind::fell_with_host:
+    case TraceKind::host_failed:
       return {info, fmt::format("memberlist: Marking {} as failed: nobody answers at its address",
                                 trace.name)};
     case TraceKind::process_ended:
@@ -126,7 +126,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       return {debug,
               fmt::format("memberlist: {} answers again after {}", trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
-    case TraceKind::silence_on_trial:
+    case TraceKind::dry_run_failure:
       return {info,
               fmt::format("memberlist: {} would have been called failed: it was silent for {}",
                           trace.name,

@@ -4,8 +4,8 @@
 
 #include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
-#include "agent/rpc/token_guesses.h"
-#include "core/base/place.h"
+#include "agent/rpc/auth_throttle.h"
+#include "core/base/endpoint.h"
 
 namespace starling::agent {
 namespace {

@@ -147,7 +147,7 @@ class QueryBody : public HttpBody {
   };
   QueryBody(const Parts& parts, std::shared_ptr<Lines> lines)
       : parts_(parts), lines_(std::move(lines)) {
-    send_blanks();
+    send_tx_buffers();
   }
   ~QueryBody() override {
     parts_.loop.cancel(blank_timer_);
@@ -164,11 +164,11 @@ class QueryBody : public HttpBody {
   void on_wake(std::function<void()> wake) override { lines_->wake = std::move(wake); }
 
  private:
-  void send_blanks() {
+  void send_tx_buffers() {
     blank_timer_ = parts_.loop.after(parts_.blank_interval, [this] {
       if (lines_->waiting.empty()) lines_->waiting = " ";
       if (lines_->wake) lines_->wake();
-      send_blanks();
+      send_tx_buffers();
     });
   }
 
@@ -203,8 +203,8 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
 }  // namespace
 
 void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop, Duration blank_interval) {
-  using Act = std::function<void(Fields&, const HttpDone&)>;
-  const auto add = [&](std::string_view path, std::string_view sentence, Act act) {
+  using ScenarioStep = std::function<void(Fields&, const HttpDone&)>;
+  const auto add = [&](std::string_view path, std::string_view sentence, ScenarioStep act) {
     routes.add(
         {.method = "POST",
          .path = path,

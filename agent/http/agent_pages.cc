@@ -12,7 +12,7 @@
 #include "agent/base/random_seed.h"
 #include "agent/base/version.h"
 #include "agent/http/member_json.h"
-#include "agent/metrics/top_figures.h"
+#include "agent/metrics/top_stats.h"
 #include "core/base/rng.h"
 
 namespace starling::agent {
@@ -20,7 +20,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// What rates are reckoned from: the counters that top_figures() looks at.
+// What rates are reckoned from: the counters that top_stats() looks at.
 Stats counted_then(const Counters& counters) {
   const auto text = [](std::uint64_t number) { return std::to_string(number); };
   return {{"starling",
@@ -75,7 +75,7 @@ void AgentPages::stats(std::function<void(const std::string& json)> done) const 
     const Duration elapsed = before ? EventLoop::now() - before->at : Duration{};
     const std::optional<Stats> then =
         before ? std::optional(counted_then(before->stats.counters)) : std::nullopt;
-    done(line_of(top_json(top_figures(stats, then, elapsed))));
+    done(line_of(top_json(top_stats(stats, then, elapsed))));
   });
 }
 
@@ -93,7 +93,7 @@ void AgentPages::agent(const HttpRequest&, const HttpDone& done) const {
                            {"bind", parts_.facts.bind},
                            {"advertise", parts_.facts.advertise},
                            {"io", parts_.facts.io},
-                           {"lanes", parts_.facts.lanes},
+                           {"shards", parts_.facts.shards},
                            {"profile", parts_.config.profile},
                            {"tags", tags == stats.end() ? Tags{} : tags->second},
                            {"members_max", parts_.config.members_max},
@@ -109,9 +109,10 @@ void AgentPages::history(const HttpRequest&, const HttpDone& done) const {
       "{{\"every_s\": {:.0f}, \"last_s_ago\": {:.1f}, \"columns\": [\"alive\", \"leaving\", "
       "\"left\", \"failed\", \"suspicions\", \"queue_age_ms\", \"bytes_in\", \"bytes_out\"], "
       "\"points\": [",
-      in_seconds(Readings::point_interval), parts_.readings.points().empty() ? 0 : in_seconds(age));
+      in_seconds(StatsHistory::point_interval),
+      parts_.readings.points().empty() ? 0 : in_seconds(age));
   bool first = true;
-  for (const Readings::Point& point : parts_.readings.points()) {
+  for (const StatsHistory::Point& point : parts_.readings.points()) {
     fmt::format_to(std::back_inserter(body), "{}[{},{},{},{},{},{},{},{}]",
                    std::exchange(first, false) ? "\n" : ",\n", point.alive, point.leaving,
                    point.left, point.failed, point.suspicions, point.queue_age_ms, point.bytes_in,

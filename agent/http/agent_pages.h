@@ -12,7 +12,7 @@
 #include "agent/http/routes.h"
 #include "agent/members/accusations.h"
 #include "agent/members/history.h"
-#include "agent/metrics/readings.h"
+#include "agent/metrics/stats_history.h"
 
 namespace starling::agent {
 
@@ -20,7 +20,7 @@ namespace starling::agent {
 struct AgentFacts {
   std::string bind, advertise;
   std::string io;
-  unsigned lanes = 1;
+  unsigned shards = 1;
   std::uint64_t memory_reserved = 0;  // bytes
 };
 
@@ -36,7 +36,7 @@ class AgentPages {
     Backend& backend;
     const MemberHistory& history;
     const Accusations& accusations;
-    const Readings& readings;
+    const StatsHistory& readings;
   };
   explicit AgentPages(const Parts& parts) : parts_(parts) {}
   void add_to(HttpRoutes& routes);

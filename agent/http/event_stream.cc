@@ -18,11 +18,11 @@ constexpr std::string_view greeting = "retry: 2000\n\n";
 void StreamOutput::send(std::string_view event, std::string_view data) {
   if (overrun_) return;
   waiting_.append("event: ").append(event).append("\ndata: ").append(data).append("\n\n");
-  if (waiting_.size() > waiting_bytes_max) return overrun();
+  if (waiting_.size() > waiting_bytes_max) return is_overloaded();
   wake();
 }
 
-void StreamOutput::overrun() {
+void StreamOutput::is_overloaded() {
   overrun_ = true;
   waiting_ = "event: reload\ndata: {}\n\n";
   wake();

@@ -4,7 +4,7 @@
 // the client has to know to begin with, in portions and as fast as it reads, and then whatever
 // happens, for as long as the client stays. So there is no gap between a list and its changes, and
 // nobody's memory grows with the cluster. To add a topic: derive from StreamTopic, keep a seat with
-// those who have the news (agent/base/listeners.h), and name it in Doors.
+// those who have the news (agent/base/callback_list.h), and name it in Doors.
 //
 // Bounds: streams_max clients; what waits for each of them. A client that does not keep up is not
 // sent old news: everything that waits is dropped, an event `reload` says so, and the stream ends;
@@ -34,7 +34,7 @@ class StreamOutput {
   // False: the client does not keep up. It gets a `reload`, and nothing more.
   bool open() const { return !overrun_; }
   // For who costs too much.
-  void overrun();
+  void is_overloaded();
 
  private:
   friend class EventStreams;

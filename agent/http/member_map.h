@@ -80,7 +80,7 @@ class MemberMap : public StreamTopic {
   std::vector<bool> noted_;             // which rows are among them
   std::unordered_set<std::uint32_t> suspected_;
   EventLoop::TimerId timer_ = 0;
-  ListenerSeat seat_;
+  CallbackHandle seat_;
 };
 
 }  // namespace starling::agent

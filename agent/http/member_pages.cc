@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/http/member_cursor.h"
 #include "agent/http/member_json.h"
-#include "agent/http/wanted_members.h"
 #include "agent/members/explain.h"
 
 namespace starling::agent {
@@ -24,7 +24,7 @@ constexpr std::size_t piece_bytes = 16 * 1024;
 // {"members": [...], "next": ROW}
 class PageBody : public HttpBody {
  public:
-  PageBody(WantedMembers wanted, std::size_t limit) : wanted_(std::move(wanted)), left_(limit) {}
+  PageBody(MemberCursor wanted, std::size_t limit) : wanted_(std::move(wanted)), left_(limit) {}
   Then read(std::string& out) override {
     const bool more = wanted_.visit_portion([&](const MemberView& member) {
       out += std::exchange(first_, false) ? "\n" : ",\n";
@@ -39,7 +39,7 @@ class PageBody : public HttpBody {
   }
 
  private:
-  WantedMembers wanted_;
+  MemberCursor wanted_;
   std::size_t left_;
   bool first_ = true;
 };
@@ -47,7 +47,7 @@ class PageBody : public HttpBody {
 // A member a line.
 class ListBody : public HttpBody {
  public:
-  ListBody(WantedMembers wanted, std::shared_ptr<std::size_t> open)
+  ListBody(MemberCursor wanted, std::shared_ptr<std::size_t> open)
       : wanted_(std::move(wanted)), open_(std::move(open)) {
     ++*open_;
   }
@@ -64,7 +64,7 @@ class ListBody : public HttpBody {
   }
 
  private:
-  WantedMembers wanted_;
+  MemberCursor wanted_;
   const std::shared_ptr<std::size_t> open_;
 };
 
@@ -92,7 +92,7 @@ struct Counts {
 
 class SummaryBody : public HttpBody {
  public:
-  SummaryBody(WantedMembers wanted, std::string tag)
+  SummaryBody(MemberCursor wanted, std::string tag)
       : wanted_(std::move(wanted)), tag_(std::move(tag)) {}
   Then read(std::string& out) override {
     const bool more = wanted_.visit_portion([&](const MemberView& member) {
@@ -134,7 +134,7 @@ class SummaryBody : public HttpBody {
     out += "}\n";
   }
 
-  WantedMembers wanted_;
+  MemberCursor wanted_;
   const std::string tag_;  // empty: only the sum is wanted
   Counts all_, other_;
   std::map<std::string, Counts, std::less<>> values_;
@@ -160,7 +160,7 @@ void MemberPages::add_to(HttpRoutes& routes) {
 }
 
 void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
-  auto wanted = WantedMembers::from(request, backend_.members());
+  auto wanted = MemberCursor::from(request, backend_.members());
   if (!wanted) return done(http_error(400, wanted.error()));
   const bool all = request.argument("format") == "ndjson" ||
                    request.accept.find(ndjson_type) != std::string::npos;
@@ -196,7 +196,7 @@ void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
 }
 
 void MemberPages::summary(const HttpRequest& request, const HttpDone& done) {
-  auto wanted = WantedMembers::from(request, backend_.members());
+  auto wanted = MemberCursor::from(request, backend_.members());
   if (!wanted) return done(http_error(400, wanted.error()));
   done({.rest = std::make_unique<SummaryBody>(std::move(*wanted),
                                               std::string(request.argument("by")))});

@@ -13,6 +13,6 @@ http_sources = files(
   'propagation.cc',
   'routes.cc',
   'topics.cc',
-  'wanted_members.cc',
+  'member_cursor.cc',
   microhttpd.found() ? 'server.cc' : 'no_server.cc',
 )

@@ -193,8 +193,8 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
   std::string page;
   append_series(page, "starling_info", "gauge", "what runs here");
   fmt::format_to(std::back_inserter(page),
-                 "starling_info{{version=\"{}\",io=\"{}\",lanes=\"{}\",encrypted=\"{}\"}} 1\n",
-                 label_value(facts.version), label_value(facts.io), facts.lanes, stats.encrypted);
+                 "starling_info{{version=\"{}\",io=\"{}\",shards=\"{}\",encrypted=\"{}\"}} 1\n",
+                 label_value(facts.version), label_value(facts.io), facts.shards, stats.encrypted);
   append_state(page, stats, changes);
   one(page, "starling_members_max", "gauge", "room for members",
       static_cast<double>(facts.members_max));

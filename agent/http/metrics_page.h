@@ -3,7 +3,7 @@
 // The rule: every line of core/api/counters.def is a series `starling_NAME_total` with its own
 // help, so that a new counter needs no code here. Nanoseconds that were added up become seconds
 // beside their count, and probes a histogram. No label ever has a member's name. Written from the
-// last reading, so a scrape costs no lane anything. Pure functions.
+// last reading, so a scrape costs no shard anything. Pure functions.
 #pragma once
 
 #include <array>
@@ -25,7 +25,7 @@ struct MemberChanges {
 
 struct MetricsFacts {
   std::string_view version, io;
-  unsigned lanes = 1;
+  unsigned shards = 1;
   std::uint64_t members_max = 0;
   std::uint64_t memory_reserved = 0;  // bytes
 };

@@ -29,7 +29,7 @@ Propagation::Propagation(EventLoop& loop, Backend& backend, Options options)
 std::vector<std::string> Propagation::draw() {
   const MembersMirror& members = backend_.members();
   std::vector<std::string> names;
-  std::size_t room = options_.query_bytes_max - std::min(options_.query_bytes_max, query_bytes);
+  std::size_t space = options_.query_bytes_max - std::min(options_.query_bytes_max, query_bytes);
   constexpr std::size_t draws_max = 8 * members_asked_max;
   for (std::size_t i = 0; i < draws_max && names.size() < members_asked_max && members.rows() > 0;
        ++i) {
@@ -37,8 +37,8 @@ std::vector<std::string> Propagation::draw() {
     members.visit_more(walk, 1, [&](const MemberView& member) {
       const std::size_t bytes = member.name.size() + name_bytes;
       if (member.status != MemberStatus::alive || member.name == options_.own_name) return;
-      if (bytes > room || std::ranges::find(names, member.name) != names.end()) return;
-      room -= bytes;
+      if (bytes > space || std::ranges::find(names, member.name) != names.end()) return;
+      space -= bytes;
       names.emplace_back(member.name);
     });
   }

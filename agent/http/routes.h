@@ -1,7 +1,7 @@
 // Which path answers what: the table that every part behind the HTTP door hangs its handlers into.
 //
-// Filled at the start, read by the server and by GET /v1/; docs/reference/http-api.md has a line for each,
-// and a test compares the two. Control thread only.
+// Filled at the start, read by the server and by GET /v1/; docs/reference/http-api.md has a line
+// for each, and a test compares the two. Control thread only.
 #pragma once
 
 #include <string>

@@ -14,8 +14,8 @@
 
 #include "agent/base/durations.h"
 #include "agent/base/go_text.h"
-#include "agent/config/porter.h"
-#include "agent/rpc/token_guesses.h"
+#include "agent/config/acceptor.h"
+#include "agent/rpc/auth_throttle.h"
 #include "io/address.h"
 
 namespace starling::agent {
@@ -38,14 +38,14 @@ int socket_of(MHD_Connection* connection) {
 class HttpServer::Inside {
  public:
   Inside(EventLoop& loop, Log& log, const HttpRoutes& routes, HttpAccess access,
-         const Options& options, RpcDoor door)
+         const Options& options, RpcListenSocket listen_socket)
       : loop_(loop),
         log_(log),
         routes_(routes),
         access_(std::move(access)),
         options_(options),
-        porter_(loop, log, std::move(door), {"agent.http", "http-accept-failed"},
-                [this](RpcDoor::Guest guest) { welcome(std::move(guest)); }) {
+        acceptor_(loop, log, std::move(listen_socket), {"agent.http", "http-accept-failed"},
+                  [this](RpcListenSocket::Connection accepted) { welcome(std::move(accepted)); }) {
     access_.listens_at(bound().address);
   }
   ~Inside() { shut_down(); }
@@ -54,7 +54,7 @@ class HttpServer::Inside {
 
   bool start();
 
-  const Endpoint& bound() const { return porter_.bound(); }
+  const Endpoint& bound() const { return acceptor_.bound(); }
   std::size_t clients() const { return connections_.size(); }
   HttpAccess& access() { return access_; }
 
@@ -91,7 +91,7 @@ class HttpServer::Inside {
                                std::size_t* body_bytes, void** context);
   static void on_completed(void* inside, MHD_Connection* connection, void** context,
                            MHD_RequestTerminationCode how);
-  static ssize_t on_room(void* exchange, std::uint64_t position, char* room, std::size_t bytes);
+  static ssize_t on_space(void* exchange, std::uint64_t position, char* buffer, std::size_t bytes);
 
   MHD_Result begin(MHD_Connection* connection, const char* path, const char* method,
                    void** context);
@@ -114,7 +114,7 @@ class HttpServer::Inside {
   void resume(Exchange& exchange);
   void resume_soon(Exchange& exchange);
   void end_with_client(Exchange& exchange);
-  void welcome(RpcDoor::Guest guest);
+  void welcome(RpcListenSocket::Connection accepted);
   void run_soon();
   void run();
   void check();
@@ -125,8 +125,8 @@ class HttpServer::Inside {
   const HttpRoutes& routes_;
   HttpAccess access_;
   const Options options_;
-  Porter porter_;  // the library is deaf once a process has no descriptors left, or spins
-  TokenGuesses guesses_;
+  Acceptor acceptor_;  // the library is deaf once a process has no descriptors left, or spins
+  AuthThrottle guesses_;
   MHD_Daemon* daemon_ = nullptr;
   int poll_descriptor_ = -1;
   std::map<int, Connection> connections_;  // by socket
@@ -167,11 +167,11 @@ bool HttpServer::Inside::start() {
 }
 
 // The library hangs up on whom it does not take.
-void HttpServer::Inside::welcome(RpcDoor::Guest guest) {
+void HttpServer::Inside::welcome(RpcListenSocket::Connection accepted) {
   io::SocketAddress from;
-  io::to_socket_address({guest.from, 0}, io::family_of(guest.from), io::Zone::none, from);
-  MHD_add_connection(daemon_, guest.socket.release(), from.get(), from.bytes);
-  porter_.set_full(connections_.size() >= options_.clients_max);
+  io::to_socket_address({accepted.from, 0}, io::family_of(accepted.from), io::Zone::none, from);
+  MHD_add_connection(daemon_, accepted.socket.release(), from.get(), from.bytes);
+  acceptor_.set_full(connections_.size() >= options_.clients_max);
   run_soon();
 }
 
@@ -237,7 +237,7 @@ void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection,
   if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
     self.loop_.forget(socket);
     self.connections_.erase(socket);
-    self.porter_.set_full(false);
+    self.acceptor_.set_full(false);
     return;
   }
   self.connections_[socket].waits_since = EventLoop::now();
@@ -378,7 +378,7 @@ MHD_Result HttpServer::Inside::send(Exchange& exchange) {
       there->woken = true;
       there->server.resume_soon(*there);
     });
-    response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, connection_memory, &on_room,
+    response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, connection_memory, &on_space,
                                                  &exchange, nullptr);
   } else {
     response = MHD_create_response_from_buffer(answer.body.size(), answer.body.data(),
@@ -397,7 +397,7 @@ MHD_Result HttpServer::Inside::send(Exchange& exchange) {
   return result;
 }
 
-ssize_t HttpServer::Inside::on_room(void* of, std::uint64_t, char* room, std::size_t bytes) {
+ssize_t HttpServer::Inside::on_space(void* of, std::uint64_t, char* buffer, std::size_t bytes) {
   Exchange& exchange = *static_cast<Exchange*>(of);
   if (exchange.server.closing_) return MHD_CONTENT_READER_END_WITH_ERROR;
   if (exchange.taken == exchange.piece.size()) {
@@ -422,7 +422,7 @@ ssize_t HttpServer::Inside::on_room(void* of, std::uint64_t, char* room, std::si
     }
   }
   const std::size_t count = std::min(bytes, exchange.piece.size() - exchange.taken);
-  std::memcpy(room, exchange.piece.data() + exchange.taken, count);
+  std::memcpy(buffer, exchange.piece.data() + exchange.taken, count);
   exchange.taken += count;
   return static_cast<ssize_t>(count);
 }
@@ -496,10 +496,10 @@ std::expected<std::unique_ptr<HttpServer>, std::string> HttpServer::listen(
     const std::string& address, EventLoop& loop, Log& log, const HttpRoutes& routes,
     HttpAccess access, const Options& options) {
   if (!unix_path_of(address).empty()) return std::unexpected("http_addr wants host:port");
-  auto door = RpcDoor::open(address);
-  if (!door) return std::unexpected(door.error());
-  auto inside =
-      std::make_unique<Inside>(loop, log, routes, std::move(access), options, std::move(*door));
+  auto listen_socket = RpcListenSocket::open(address);
+  if (!listen_socket) return std::unexpected(listen_socket.error());
+  auto inside = std::make_unique<Inside>(loop, log, routes, std::move(access), options,
+                                         std::move(*listen_socket));
   if (!inside->start()) {
     return std::unexpected(options.tls_key.empty() ? "libmicrohttpd does not start"
                                                    : "http_tls_cert and http_tls_key do not work");

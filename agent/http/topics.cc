@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "agent/http/member_cursor.h"
 #include "agent/http/member_json.h"
-#include "agent/http/wanted_members.h"
 
 namespace starling::agent {
 namespace {
@@ -21,22 +21,22 @@ constexpr int judging_share = 100;
 // A topic that has no beginning: its seat is all there is.
 class News : public StreamTopic {
  public:
-  explicit News(ListenerSeat seat) : seat_(std::move(seat)) {}
+  explicit News(CallbackHandle seat) : seat_(std::move(seat)) {}
 
  private:
-  ListenerSeat seat_;
+  CallbackHandle seat_;
 };
 
 // Members by status, once a second if something has changed, and at once.
 class CountsTopic : public StreamTopic {
  public:
-  CountsTopic(Readings& readings, StreamOutput& out)
+  CountsTopic(StatsHistory& readings, StreamOutput& out)
       : out_(out), seat_(readings.news().add([this](const auto& reading) { tell(reading); })) {
     if (readings.last()) tell(*readings.last());
   }
 
  private:
-  void tell(const Readings::Reading& reading) {
+  void tell(const StatsHistory::Reading& reading) {
     const starling::Stats& stats = reading.stats;
     std::string counts = fmt::format(
         "{{\"alive\": {}, \"leaving\": {}, \"left\": {}, \"failed\": {}, \"suspicions\": {}}}",
@@ -49,7 +49,7 @@ class CountsTopic : public StreamTopic {
 
   StreamOutput& out_;
   std::string told_;
-  ListenerSeat seat_;
+  CallbackHandle seat_;
 };
 
 // Changes of members, and with &list=true everybody first. The change by which a member ceases to
@@ -57,7 +57,7 @@ class CountsTopic : public StreamTopic {
 // who matches: a bit for each row.
 class MembersTopic : public StreamTopic {
  public:
-  MembersTopic(WantedMembers wanted, bool list, MembersMirror& members, StreamOutput& out)
+  MembersTopic(MemberCursor wanted, bool list, MembersMirror& members, StreamOutput& out)
       : wanted_(std::move(wanted)),
         listing_(list),
         members_(members),
@@ -116,11 +116,11 @@ class MembersTopic : public StreamTopic {
     const bool wanted = wanted_.wants(member);
     const Instant end = EventLoop::now();
     judged_ += end - start;
-    if (judged_ > judging_time_max + (end - opened_) / judging_share) out_.overrun();
+    if (judged_ > judging_time_max + (end - opened_) / judging_share) out_.is_overloaded();
     return wanted && out_.open();
   }
 
-  WantedMembers wanted_;
+  MemberCursor wanted_;
   const Instant opened_ = EventLoop::now();
   Duration judged_{};
   const bool listing_;
@@ -128,7 +128,7 @@ class MembersTopic : public StreamTopic {
   MembersMirror& members_;
   StreamOutput& out_;
   std::string line_;
-  ListenerSeat seat_;
+  CallbackHandle seat_;
 };
 
 class StatsTopic : public StreamTopic {
@@ -152,7 +152,7 @@ class StatsTopic : public StreamTopic {
   const AgentPages& pages_;
   StreamOutput& out_;
   const std::shared_ptr<bool> here_ = std::make_shared<bool>(true);
-  ListenerSeat seat_;
+  CallbackHandle seat_;
 };
 
 std::string event_line(const HandlerEvent& event) {
@@ -172,7 +172,7 @@ std::string event_line(const HandlerEvent& event) {
   return line + '}';
 }
 
-EventStreams::MakeTopic events_topic(Listeners<const HandlerEvent&>& events,
+EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,
                                      HandlerEvent::Kind kind, std::string_view name) {
   return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<News>(events.add([&out, kind, name](const HandlerEvent& event) {
@@ -192,7 +192,7 @@ void add_topics(EventStreams& streams, const TopicSources& sources) {
       "members",
       [sources](const HttpRequest& request,
                 StreamOutput& out) -> std::expected<std::unique_ptr<StreamTopic>, std::string> {
-        auto wanted = WantedMembers::from(request, sources.members);
+        auto wanted = MemberCursor::from(request, sources.members);
         if (!wanted) return std::unexpected(wanted.error());
         return std::make_unique<MembersTopic>(
             std::move(*wanted), request.argument("list") == "true", sources.members, out);

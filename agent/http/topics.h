@@ -4,21 +4,21 @@
 // docs/reference/http-api.md says what each sends. Control thread only.
 #pragma once
 
-#include "agent/base/listeners.h"
+#include "agent/base/callback_list.h"
 #include "agent/events/event.h"
 #include "agent/http/agent_pages.h"
 #include "agent/http/event_stream.h"
 #include "agent/members/accusations.h"
 #include "agent/members/mirror.h"
-#include "agent/metrics/readings.h"
+#include "agent/metrics/stats_history.h"
 
 namespace starling::agent {
 
 struct TopicSources {
   MembersMirror& members;
-  Readings& readings;
+  StatsHistory& readings;
   Accusations& accusations;
-  Listeners<const HandlerEvent&>& events;  // as handlers are told them
+  CallbackList<const HandlerEvent&>& events;  // as handlers are told them
   const AgentPages& pages;
 };
 // All sources must outlive the streams.

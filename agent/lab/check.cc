@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/durations.h"
-#include "agent/base/figures.h"
-#include "agent/lab/pencil.h"
+#include "agent/base/humanize.h"
+#include "agent/lab/colorizer.h"
 #include "agent/lab/table.h"
 #include "sim/lab/theory.h"
 
@@ -87,12 +87,12 @@ std::string figure_text(Measure measure, double value) {
   }
 }
 
-std::string mark(bool good, const Pencil& pencil) {
+std::string mark(bool good, const Colorizer& pencil) {
   return good ? pencil.green("✓") : pencil.red("✗");
 }
 
 // One line for all that was compared of an experiment.
-std::string engines_line(std::span<const Comparison> row, double allowed, const Pencil& pencil) {
+std::string engines_line(std::span<const Comparison> row, double allowed, const Colorizer& pencil) {
   std::string line = "  " + fitted(to_text(row.front().rule), 11);
   bool good = true;
   for (const Comparison& each : row) {
@@ -110,7 +110,7 @@ std::string engines_line(std::span<const Comparison> row, double allowed, const 
   return line + "  " + mark(good, pencil) + "\n";
 }
 
-std::string engines_part(std::span<const Comparison> all, double allowed, const Pencil& pencil) {
+std::string engines_part(std::span<const Comparison> all, double allowed, const Colorizer& pencil) {
   std::string text;
   std::string cluster;
   while (!all.empty()) {
@@ -129,7 +129,7 @@ std::string engines_part(std::span<const Comparison> all, double allowed, const 
   return text;
 }
 
-std::string theory_line(const Comparison& comparison, double allowed, const Pencil& pencil) {
+std::string theory_line(const Comparison& comparison, double allowed, const Colorizer& pencil) {
   const std::string what = comparison.measure == Measure::missed
                                ? fmt::format("missed by {}, loss {:g} %", to_text(comparison.rule),
                                              100 * comparison.loss)
@@ -227,7 +227,7 @@ bool same(std::span<const Comparison> all) {
 }
 
 std::string check_table(std::span<const Comparison> all, std::string_view title, bool coloured) {
-  const Pencil pencil(coloured);
+  const Colorizer pencil(coloured);
   const double allowed = chance_allowed(all.size());
   const auto theory = std::ranges::find_if(all, is_theory);
   const auto with_engines = static_cast<std::size_t>(theory - all.begin());

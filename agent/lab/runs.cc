@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 #include "sim/lab/engines.h"
 #include "sim/lab/model.h"
 
@@ -199,11 +199,12 @@ std::expected<unsigned, std::string> threads_for(std::span<const Experiment> exp
   const auto largest = std::ranges::max_element(experiments, {}, needed_by);
   if (largest == experiments.end()) return wanted;
   const std::uint64_t needed = needed_by(*largest);
-  const std::uint64_t room = memory_bytes / 10 * 9;
-  if (needed <= room) return static_cast<unsigned>(std::min<std::uint64_t>(room / needed, wanted));
+  const std::uint64_t space = memory_bytes / 10 * 9;
+  if (needed <= space)
+    return static_cast<unsigned>(std::min<std::uint64_t>(space / needed, wanted));
   return std::unexpected(fmt::format(
       "{} members need about {}; nine tenths of what is free are {}", grouped(largest->members),
-      bytes_text(static_cast<double>(needed)), bytes_text(static_cast<double>(room))));
+      bytes_text(static_cast<double>(needed)), bytes_text(static_cast<double>(space))));
 }
 
 }  // namespace starling::agent::lab

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/figures.h"
-#include "agent/lab/pencil.h"
+#include "agent/base/humanize.h"
+#include "agent/lab/colorizer.h"
 
 namespace starling::agent::lab {
 namespace {
@@ -52,7 +52,7 @@ std::string sent_text(double each) {
 }
 
 std::string line_of(const Series& series, double most_bytes, const LabOptions& options,
-                    const Pencil& pencil) {
+                    const Colorizer& pencil) {
   const double bytes = series.mean(&RunFigures::bytes);
   const std::string rule = fitted(to_text(series.experiment.rule), 13);
   const bool good = in_time(series, options);
@@ -70,7 +70,7 @@ std::string line_of(const Series& series, double most_bytes, const LabOptions& o
   return line + "  " + pencil.blue(drawn) + "\n";
 }
 
-std::string head_of(const LabOptions& options, const Pencil& pencil) {
+std::string head_of(const LabOptions& options, const Colorizer& pencil) {
   std::string head = options.within ? "  " : "";
   head += fitted("rule", 13) + at_right("reached", 9) + at_right("50 %", 9) + at_right("99.9 %", 9);
   if (options.within) head += at_right("in 95 runs", 12);
@@ -79,7 +79,7 @@ std::string head_of(const LabOptions& options, const Pencil& pencil) {
 }
 
 std::string advice(std::span<const Series* const> rows, const LabOptions& options,
-                   const Pencil& pencil) {
+                   const Colorizer& pencil) {
   const Series& first = *rows.front();
   const std::string limit = time_text(*options.within);
   if (in_time(first, options)) {
@@ -95,7 +95,7 @@ std::string advice(std::span<const Series* const> rows, const LabOptions& option
 }
 
 std::string block(std::span<const Series> cluster, const LabOptions& options,
-                  const Pencil& pencil) {
+                  const Colorizer& pencil) {
   std::vector<const Series*> rows;
   double most_bytes = 0;
   for (const Series& series : cluster) {
@@ -130,7 +130,7 @@ std::string reached_text(double missed) {
 }
 
 std::string table(std::span<const Series> all, const LabOptions& options, bool coloured) {
-  const Pencil pencil(coloured);
+  const Colorizer pencil(coloured);
   std::string text;
   for (std::size_t at = 0; at < all.size(); at += options.rules.size()) {
     if (at > 0) text += "\n";

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/base/listeners.h"
+#include "agent/base/callback_list.h"
 #include "core/api/events.h"
 
 namespace starling::agent {
@@ -29,7 +29,7 @@ class Accusations {
   };
   // Takes note of traces.
   void apply(const Event& event);
-  Listeners<const Change&>& changes() { return changes_; }
+  CallbackList<const Change&>& changes() { return changes_; }
 
   struct Accuser {
     std::string_view name;
@@ -50,7 +50,7 @@ class Accusations {
   std::map<std::string, Count, std::less<>> accusers_;
   Instant window_began_{};
   std::set<std::string, std::less<>> suspected_;
-  Listeners<const Change&> changes_;
+  CallbackList<const Change&> changes_;
 };
 
 }  // namespace starling::agent

@@ -97,10 +97,10 @@ std::string milliseconds_text(Duration time) {
   return fmt::format("{:.3f}", in_seconds(time) * 1000);
 }
 
-Tags detection_section(const Explanation& explanation, const std::vector<std::string>& watchers) {
+Tags detection_section(const Explanation& explanation, const std::vector<std::string>& observers) {
   Tags section{{"time", format_duration(explanation.detect.within)},
-               {"trial", truth(explanation.detect.trial)},
-               {"watchers", fmt::format("{}", fmt::join(watchers, ", "))}};
+               {"trial", truth(explanation.detect.dry_run)},
+               {"watchers", fmt::format("{}", fmt::join(observers, ", "))}};
   if (!explanation.watched) return section;
   if (explanation.answered != Instant{}) {
     section["answered_s"] = age_text(explanation.now, explanation.answered);
@@ -109,8 +109,8 @@ Tags detection_section(const Explanation& explanation, const std::vector<std::st
   }
   if (explanation.verdict != Instant{}) {
     section["verdict_s"] = age_text(explanation.now, explanation.verdict);
-    section["jurors"] = std::to_string(explanation.jurors);
-    section["jurors_there"] = std::to_string(explanation.jurors_there);
+    section["jurors"] = std::to_string(explanation.voters);
+    section["jurors_there"] = std::to_string(explanation.voters_responded);
   }
   return section;
 }
@@ -166,7 +166,7 @@ std::string age_text(Instant now, Instant then) {
 
 Stats explain(std::string_view name, const Explanation& explanation,
               const MemberHistory::Member* history, const NameOf& name_of,
-              const std::vector<std::string>& watchers) {
+              const std::vector<std::string>& observers) {
   Stats answer;
   if (explanation.known) {
     answer["member"] = member_section(name, explanation);
@@ -174,7 +174,7 @@ Stats explain(std::string_view name, const Explanation& explanation,
       answer["host"] = {{"health_score", std::to_string(explanation.health)},
                         {"leave", std::string(leave_text(explanation.leave))}};
     }
-    if (explanation.detect) answer["detection"] = detection_section(explanation, watchers);
+    if (explanation.detect) answer["detection"] = detection_section(explanation, observers);
     if (explanation.suspicion) {
       answer["suspicion"] = suspicion_section(explanation, history, name_of);
     }
@@ -193,9 +193,10 @@ nlohmann::ordered_json explanation_json(const Stats& answer) {
     if (section == "history") {
       nlohmann::ordered_json& history = shown[section] = nlohmann::ordered_json::array();
       for (const auto& [number, line] : values) {
-        const std::size_t blank = line.find(' ');
-        history.push_back({{"ago_s", json_value("ago_s", line.substr(0, blank))},
-                           {"what", blank == std::string::npos ? "" : line.substr(blank + 1)}});
+        const std::size_t tx_buffer = line.find(' ');
+        history.push_back(
+            {{"ago_s", json_value("ago_s", line.substr(0, tx_buffer))},
+             {"what", tx_buffer == std::string::npos ? "" : line.substr(tx_buffer + 1)}});
       }
       continue;
     }

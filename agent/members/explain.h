@@ -8,7 +8,7 @@
 //   suspicion  since_s, ends_in_s, confirmations, confirmations_needed, accusers
 //   probe      ago_s, result, round_trip_ms
 //   detection  time, trial, watchers; of our own watching answered_s, round_trip_ms,
-//              longest_silence_ms; after a verdict verdict_s, jurors, jurors_there
+//              longest_silence_ms; after a verdict verdict_s, jurors, voters_responded
 //   death      ago_s, by, incarnation
 //   intent     kind, time        heard of a name that is no member
 //   host       health_score, leave   of a member that this agent hosts
@@ -36,7 +36,7 @@ using NameOf = std::function<std::string(NameHash)>;
 // Empty when nothing at all is known.
 Stats explain(std::string_view name, const Explanation& explanation,
               const MemberHistory::Member* history, const NameOf& name_of,
-              const std::vector<std::string>& watchers = {});
+              const std::vector<std::string>& observers = {});
 
 // An answer of explain() for scripts, by command and by HTTP: numbers and truths have their types,
 // and `history` is an array of {"ago_s", "what"}, oldest first. Texts keep the bytes that strangers

@@ -12,7 +12,7 @@ constexpr std::size_t filter_instructions_max = 16'384;
 
 std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& request) {
   ExpressionBudget budget(filter_instructions_max);
-  const auto anchored = [&](const std::string& expression) -> std::optional<OutsideExpression> {
+  const auto anchored = [&](const std::string& expression) -> std::optional<BoundedRegex> {
     auto compiled = budget.compile("^" + expression + "$");
     if (!compiled) return std::nullopt;
     return std::move(*compiled);

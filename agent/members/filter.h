@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/base/outside_expression.h"
+#include "agent/base/bounded_regex.h"
 #include "agent/members/info.h"
 #include "agent/members/requests.h"
 
@@ -32,10 +32,10 @@ class MemberFilter {
   };
   bool match_tags(std::string_view encoded) const;
 
-  std::array<Judged, 256> judged_{};         // by address; who falls on another's place replaces it
-  std::optional<OutsideExpression> name_;    // none: any
-  std::optional<OutsideExpression> status_;  // none: any
-  std::vector<std::pair<std::string, OutsideExpression>> tags_;
+  std::array<Judged, 256> judged_{};    // by address; who falls on another's place replaces it
+  std::optional<BoundedRegex> name_;    // none: any
+  std::optional<BoundedRegex> status_;  // none: any
+  std::vector<std::pair<std::string, BoundedRegex>> tags_;
 };
 
 }  // namespace starling::agent

@@ -167,13 +167,13 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
       return note(member, at,
                   fmt::format("the suspicion has run out, {} others confirmed", trace.number));
     }
-    case TraceKind::jury_found:
+    case TraceKind::quorum_result:
       return note(touch(trace.name), at,
                   fmt::format("{} others were asked about it: {}", trace.number, trace.text));
     case TraceKind::silence_ended:
-    case TraceKind::silence_on_trial:
+    case TraceKind::dry_run_failure:
       return note_silence(at, trace);
-    case TraceKind::fell_with_host:
+    case TraceKind::host_failed:
       return note(touch(trace.name), at, "nobody answers any more where it lives");
     case TraceKind::silence_failed:
       return note(

@@ -1,7 +1,7 @@
 // What this agent has seen happen to each member lately: for `explain` and `top`.
 //
 // Fed by the engine's traces and member events, as far as they come: traces may be lost, and what
-// other lanes or other agents saw is not here. Owned by the agent, control thread only.
+// other shards or other agents saw is not here. Owned by the agent, control thread only.
 //
 // Bounds: the names_max members of whom something was heard last, events_max events of each, the
 // newest over the oldest; accusers_max accusers of a running suspicion.

@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "agent/base/listeners.h"
-#include "agent/base/place_key.h"
+#include "agent/base/callback_list.h"
+#include "agent/base/hash_key.h"
 #include "agent/members/info.h"
 #include "agent/members/tag_sets.h"
 #include "core/api/events.h"
@@ -61,7 +61,7 @@ class MembersMirror {
     std::uint32_t row = 0;  // the member's place while it is one
     const events::Member& event;
   };
-  Listeners<const Change&>& changes() { return changes_; }
+  CallbackList<const Change&>& changes() { return changes_; }
   // Rows that there are, free ones among them: numbers below it.
   std::uint32_t rows() const { return static_cast<std::uint32_t>(rows_.size()); }
 
@@ -127,11 +127,11 @@ class MembersMirror {
   std::vector<Row> rows_;
   std::vector<std::uint32_t> free_;
   std::vector<std::uint32_t> kept_;  // reaped, but in an open listing perhaps
-  const PlaceKey key_ = random_place_key();
+  const HashKey key_ = random_place_key();
   std::vector<std::uint32_t> index_;  // slot + 1, open addressing by name; 0: empty
   std::size_t size_ = 0, living_ = 0;
   TagSets tag_sets_;
-  Listeners<const Change&> changes_;
+  CallbackList<const Change&> changes_;
   std::string encoded_;  // room for the tags of the row that is being applied
 
   std::uint64_t generation_ = 0;   // of the listings that are not lost

@@ -18,7 +18,8 @@ bool NameSearch::look_on(const MembersMirror& members, std::size_t rows) {
     for (auto& [wanted, name] : names_) {
       if (wanted == hash) name = member.name;
     }
-    const bool watches = (member.versions.abilities & ability_watches) != 0 && lives(member.status);
+    const bool watches =
+        (member.versions.abilities & ability_heartbeats) != 0 && lives(member.status);
     // Who lives where it lives would fail with it, and does not count.
     const bool with_it = self && self->endpoint == member.endpoint;
     if (!watches || member.name == member_ || with_it) return;
@@ -31,7 +32,7 @@ bool NameSearch::look_on(const MembersMirror& members, std::size_t rows) {
   });
 }
 
-std::vector<std::string> NameSearch::watchers() const {
+std::vector<std::string> NameSearch::observers() const {
   std::vector<std::string> names;
   for (const auto& [distance, watcher] : nearest_) {
     if (!watcher.empty()) names.push_back(watcher);

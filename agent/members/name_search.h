@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "agent/members/mirror.h"
-#include "core/rounds/watch.h"
+#include "core/rounds/heartbeat.h"
 
 namespace starling::agent {
 
@@ -27,7 +27,7 @@ class NameSearch {
 
   // The starlings that look after the member, as those that we know let expect: those before it in
   // the order of their names' hashes, the nearest first.
-  std::vector<std::string> watchers() const;
+  std::vector<std::string> observers() const;
   // Empty when no member has it.
   std::string name_of(NameHash hash) const;
 
@@ -36,7 +36,7 @@ class NameSearch {
   std::uint64_t place_;
   MembersMirror::Walk walk_;
   // How far each is before the member.
-  std::array<std::pair<std::uint64_t, std::string>, watchers_of_each> nearest_;
+  std::array<std::pair<std::uint64_t, std::string>, observers_per_member> nearest_;
   std::vector<std::pair<NameHash, std::string>> names_;
 };
 

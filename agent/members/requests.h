@@ -108,7 +108,7 @@ struct TraceEventRequest {
 };
 
 // What one member has seen and done of an event. Counts stop at 255.
-struct MemberTale {
+struct MemberDelivery {
   std::string member;  // empty: nobody here knows who is at that address
   bool has = false;    // the event; otherwise nothing else is known
   std::int64_t age_us = 0;
@@ -122,13 +122,13 @@ struct TracedEvent {
   std::string name;
   std::uint64_t time = 0, payload_bytes = 0;
   std::string gossip;  // its rule
-  MemberTale own;      // of this agent
+  MemberDelivery own;  // of this agent
 };
 struct EventTrace {
-  std::vector<TracedEvent> events;  // one, or the newest first
-  std::uint64_t members = 0;        // living starlings, with this one
-  std::uint64_t asked = 0;          // of them, without this one
-  std::vector<MemberTale> tales;    // of those who answered
+  std::vector<TracedEvent> events;      // one, or the newest first
+  std::uint64_t members = 0;            // living starlings, with this one
+  std::uint64_t asked = 0;              // of them, without this one
+  std::vector<MemberDelivery> reports;  // of those who answered
 };
 
 // About the map of keys and values that all members share.

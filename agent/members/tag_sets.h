@@ -11,7 +11,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "agent/base/place_key.h"
+#include "agent/base/hash_key.h"
 #include "agent/members/info.h"
 
 namespace starling::agent {
@@ -39,7 +39,7 @@ class TagSets {
     std::size_t operator()(std::string_view text) const {
       return static_cast<std::size_t>(key.of(text));
     }
-    PlaceKey key;
+    HashKey key;
   };
   std::unordered_map<std::string, std::uint32_t, Hash, std::equal_to<>> sets_;  // how often held
 };

@@ -21,8 +21,8 @@ std::expected<Tags, std::string> parse_tags(const std::vector<std::string>& pair
 std::expected<std::string, std::string> metadata_of(const Tags& tags, std::uint8_t protocol) {
   std::vector<Tag> views;
   for (const auto& [key, value] : tags) views.push_back({key, value});
-  std::array<std::byte, meta_bytes_max> room;
-  const auto meta = write_tags(views, protocol, room);
+  std::array<std::byte, meta_bytes_max> buffer;
+  const auto meta = write_tags(views, protocol, buffer);
   if (!meta) return std::unexpected(std::string(to_text(meta.error())));
   return std::string(as_text(*meta));
 }

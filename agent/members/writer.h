@@ -57,8 +57,8 @@ class RpcWriter {
   static constexpr std::size_t header_bytes_max = 16;
   template <class Write>
   void small(Write&& write) {
-    std::array<std::byte, header_bytes_max> room;
-    Writer writer{MutableBytes(room)};
+    std::array<std::byte, header_bytes_max> buffer;
+    Writer writer{MutableBytes(buffer)};
     write(writer);
     out_.append(as_text(writer.written()));
   }

@@ -46,9 +46,9 @@ void Meter::read_counts(const Counters& counters) {
   count_since(counters, "serf.coordinate.zero-rtt", &Counters::coordinate_zero_round_trips);
   count_since(counters, "memberlist.tcp.accept", &Counters::streams_accepted);
   count_since(counters, "memberlist.tcp.connect", &Counters::streams_dialled);
-  count_since(counters, "memberlist.msg.alive", &Counters::alives_applied);
+  count_since(counters, "memberlist.msg.alive", &Counters::alive_messages_applied);
   count_since(counters, "memberlist.msg.suspect", &Counters::suspicions_started);
-  count_since(counters, "memberlist.msg.dead", &Counters::deads_applied);
+  count_since(counters, "memberlist.msg.dead", &Counters::dead_messages_applied);
   count_since(counters, "memberlist.degraded.probe", &Counters::probes_slowed);
   count_since(counters, "memberlist.degraded.timeout", &Counters::suspicions_unconfirmed);
 }

@@ -259,12 +259,12 @@ inline constexpr auto form_of<KeyOutcome> = form("key outcome",
                                                  field("NumResp", &KeyOutcome::num_resp));
 
 template <>
-inline constexpr auto form_of<MemberTale> =
-    form("member tale", field("Member", &MemberTale::member), field("Has", &MemberTale::has),
-         field("AgeUs", &MemberTale::age_us), field("WithinUs", &MemberTale::within_us),
-         field("Source", &MemberTale::source), field("Hops", &MemberTale::hops),
-         field("Copies", &MemberTale::copies), field("Ids", &MemberTale::ids),
-         field("Answers", &MemberTale::answers), field("Sent", &MemberTale::sent));
+inline constexpr auto form_of<MemberDelivery> = form(
+    "member tale", field("Member", &MemberDelivery::member), field("Has", &MemberDelivery::has),
+    field("AgeUs", &MemberDelivery::age_us), field("WithinUs", &MemberDelivery::within_us),
+    field("Source", &MemberDelivery::source), field("Hops", &MemberDelivery::hops),
+    field("Copies", &MemberDelivery::copies), field("Ids", &MemberDelivery::ids),
+    field("Answers", &MemberDelivery::answers), field("Sent", &MemberDelivery::sent));
 template <>
 inline constexpr auto form_of<TracedEvent> = form("traced event", field("Name", &TracedEvent::name),
                                                   field("LTime", &TracedEvent::time),
@@ -276,7 +276,7 @@ inline constexpr auto form_of<EventTrace> = form("event trace",
                                                  field("Events", &EventTrace::events),
                                                  field("Members", &EventTrace::members),
                                                  field("Asked", &EventTrace::asked),
-                                                 field("Tales", &EventTrace::tales));
+                                                 field("Tales", &EventTrace::reports));
 
 template <>
 inline constexpr auto form_of<KvEntry> = form("kv entry", field("Key", &KvEntry::key),
@@ -340,18 +340,18 @@ inline constexpr auto form_of<OrderedEventRecord> = form(
     field("Payload", &OrderedEventRecord::payload, AsBytes{}),
     field("Verified", &OrderedEventRecord::verified), field("Late", &OrderedEventRecord::late));
 // Of streams of type `early`, and of `follow` when it was asked for.
-struct EarlyEventRecord {
+struct OptimisticEventRecord {
   std::string event;  // "tentative", or "void"
   std::string topic, sender;
   std::uint64_t id = 0;  // which OrderedEventRecord::early names when it gets its place
   std::string name, payload;
 };
 template <>
-inline constexpr auto form_of<EarlyEventRecord> =
-    form("early event", field("Event", &EarlyEventRecord::event),
-         field("Topic", &EarlyEventRecord::topic), field("Sender", &EarlyEventRecord::sender),
-         field("Id", &EarlyEventRecord::id), field("Name", &EarlyEventRecord::name),
-         field("Payload", &EarlyEventRecord::payload, AsBytes{}));
+inline constexpr auto form_of<OptimisticEventRecord> = form(
+    "early event", field("Event", &OptimisticEventRecord::event),
+    field("Topic", &OptimisticEventRecord::topic), field("Sender", &OptimisticEventRecord::sender),
+    field("Id", &OptimisticEventRecord::id), field("Name", &OptimisticEventRecord::name),
+    field("Payload", &OptimisticEventRecord::payload, AsBytes{}));
 struct GapRecord {
   std::string topic, order, sender;
   std::uint64_t after = 0, before = 0;

@@ -11,20 +11,22 @@ namespace {
 constexpr std::size_t read_bytes = 64 * 1024;
 // A long list comes in pieces of RpcSession::listing_bytes_max: about a mebibyte at a time, so that
 // one client's list does not keep the loop from everybody else.
-constexpr std::size_t sends_per_turn = 16;
+constexpr std::size_t sends_per_poll = 16;
 
 }  // namespace
 
-RpcServer::RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options, RpcDoor door)
+RpcServer::RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
+                     RpcListenSocket listen_socket)
     : loop_(loop),
       backend_(backend),
-      bound_(door.bound()),
+      bound_(listen_socket.bound()),
       options_(options),
       guesses_(options.handshake_timeout > Duration::zero() ? options.handshake_timeout / 2
-                                                            : TokenGuesses::longest_wait) {
-  porter_.emplace(loop, backend.log(), std::move(door),
-                  Porter::Names{.server = "agent.ipc", .kind = "rpc-accept-failed"},
-                  [this](RpcDoor::Guest guest) { welcome(std::move(guest)); });
+                                                            : AuthThrottle::longest_wait) {
+  acceptor_.emplace(
+      loop, backend.log(), std::move(listen_socket),
+      Acceptor::Names{.server = "agent.ipc", .kind = "rpc-accept-failed"},
+      [this](RpcListenSocket::Connection connection) { welcome(std::move(connection)); });
 }
 
 RpcServer::~RpcServer() {
@@ -36,13 +38,14 @@ std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const s
                                                                          Backend& backend,
                                                                          const RpcOptions& options,
                                                                          mode_t mode) {
-  auto door = RpcDoor::open(address, mode);
-  if (!door) return std::unexpected(door.error());
-  return std::unique_ptr<RpcServer>(new RpcServer(loop, backend, options, std::move(*door)));
+  auto listen_socket = RpcListenSocket::open(address, mode);
+  if (!listen_socket) return std::unexpected(listen_socket.error());
+  return std::unique_ptr<RpcServer>(
+      new RpcServer(loop, backend, options, std::move(*listen_socket)));
 }
 
-void RpcServer::welcome(RpcDoor::Guest guest) {
-  const std::string& name = guest.name;
+void RpcServer::welcome(RpcListenSocket::Connection connection) {
+  const std::string& name = connection.name;
   if (clients_.size() >= options_.clients_max) {
     backend_.log()
         .refused("rpc-too-many-clients")
@@ -51,17 +54,17 @@ void RpcServer::welcome(RpcDoor::Guest guest) {
   }
   backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);
   backend_.count("agent.ipc.accept");
-  const int descriptor = guest.socket.descriptor();
+  const int descriptor = connection.socket.descriptor();
   const auto on_output = [this, descriptor] {
     const auto at = clients_.find(descriptor);
     if (at != clients_.end()) update_interest(at->second);
   };
   auto session = std::make_shared<RpcSession>(backend_, options_.access, name, on_output,
-                                              pace_of(descriptor, guest.from));
+                                              pace_of(descriptor, connection.from));
   loop_.watch(descriptor, POLLIN,
               [this, descriptor](short events) { on_ready(descriptor, events); });
   const Instant now = EventLoop::now();
-  clients_.emplace(descriptor, Client{.socket = std::move(guest.socket),
+  clients_.emplace(descriptor, Client{.socket = std::move(connection.socket),
                                       .session = std::move(session),
                                       .accepted = now,
                                       .taken = now,
@@ -144,7 +147,7 @@ void RpcServer::on_ready(int descriptor, short events) {
   // A client that has gone entirely is noticed here even while its request is pending.
   if (!readable && (events & (POLLHUP | POLLERR)) != 0) alive = false;
   client.session->go_on();
-  if (alive) alive = write_to(client, sends_per_turn);
+  if (alive) alive = write_to(client, sends_per_poll);
   note_progress(client, EventLoop::now());
   if (!alive || (client.session->closing() && client.session->output().empty())) {
     drop(descriptor);
@@ -154,14 +157,14 @@ void RpcServer::on_ready(int descriptor, short events) {
 }
 
 bool RpcServer::read_from(Client& client) {
-  std::array<char, read_bytes> room;
-  const ssize_t count = recv(client.socket.descriptor(), room.data(), room.size(), 0);
+  std::array<char, read_bytes> buffer;
+  const ssize_t count = recv(client.socket.descriptor(), buffer.data(), buffer.size(), 0);
   if (count < 0) return errno == EAGAIN || errno == EINTR;
   if (count == 0) {
     client.session->end_input();
     return true;
   }
-  client.session->receive({room.data(), static_cast<std::size_t>(count)});
+  client.session->receive({buffer.data(), static_cast<std::size_t>(count)});
   return true;
 }
 
@@ -183,9 +186,9 @@ void RpcServer::drop(int descriptor) {
   if (at == clients_.end()) return;
   if (at->second.token_timer) loop_.cancel(*at->second.token_timer);
   // Unread input would turn the close into a reset, and the last answer could be lost with it.
-  std::array<char, read_bytes> room;
+  std::array<char, read_bytes> buffer;
   for (int i = 0; i < 64; ++i) {
-    if (recv(descriptor, room.data(), room.size(), MSG_DONTWAIT) <= 0) break;
+    if (recv(descriptor, buffer.data(), buffer.size(), MSG_DONTWAIT) <= 0) break;
   }
   clients_.erase(at);
 }
@@ -193,7 +196,7 @@ void RpcServer::drop(int descriptor) {
 void RpcServer::shut_down() {
   if (check_timer_) loop_.cancel(*check_timer_);
   check_timer_.reset();
-  porter_.reset();
+  acceptor_.reset();
   while (!clients_.empty()) {
     const auto first = clients_.begin();
     first->second.session->end_requests();

@@ -4,7 +4,7 @@
 // control thread only. Bounds: RpcOptions; the rest is RpcSession's. A client has little time to
 // introduce itself and to finish a request that it began, and must take what it asked for at some
 // pace; else it would hold one of few places for nothing. Serf waits for ever. A client that has
-// shown wrong tokens waits before its next one is looked at (TokenGuesses).
+// shown wrong tokens waits before its next one is looked at (AuthThrottle).
 #pragma once
 
 #include <expected>
@@ -14,10 +14,10 @@
 #include <string>
 #include <string_view>
 
-#include "agent/config/porter.h"
+#include "agent/config/acceptor.h"
 #include "agent/loop/event_loop.h"
+#include "agent/rpc/auth_throttle.h"
 #include "agent/rpc/session.h"
-#include "agent/rpc/token_guesses.h"
 #include "io/file.h"
 
 namespace starling::agent {
@@ -39,7 +39,8 @@ class RpcServer {
  public:
   static constexpr Duration check_interval = std::chrono::milliseconds(500);
 
-  // `address` and `mode` are RpcDoor's, and so is the error. `backend` must outlive the server.
+  // `address` and `mode` are RpcListenSocket's, and so is the error. `backend` must outlive the
+  // server.
   static std::expected<std::unique_ptr<RpcServer>, std::string> listen(
       const std::string& address, EventLoop& loop, Backend& backend, const RpcOptions& options,
       mode_t mode = rpc_socket_mode_default);
@@ -69,8 +70,9 @@ class RpcServer {
     std::uint64_t requests_then = 0;                // RpcSession::requests_taken() at that time
     std::optional<EventLoop::TimerId> token_timer;  // a token waits to be compared
   };
-  RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options, RpcDoor door);
-  void welcome(RpcDoor::Guest guest);
+  RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
+            RpcListenSocket listen_socket);
+  void welcome(RpcListenSocket::Connection connection);
   TokenPace pace_of(int descriptor, const IpAddress& from);
   void on_ready(int descriptor, short events);
   bool read_from(Client& client);  // false: the client is gone
@@ -88,9 +90,9 @@ class RpcServer {
   const Endpoint bound_;
   std::map<int, Client> clients_;
   const RpcOptions options_;
-  TokenGuesses guesses_;
+  AuthThrottle guesses_;
   std::optional<EventLoop::TimerId> check_timer_;
-  std::optional<Porter> porter_;  // until shut_down()
+  std::optional<Acceptor> acceptor_;  // until shut_down()
 };
 
 }  // namespace starling::agent

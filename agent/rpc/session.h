@@ -32,9 +32,9 @@
 #include "agent/events/filter.h"
 #include "agent/log/log.h"
 #include "agent/members/mirror.h"
+#include "agent/rpc/auth_throttle.h"
 #include "agent/rpc/messages.h"
 #include "agent/rpc/streams.h"
-#include "agent/rpc/token_guesses.h"
 #include "wire/value_scanner.h"
 
 namespace starling::agent {
@@ -45,7 +45,7 @@ struct RpcAccess {
   std::size_t request_bytes_max = 1U << 20;  // a header or a body
 };
 
-// How fast tokens from where the client is may be tried; see TokenGuesses. Functions may be empty.
+// How fast tokens from where the client is may be tried; see AuthThrottle. Functions may be empty.
 struct TokenPace {
   // Calls `compare` at once or after a wait. Until then the client's further requests wait.
   std::function<void(std::function<void()> compare)> hold;

@@ -77,7 +77,7 @@ void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coal
 }
 
 void RpcStreams::show_ordered(std::uint64_t stream, const HandlerEvent& event) {
-  const EventPlace& place = *event.place;
+  const EventPosition& place = *event.place;
   has_gaps_ |= !add_record_(stream, [&](std::string& out) {
     if (event.kind == HandlerEvent::Kind::gap) {
       return append(out, GapRecord{.topic = place.topic,
@@ -87,12 +87,12 @@ void RpcStreams::show_ordered(std::uint64_t stream, const HandlerEvent& event) {
                                    .before = place.id});
     }
     if (event.is_early()) {
-      return append(out, EarlyEventRecord{.event = std::string(event.kind_text()),
-                                          .topic = place.topic,
-                                          .sender = place.sender,
-                                          .id = place.id,
-                                          .name = event.name,
-                                          .payload = event.payload});
+      return append(out, OptimisticEventRecord{.event = std::string(event.kind_text()),
+                                               .topic = place.topic,
+                                               .sender = place.sender,
+                                               .id = place.id,
+                                               .name = event.name,
+                                               .payload = event.payload});
     }
     append(out, OrderedEventRecord{.topic = place.topic,
                                    .order = place.order,

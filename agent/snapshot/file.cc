@@ -25,11 +25,11 @@ std::size_t unterminated_bytes(int descriptor, std::uint64_t bytes) {
   return end == std::string_view::npos ? text.size() : text.size() - end - 1;
 }
 
-// A rename is on the disk when its folder is.
-void sync_folder_of(const std::string& path) {
+// A rename is on the disk when its directory is.
+void sync_directory_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
-  const std::string folder = slash == std::string::npos ? "." : path.substr(0, slash + 1);
-  const io::File file(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+  const io::File file(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (file.open()) fsync(file.descriptor());
 }
 
@@ -80,7 +80,7 @@ SnapshotFile::Result SnapshotFile::begin_compaction() {
   abandon_compaction();
   fresh_ = io::File(
       ::open(fresh_path().c_str(), O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-  // A folder that we may not write: the new file is made in memory.
+  // A directory that we may not write: the new file is made in memory.
   in_memory_ = !fresh_.open() && only_in_place(errno);
   if (in_memory_) {
     fresh_ = io::File(memfd_create("snapshot", MFD_CLOEXEC));
@@ -109,7 +109,7 @@ SnapshotFile::Result SnapshotFile::finish_compaction() {
   }
   file_ = std::move(fresh_);
   bytes_ = fresh_bytes_;
-  sync_folder_of(path_);
+  sync_directory_of(path_);
   return {};
 }
 

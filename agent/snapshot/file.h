@@ -3,7 +3,7 @@
 // protocol/serf section 15. Whatever happens (the process or the machine stops, the disk is full)
 // the file at the path is a snapshot: a failed append is taken back, and the new file takes the
 // place of the old one in one step when it is complete and on the disk. (A file that is mounted by
-// itself, or in a folder that we may not write, is overwritten instead, in a moment in which a
+// itself, or in a directory that we may not write, is overwritten instead, in a moment in which a
 // crash may leave lines of both.) While it is being written, lines are appended to both. Every call
 // may block on the disk; one thread.
 #pragma once

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/go_text.h"
-#include "agent/base/place_key.h"
+#include "agent/base/hash_key.h"
 #include "core/api/options.h"
 #include "core/base/rng.h"
 #include "core/serf/lamport.h"
@@ -75,7 +75,7 @@ class Recovery {
   Recovered result_;
   // Where the newest line of each member that is alive begins, by a hash of its name that nobody
   // else can have foreseen.
-  const PlaceKey key_ = random_place_key();
+  const HashKey key_ = random_place_key();
   std::unordered_map<std::uint64_t, std::uint64_t> alive_;
   bool names_full_ = false;
   std::string line_;            // the part that has come
@@ -121,10 +121,10 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
   if (after("coordinate: ")) return;  // of old versions
   if (line == "leave") return on_leave();
   if (const auto text = after(topic_prefix)) {
-    const std::size_t blank = std::min(text->find(' '), text->size());
-    const auto id = number_from<std::uint64_t>(text->substr(0, blank));
-    if (id && blank < text->size()) {
-      note_place(result_.topics, std::string(text->substr(blank + 1)), *id);
+    const std::size_t tx_buffer = std::min(text->find(' '), text->size());
+    const auto id = number_from<std::uint64_t>(text->substr(0, tx_buffer));
+    if (id && tx_buffer < text->size()) {
+      note_place(result_.topics, std::string(text->substr(tx_buffer + 1)), *id);
     } else {
       warn("no topic: " + shown(*text));
     }
@@ -246,10 +246,10 @@ std::expected<Recovered, std::string> recover_file(const std::string& path,
     return std::unexpected("open " + path + ": " + io::errno_text(errno));
   }
   return recover(
-      [&](std::uint64_t offset, std::span<char> room) -> std::expected<std::size_t, std::string> {
+      [&](std::uint64_t offset, std::span<char> buffer) -> std::expected<std::size_t, std::string> {
         for (;;) {
           const ssize_t count =
-              pread(file.descriptor(), room.data(), room.size(), static_cast<off_t>(offset));
+              pread(file.descriptor(), buffer.data(), buffer.size(), static_cast<off_t>(offset));
           if (count >= 0) return static_cast<std::size_t>(count);
           if (errno != EINTR) return std::unexpected("read " + path + ": " + io::errno_text(errno));
         }

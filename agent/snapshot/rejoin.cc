@@ -21,7 +21,7 @@ std::optional<Endpoint> endpoint_from(std::string_view text) {
 
 }  // namespace
 
-bool Rejoin::start(std::vector<SnapshotNode> nodes, const SnapshotNode& own, Done done) {
+bool SnapshotRejoin::start(std::vector<SnapshotNode> nodes, const SnapshotNode& own, Done done) {
   std::erase_if(nodes, [&](const SnapshotNode& node) {
     return node.name == own.name || node.address == own.address;
   });
@@ -33,7 +33,7 @@ bool Rejoin::start(std::vector<SnapshotNode> nodes, const SnapshotNode& own, Don
   return true;
 }
 
-void Rejoin::advance() {
+void SnapshotRejoin::advance() {
   SnapshotNode node;
   std::optional<Endpoint> endpoint;
   while (!endpoint) {

@@ -8,20 +8,20 @@
 #include <string>
 #include <vector>
 
-#include "agent/cluster/engine_host.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/log/log.h"
 #include "agent/snapshot/recovery.h"
 
 namespace starling::agent {
 
-class Rejoin {
+class SnapshotRejoin {
  public:
   // `done`: whether one was reached; not called when there is nobody to try.
   using Done = std::function<void(bool reached)>;
 
-  Rejoin(EngineHost& engine, Log& log) : engine_(engine), log_(log) {}
-  Rejoin(const Rejoin&) = delete;
-  Rejoin& operator=(const Rejoin&) = delete;
+  SnapshotRejoin(EngineRunner& engine, Log& log) : engine_(engine), log_(log) {}
+  SnapshotRejoin(const SnapshotRejoin&) = delete;
+  SnapshotRejoin& operator=(const SnapshotRejoin&) = delete;
 
   // In the order given. Left out is who has our name, or our address: that would be ourselves under
   // another name, or a member that we host.
@@ -31,7 +31,7 @@ class Rejoin {
  private:
   void advance();
 
-  EngineHost& engine_;
+  EngineRunner& engine_;
   Log& log_;
   std::vector<SnapshotNode> nodes_;  // the next one last
   Done done_;

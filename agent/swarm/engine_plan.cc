@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/swarm/observer.h"
+#include "agent/swarm/event_tally.h"
 #include "core/base/rng.h"
 #include "core/engine/engine.h"
-#include "core/swim/watch_list.h"
+#include "core/swim/heartbeat_table.h"
 
 namespace starling::agent::swarm {
 namespace {
@@ -30,7 +30,8 @@ std::size_t queue_bytes(const SwarmOptions& options) {
   constexpr std::size_t statements_min = 1'024;
   constexpr std::size_t statements_max = 65'536;
   std::size_t statements = statements_min;
-  for (const Act& act : options.acts) statements = std::max<std::size_t>(statements, act.count);
+  for (const ScenarioStep& act : options.acts)
+    statements = std::max<std::size_t>(statements, act.count);
   return std::min(statements, statements_max) * bytes_a_statement;
 }
 
@@ -47,7 +48,7 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   engine.seed = options.seed * 1'000'003 + index + 1;
   Rng(engine.seed ^ 0x656e'7472'6f70'7900).fill(engine.entropy);
   engine.compress = options.compress;
-  engine.traces = Observer::traces;
+  engine.traces = EventTally::traces;
   engine.swim = swim;
   engine.serf = serf;
   if (options.encrypt) {
@@ -63,7 +64,7 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   capacity.streams_max = 16;
   capacity.streams_per_source_max = 16;  // all engines dial from one machine
   // Engines are few, and lie anywhere among the hashes: one may have to look after half of all.
-  capacity.watched_max = std::min(options.members + slack, WatchList::rows_max_max);
+  capacity.heartbeat_targets_max = std::min(options.members + slack, HeartbeatTable::rows_max_max);
   capacity.queue_slab_bytes = queue_bytes(options);
   capacity.event_slab_bytes = 1u << 20;
   capacity.event_ring_bytes = 1u << 20;
@@ -71,22 +72,23 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   return engine;
 }
 
-io::PortOptions port_options(const SwarmOptions& options, const EngineOptions& engine) {
-  io::PortOptions ports;
-  ports.bind = engine.advertise;
-  ports.choice = options.port == SwarmPort::uring ? io::PortChoice::uring : io::PortChoice::sockets;
-  ports.packet_room_bytes = engine.packet_room_bytes();
+io::TransportOptions transport_options(const SwarmOptions& options, const EngineOptions& engine) {
+  io::TransportOptions transport;
+  transport.bind = engine.advertise;
+  transport.choice = options.port == SwarmTransport::uring ? io::TransportChoice::uring
+                                                           : io::TransportChoice::sockets;
+  transport.tx_buffer_bytes = engine.tx_buffer_bytes();
   // All peers are engines with the same room.
-  ports.datagram_bytes_max = ports.packet_room_bytes;
-  ports.streams_max = engine.capacity.streams_max;
-  ports.lasting_max = engine.capacity.streams_max;
-  return ports;
+  transport.datagram_bytes_max = transport.tx_buffer_bytes;
+  transport.streams_max = engine.capacity.streams_max;
+  transport.lasting_max = engine.capacity.streams_max;
+  return transport;
 }
 
 std::uint64_t memory_needed(const SwarmOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.members} * options.engines;
   const std::uint64_t rings =
-      options.port == SwarmPort::rings ? bytes_of_rings * options.engines : 0;
+      options.port == SwarmTransport::rings ? bytes_of_rings * options.engines : 0;
   return rows * bytes_a_row + rings + std::uint64_t{options.engines} * bytes_an_engine +
          std::uint64_t{options.members} * bytes_a_hosted_member;
 }

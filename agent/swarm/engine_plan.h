@@ -6,7 +6,7 @@
 #include <string>
 
 #include "agent/swarm/swarm_options.h"
-#include "io/port_options.h"
+#include "io/transport_options.h"
 
 namespace starling::agent::swarm {
 
@@ -16,7 +16,7 @@ inline constexpr std::string_view no_tags = "\xff\x80";
 // `swim` and `serf` as Timing has made them. Engine `index` has its first member only.
 EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swim,
                              const SerfOptions& serf, std::uint32_t index);
-io::PortOptions port_options(const SwarmOptions& options, const EngineOptions& engine);
+io::TransportOptions transport_options(const SwarmOptions& options, const EngineOptions& engine);
 
 // Memory that the swarm will really use once everybody knows everybody, not what it reserves.
 std::uint64_t memory_needed(const SwarmOptions& options);

@@ -30,23 +30,23 @@ void bind_to_core(std::thread& thread, unsigned number) {
 }
 
 // What opens the ports of all engines; they keep what they share.
-std::expected<io::PortOpener, std::string> port_opener(const SwarmOptions& options,
-                                                       const io::PortOptions& each) {
+std::expected<io::TransportFactory, std::string> transport_factory(
+    const SwarmOptions& options, const io::TransportOptions& each) {
   switch (options.port) {
-    case SwarmPort::memory:
+    case SwarmTransport::memory:
       return io::open_memory_network();
-    case SwarmPort::rings:
+    case SwarmTransport::rings:
       return io::open_ring_network(options.engines, each);
-    case SwarmPort::uring:
-    case SwarmPort::sockets:
+    case SwarmTransport::uring:
+    case SwarmTransport::sockets:
       break;
   }
-  return
-      [](const io::PortOptions& wanted) -> std::expected<std::unique_ptr<io::Ports>, std::string> {
-        auto opened = io::open_ports(wanted);
-        if (!opened) return std::unexpected(std::move(opened.error()));
-        return std::move(opened->ports);
-      };
+  return [](const io::TransportOptions& wanted)
+             -> std::expected<std::unique_ptr<io::Transport>, std::string> {
+    auto opened = io::open_transport(wanted);
+    if (!opened) return std::unexpected(std::move(opened.error()));
+    return std::move(opened->transport);
+  };
 }
 
 }  // namespace
@@ -56,25 +56,25 @@ std::expected<std::unique_ptr<EnginePool>, std::string> EnginePool::create(
     const Population& population) {
   std::unique_ptr<EnginePool> pool(new EnginePool);
   pool->thread_count_ = std::min(threads, options.engines);
-  io::PortOpener opener;
+  io::TransportFactory opener;
   const Instant start = io::MonotonicClock::now();
   for (std::uint32_t index = 0; index < options.engines; ++index) {
     const auto fail = [&](const std::string& why) {
       return std::unexpected("engine " + std::to_string(index) + ": " + why);
     };
     const EngineOptions engine = engine_options(options, swim, serf, index);
-    const io::PortOptions wanted = port_options(options, engine);
+    const io::TransportOptions wanted = transport_options(options, engine);
     if (!opener) {
-      auto made = port_opener(options, wanted);
+      auto made = transport_factory(options, wanted);
       if (!made) return std::unexpected(std::move(made.error()));
       opener = std::move(*made);
     }
-    auto ports = opener(wanted);
-    if (!ports) return fail(ports.error());
-    pool->port_name_ = (*ports)->name();
-    auto cut = std::make_unique<CutPorts>(
-        std::move(*ports), pool->cuts_,
-        CutPorts::Options{.engine = index, .seed = engine.seed ^ 0x6375'7473});
+    auto transport = opener(wanted);
+    if (!transport) return fail(transport.error());
+    pool->port_name_ = (*transport)->name();
+    auto cut = std::make_unique<FaultyTransport>(
+        std::move(*transport), pool->cuts_,
+        FaultyTransport::Options{.engine = index, .seed = engine.seed ^ 0x6375'7473});
     auto made = SwarmEngine::create(engine, std::move(cut), population, index, start);
     if (!made) return fail(made.error());
     pool->engines_.push_back(std::move(*made));

@@ -12,8 +12,8 @@
 #include <atomic>
 #include <thread>
 
-#include "agent/swarm/cut_ports.h"
 #include "agent/swarm/engine_plan.h"
+#include "agent/swarm/faulty_transport.h"
 #include "agent/swarm/swarm_engine.h"
 
 namespace starling::agent::swarm {

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/durations.h"
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 
 namespace starling::agent::swarm {
 namespace {
@@ -71,7 +71,7 @@ Json bounds_json(const Bounds& bounds) {
           {"exchange_s", in_seconds(bounds.exchange)}};
 }
 
-Json build_up_json(const BuildUp& build_up) {
+Json build_up_json(const Bootstrap& build_up) {
   return {{"converged", build_up.converged},
           {"populated_s", in_seconds(build_up.populated)},
           {"joined_s", in_seconds(build_up.joined)},
@@ -83,7 +83,7 @@ Json build_up_json(const BuildUp& build_up) {
           {"problem", build_up.problem}};
 }
 
-Json act_json(const ActResult& act) {
+Json act_json(const StepResult& act) {
   Json json = {{"act", act.act.text},
                {"kind", to_text(act.act.kind)},
                {"subjects", act.subjects},
@@ -98,13 +98,13 @@ Json act_json(const ActResult& act) {
                {"suspicions", act.suspicions},
                {"refutations", act.refutations},
                {"views_most", act.views_most}};
-  if (act.act.kind == ActKind::kill_engine) json["engine"] = act.engine;
-  if (act.act.kind == ActKind::event) {
+  if (act.act.kind == StepKind::kill_engine) json["engine"] = act.engine;
+  if (act.act.kind == StepKind::event) {
     json["gossip"] = to_text(act.act.gossip);
     json["copies"] = act.copies;
     json["ids"] = act.ids;
   }
-  if (act.act.kind == ActKind::starve) json["starved_s"] = in_seconds(act.starved);
+  if (act.act.kind == StepKind::starve) json["starved_s"] = in_seconds(act.starved);
   if (act.times.happened == 0) return json;
   json["happened"] = act.times.happened;
   json["reported_by_all"] = act.times.reported_by_all;
@@ -152,7 +152,7 @@ Json counters_json(const std::vector<Snapshot>& engines) {
   return json;
 }
 
-std::string act_lines(const ActResult& act, bool coloured) {
+std::string act_lines(const StepResult& act, bool coloured) {
   const std::string mark =
       coloured ? (act.passed ? "\x1b[32m✓\x1b[0m" : "\x1b[31m✗\x1b[0m") : (act.passed ? "✓" : "✗");
   std::string text = fmt::format("  {} {}  {}\n", mark, fitted(act.act.text, 18), act.verdict);
@@ -173,7 +173,7 @@ std::string act_lines(const ActResult& act, bool coloured) {
 
 bool RunResult::passed() const {
   if (interrupted || !build_up.converged) return false;
-  for (const ActResult& act : acts) {
+  for (const StepResult& act : acts) {
     if (!act.passed) return false;
   }
   return timeline.newest().false_failures == 0 && agreement.agreed();
@@ -182,7 +182,7 @@ bool RunResult::passed() const {
 std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloured) {
   const SwarmOptions& options = plan.options;
   const double rows = static_cast<double>(options.members) * options.engines;
-  const BuildUp& build_up = result.build_up;
+  const Bootstrap& build_up = result.build_up;
   std::string text = fmt::format(
       "\n{} members, each in the tables of {} engines, on {} threads; {}; probe interval {}\n\n",
       grouped(options.members), options.engines, plan.threads, plan.port_name,
@@ -199,19 +199,19 @@ std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloure
   text += fmt::format("  false positives  {}\n", result.timeline.newest().false_failures);
   if (!result.acts.empty())
     text += fmt::format("\n{:38}{:>10}{:>10}{:>10}\n", "", "p50", "p99", "max");
-  for (const ActResult& act : result.acts) text += act_lines(act, coloured);
+  for (const StepResult& act : result.acts) text += act_lines(act, coloured);
   text += "\n";
   if (result.interrupted) return text + "interrupted\n";
   text += result.passed() ? "passed" : "FAILED";
   return text + fmt::format(": {} of {} acts as the protocol promises, {} engines, {}\n",
-                            std::ranges::count(result.acts, true, &ActResult::passed),
+                            std::ranges::count(result.acts, true, &StepResult::passed),
                             options.acts.size(), result.agreement.engines,
                             result.agreement.agreed() ? "all agree" : "which do not agree");
 }
 
 Json report_json(const SwarmPlan& plan, const RunResult& result) {
   Json acts = Json::array();
-  for (const ActResult& act : result.acts) acts.push_back(act_json(act));
+  for (const StepResult& act : result.acts) acts.push_back(act_json(act));
   const Agreement& agreement = result.agreement;
   return {{"schema", report_schema},
           {"passed", result.passed()},

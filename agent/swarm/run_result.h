@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "agent/swarm/agreement.h"
+#include "agent/swarm/step_tracker.h"
 #include "agent/swarm/swarm_options.h"
 #include "agent/swarm/timeline.h"
 #include "agent/swarm/timing.h"
-#include "agent/swarm/watch.h"
 
 namespace starling::agent::swarm {
 
@@ -27,8 +27,8 @@ struct SwarmPlan {
   std::string port_name;
 };
 
-struct ActResult {
-  Act act;
+struct StepResult {
+  ScenarioStep act;
   std::uint32_t engine = 0;  // kill-engine: which
   std::uint32_t subjects = 0;
   bool passed = false;
@@ -37,7 +37,7 @@ struct ActResult {
   Duration began{};      // since the run began
   Duration took{};       // until everything expected was there, or until the bound
   Duration bound{};
-  Watch::Result times;
+  StepTracker::Result times;
   std::uint64_t failures = 0;  // reports of a failure during the act, over all engines
   std::uint64_t false_failures = 0;
   std::uint64_t refutations = 0;
@@ -47,7 +47,7 @@ struct ActResult {
   Duration starved{};            // starve: processor time that the engines were kept from
 };
 
-struct BuildUp {
+struct Bootstrap {
   bool converged = false;
   Duration populated{};  // every engine has its share
   Duration joined{};     // every planned exchange is over
@@ -60,8 +60,8 @@ struct BuildUp {
 };
 
 struct RunResult {
-  BuildUp build_up;
-  std::vector<ActResult> acts;
+  Bootstrap build_up;
+  std::vector<StepResult> acts;
   Timeline timeline;
   Agreement agreement;  // at the end
   std::vector<Snapshot> engines;

@@ -10,10 +10,10 @@
 #include "agent/base/container_limits.h"
 #include "agent/base/durations.h"
 #include "agent/base/text_file.h"
-#include "agent/swarm/build_up.h"
+#include "agent/swarm/bootstrap.h"
 #include "agent/swarm/engine_plan.h"
-#include "agent/swarm/performance.h"
 #include "agent/swarm/report.h"
+#include "agent/swarm/scenario_step.h"
 #include "agent/swarm/view.h"
 #include "io/clock.h"
 
@@ -30,7 +30,7 @@ Duration whole_run(const SwarmPlan& plan) {
   const auto rounds = static_cast<unsigned>(std::bit_width(options.engines - 1));
   Duration sum = std::chrono::minutes(1) + bounds.exchange * (2 * rounds + 8) +
                  std::chrono::microseconds(20) * options.members;
-  for (const Act& act : options.acts) {
+  for (const ScenarioStep& act : options.acts) {
     const double churned = act.rate * std::chrono::duration<double>(act.length).count();
     const auto statements = std::min<double>(act.count + 2 * churned, 1e9);
     sum += act.length + plan.loss_length +
@@ -50,14 +50,14 @@ void introduce(const SwarmPlan& plan, std::ostream& out) {
       << std::flush;
 }
 
-void play(Stage& stage, RunResult& result, const SwarmPlan& plan) {
+void play(SwarmController& stage, RunResult& result, const SwarmPlan& plan) {
   result.build_up = build_up(stage);
   if (result.build_up.converged) {
     // What the build-up left in the queues is not what the acts are about.
     stage.wait({"the last of the build-up is gossiped", plan.bounds.drain(65'536)},
                [&] { return result.timeline.newest().queued == 0; });
   }
-  for (const Act& act : plan.options.acts) {
+  for (const ScenarioStep& act : plan.options.acts) {
     if (!result.build_up.converged || result.interrupted) break;
     result.acts.push_back(perform(stage, act));
   }
@@ -101,7 +101,7 @@ Duration rehearse(const SwarmOptions& options, unsigned cores) {
   auto pool = EnginePool::create(small, plan.swim, plan.serf, plan.threads, population);
   if (!pool || (*pool)->start()) return {};
   RunResult result;
-  Stage stage(plan, population, **pool, result, [](const Picture&) { return true; });
+  SwarmController stage(plan, population, **pool, result, [](const Picture&) { return true; });
   if (!build_up(stage).converged) return {};
   const auto probes = [&] {
     std::int64_t sum = 0;
@@ -118,7 +118,7 @@ Duration rehearse(const SwarmOptions& options, unsigned cores) {
 }
 
 std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmConsole& console) {
-  if (const auto problem = problem_with(options)) return std::unexpected(*problem);
+  if (const auto problem = validate(options)) return std::unexpected(*problem);
   if (const auto problem = memory_problem(options, memory_available())) {
     return std::unexpected(*problem);
   }
@@ -143,7 +143,7 @@ std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmCon
   RunResult result;
   {
     View view(text, {.page = console.page && options.view, .coloured = console.coloured});
-    Stage stage(plan, population, **pool, result, [&](const Picture& picture) {
+    SwarmController stage(plan, population, **pool, result, [&](const Picture& picture) {
       view.show(picture, io::MonotonicClock::now());
       return !console.interrupted || !console.interrupted();
     });

@@ -7,36 +7,36 @@ namespace {
 
 // Tokens say what kind of order was answered.
 enum class Token : std::uint64_t { none, join, host, abandon, leave, set_meta, stats };
-constexpr std::uint64_t to_number(Token token) {
-  return static_cast<std::uint64_t>(token);
+constexpr std::uint64_t to_number(Token request_id) {
+  return static_cast<std::uint64_t>(request_id);
 }
 
 // An engine waits for at most 64 broadcasts at a time; some stay free for its own leave.
 constexpr unsigned broadcasts_max = 32;
-// As many as the lane takes in one turn.
-constexpr std::uint32_t hosts_per_turn = 64;
-constexpr std::size_t events_per_turn = 8'192;
+// As many as the shard takes in one turn.
+constexpr std::uint32_t hosts_per_poll = 64;
+constexpr std::size_t events_per_poll = 8'192;
 // With the name about a hundred bytes.
 constexpr std::string_view event_payload =
     "................................................................................";
 
-struct ToLane final : io::StreamPort::Sink {
-  ToLane(Lane& to, Instant at) : lane(&to), now(at) {}
-  void on_event(const StreamEvent& event) override { lane->on_stream(now, event); }
-  Lane* lane;
+struct ToShard final : io::StreamTransport::Sink {
+  ToShard(Shard& to, Instant at) : shard(&to), now(at) {}
+  void on_event(const StreamEvent& event) override { shard->on_stream(now, event); }
+  Shard* shard;
   Instant now;
 };
 
 }  // namespace
 
 std::expected<std::unique_ptr<SwarmEngine>, std::string> SwarmEngine::create(
-    const EngineOptions& options, std::unique_ptr<io::Ports> ports, const Population& population,
-    std::uint32_t index, Instant start) {
+    const EngineOptions& options, std::unique_ptr<io::Transport> transport,
+    const Population& population, std::uint32_t index, Instant start) {
   std::unique_ptr<SwarmEngine> made(new SwarmEngine(population, index));
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
   if (!memory) return std::unexpected(memory.error());
   made->memory_ = std::move(*memory);
-  made->ports_ = std::move(ports);
+  made->transport_ = std::move(transport);
   auto engine = Engine::create(options, made->memory_.bytes(), start);
   if (!engine) return std::unexpected(engine.error());
   made->engine_ = std::make_unique<Engine>(std::move(*engine));
@@ -65,27 +65,27 @@ SwarmEngine::Turn SwarmEngine::turn(Instant now) {
     if (engine_->commands().send(ask)) stats_due_ = now + snapshot_interval(population_->members());
   }
 
-  io::DatagramPort& datagrams = ports_->datagrams();
-  Lane& lane = engine_->lane();
+  io::DatagramTransport& datagrams = transport_->datagrams();
+  Shard& shard = engine_->shard();
   held_ += datagrams.receive(std::span(rx_).subspan(held_));
   lent_ += datagrams.borrow(std::span(tx_).subspan(lent_));
-  ToLane sink(lane, now);
-  const std::size_t delivered = ports_->streams().deliver(sink);
+  ToShard sink(shard, now);
+  const std::size_t delivered = transport_->streams().deliver(sink);
   const PollResult result =
-      lane.poll(now, std::span(rx_).first(held_), std::span(tx_).first(lent_));
-  const std::span<const StreamOp> ops = lane.take_stream_ops();
-  if (!ops.empty()) ports_->streams().submit(ops);
-  if (result.filled > 0) datagrams.send(std::span(tx_).first(result.filled));
-  if (result.taken > 0) datagrams.release(std::span(rx_).first(result.taken));
+      shard.poll(now, std::span(rx_).first(held_), std::span(tx_).first(lent_));
+  const std::span<const StreamOp> ops = shard.take_stream_ops();
+  if (!ops.empty()) transport_->streams().submit(ops);
+  if (result.tx_count > 0) datagrams.send(std::span(tx_).first(result.tx_count));
+  if (result.rx_consumed > 0) datagrams.release(std::span(rx_).first(result.rx_consumed));
   drain_events();
 
-  const bool more = held_ == rx_.size() && result.taken > 0;
+  const bool more = held_ == rx_.size() && result.rx_consumed > 0;
   std::shift_left(tx_.begin(), tx_.begin() + static_cast<std::ptrdiff_t>(lent_),
-                  static_cast<std::ptrdiff_t>(result.filled));
-  lent_ -= result.filled;
+                  static_cast<std::ptrdiff_t>(result.tx_count));
+  lent_ -= result.tx_count;
   std::shift_left(rx_.begin(), rx_.begin() + static_cast<std::ptrdiff_t>(held_),
-                  static_cast<std::ptrdiff_t>(result.taken));
-  held_ -= result.taken;
+                  static_cast<std::ptrdiff_t>(result.rx_consumed));
+  held_ -= result.rx_consumed;
   return {.busy = populating || more || delivered + ops.size() > 0 || result.next_due <= now,
           .next_due = result.next_due};
 }
@@ -105,7 +105,7 @@ void SwarmEngine::take_orders(Instant now) {
 // False: not now, the rest of the orders waits, too.
 bool SwarmEngine::carry_out(Instant now, Order& order) {
   if (order.kind == Order::Kind::watch) {
-    observer_.watch(std::move(order.watch));
+    event_tally_.watch(std::move(order.watch));
     return true;
   }
   if (order.kind == Order::Kind::end) {
@@ -115,33 +115,33 @@ bool SwarmEngine::carry_out(Instant now, Order& order) {
   const MemberName name(order.member);
   commands::Any command;
   commands::Host host;
-  Token token = Token::none;
+  Token request_id = Token::none;
   bool happens = false;
   bool broadcast = false;
   switch (order.kind) {
     case Order::Kind::join:
       command = commands::Join{.at = order.to};
-      token = Token::join;
+      request_id = Token::join;
       break;
     case Order::Kind::host:
       host = {
           .advertise = engine_endpoint(index_), .name = name.text(), .meta = as_bytes(order.meta)};
       command = host;
-      token = Token::host;
+      request_id = Token::host;
       break;
     case Order::Kind::abandon:
       command = commands::Abandon{.name = name.text()};
-      token = Token::abandon;
+      request_id = Token::abandon;
       happens = true;
       break;
     case Order::Kind::leave:
       command = commands::Unhost{.name = name.text()};
-      token = Token::leave;
+      request_id = Token::leave;
       happens = broadcast = true;
       break;
     case Order::Kind::set_meta:
       command = commands::SetMeta{.name = name.text(), .meta = as_bytes(order.meta)};
-      token = Token::set_meta;
+      request_id = Token::set_meta;
       happens = broadcast = true;
       break;
     case Order::Kind::event:
@@ -154,16 +154,16 @@ bool SwarmEngine::carry_out(Instant now, Order& order) {
       return true;
   }
   if (broadcast && broadcasts_waited_for_ == broadcasts_max) return false;
-  if (!engine_->commands().send({to_number(token), command})) return false;
+  if (!engine_->commands().send({to_number(request_id), command})) return false;
   if (broadcast) ++broadcasts_waited_for_;
-  // The lane takes the command in this same turn.
-  if (happens && observer_.watch() != nullptr) observer_.watch()->happened(order.member, now);
+  // The shard takes the command in this same turn.
+  if (happens && event_tally_.watch() != nullptr) event_tally_.watch()->happened(order.member, now);
   return true;
 }
 
 bool SwarmEngine::populate() {
   const std::uint32_t end = population_->first_of(index_ + 1);
-  for (std::uint32_t sent = 0; next_to_host_ < end && sent < hosts_per_turn; ++sent) {
+  for (std::uint32_t sent = 0; next_to_host_ < end && sent < hosts_per_poll; ++sent) {
     const MemberName name(next_to_host_);
     const commands::Host host{
         .advertise = engine_endpoint(index_), .name = name.text(), .meta = as_bytes(no_tags)};
@@ -174,25 +174,25 @@ bool SwarmEngine::populate() {
 }
 
 void SwarmEngine::drain_events() {
-  engine_->events().drain(events_per_turn, [&](const Event& event) {
+  engine_->events().drain(events_per_poll, [&](const Event& event) {
     if (const auto* done = event.as<events::Done>()) {
       on_done(*done);
     } else if (const auto* stats = event.as<events::Stats>()) {
       publish(event.at, stats->stats);
     } else {
-      observer_.on_event(event);
+      event_tally_.on_event(event);
     }
   });
 }
 
 void SwarmEngine::on_done(const events::Done& event) {
-  const auto token = static_cast<Token>(event.token);
+  const auto request_id = static_cast<Token>(event.request_id);
   const bool well = event.result == CommandResult::ok;
-  if (token == Token::leave || token == Token::set_meta) --broadcasts_waited_for_;
-  if (token == Token::join) ++(well ? draft_.joins_done : draft_.joins_failed);
+  if (request_id == Token::leave || request_id == Token::set_meta) --broadcasts_waited_for_;
+  if (request_id == Token::join) ++(well ? draft_.joins_done : draft_.joins_failed);
   // A broadcast that takes its time is no refusal.
   if (well || event.result == CommandResult::broadcast_timeout) return;
-  if (token != Token::join) ++draft_.orders_refused;
+  if (request_id != Token::join) ++draft_.orders_refused;
   draft_.last_problem = std::string(to_text(event.result));
   if (!event.text.empty()) draft_.last_problem += ": " + std::string(event.text);
 }
@@ -200,7 +200,7 @@ void SwarmEngine::on_done(const events::Done& event) {
 void SwarmEngine::publish(Instant at, const Stats& stats) {
   draft_.at = at;
   draft_.stats = stats;
-  draft_.sightings = observer_.sightings();
+  draft_.sightings = event_tally_.sightings();
   const std::uint32_t share = population_->first_of(index_ + 1) - population_->first_of(index_);
   draft_.populated = draft_.populated || stats.hosted == share;
   const std::lock_guard lock(mutex_);
@@ -208,14 +208,14 @@ void SwarmEngine::publish(Instant at, const Stats& stats) {
 }
 
 void SwarmEngine::end(Instant now) {
-  if (observer_.watch() != nullptr) {
+  if (event_tally_.watch() != nullptr) {
     for (std::uint32_t member = population_->first_of(index_);
          member < population_->first_of(index_ + 1); ++member) {
-      observer_.watch()->happened(member, now);
+      event_tally_.watch()->happened(member, now);
     }
   }
   engine_.reset();
-  ports_.reset();
+  transport_.reset();
   memory_ = io::MappedMemory();
   draft_.ended = true;
   const std::lock_guard lock(mutex_);

@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "agent/swarm/observer.h"
+#include "agent/swarm/event_tally.h"
 #include "core/engine/engine.h"
 #include "io/mapped_memory.h"
-#include "io/ports.h"
+#include "io/transport.h"
 
 namespace starling::agent::swarm {
 
@@ -36,7 +36,7 @@ struct Order {
   Endpoint to;
   std::string meta;
   StopRule gossip = {};
-  std::shared_ptr<Watch> watch = {};
+  std::shared_ptr<StepTracker> watch = {};
 };
 
 // What others may know of an engine; as of `at`.
@@ -62,8 +62,8 @@ class SwarmEngine {
 
   // `options` describe the first member; the engine takes in the rest of its share by itself.
   static std::expected<std::unique_ptr<SwarmEngine>, std::string> create(
-      const EngineOptions& options, std::unique_ptr<io::Ports> ports, const Population& population,
-      std::uint32_t index, Instant start);
+      const EngineOptions& options, std::unique_ptr<io::Transport> transport,
+      const Population& population, std::uint32_t index, Instant start);
 
   // Any thread. Orders of one kind are carried out as given, a few a turn.
   void order(Order order);
@@ -78,7 +78,7 @@ class SwarmEngine {
 
  private:
   SwarmEngine(const Population& population, std::uint32_t index)
-      : population_(&population), index_(index), observer_(population, index) {}
+      : population_(&population), index_(index), event_tally_(population, index) {}
 
   void take_orders(Instant now);
   bool carry_out(Instant now, Order& order);
@@ -91,14 +91,14 @@ class SwarmEngine {
 
   const Population* population_;
   const std::uint32_t index_;
-  Observer observer_;
+  EventTally event_tally_;
   io::MappedMemory memory_;
-  std::unique_ptr<io::Ports> ports_;
+  std::unique_ptr<io::Transport> transport_;
   std::unique_ptr<Engine> engine_;
 
-  std::array<RxPacket, Lane::burst_wanted> rx_;
-  std::array<TxPacket, 2 * Lane::blanks_wanted> tx_;
-  std::size_t held_ = 0;  // received and not yet taken by the lane
+  std::array<RxPacket, Shard::burst_wanted> rx_;
+  std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_;
+  std::size_t held_ = 0;  // received and not yet taken by the shard
   std::size_t lent_ = 0;  // blanks at hand
 
   std::uint32_t next_to_host_ = 0;

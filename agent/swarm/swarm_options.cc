@@ -55,23 +55,23 @@ FlagSet::Setter gibibytes(std::uint64_t& target) {
 
 }  // namespace
 
-std::optional<SwarmPort> swarm_port_from(std::string_view text) {
-  if (text == "memory") return SwarmPort::memory;
-  if (text == "uring") return SwarmPort::uring;
-  if (text == "sockets") return SwarmPort::sockets;
-  if (text == "rings") return SwarmPort::rings;
+std::optional<SwarmTransport> swarm_transport_from(std::string_view text) {
+  if (text == "memory") return SwarmTransport::memory;
+  if (text == "uring") return SwarmTransport::uring;
+  if (text == "sockets") return SwarmTransport::sockets;
+  if (text == "rings") return SwarmTransport::rings;
   return std::nullopt;
 }
 
-std::string_view to_text(SwarmPort port) {
+std::string_view to_text(SwarmTransport port) {
   switch (port) {
-    case SwarmPort::memory:
+    case SwarmTransport::memory:
       return "memory";
-    case SwarmPort::uring:
+    case SwarmTransport::uring:
       return "uring";
-    case SwarmPort::sockets:
+    case SwarmTransport::sockets:
       return "sockets";
-    case SwarmPort::rings:
+    case SwarmTransport::rings:
       return "rings";
   }
   return "";
@@ -88,7 +88,7 @@ FlagSet SwarmFlags::flags() {
   set.custom({"port", "memory|rings|uring|sockets",
               "How packets travel: within the process (rings: DPDK's), or\n"
               "over loopback, each engine at an address of its own."},
-             choice(options_.port, swarm_port_from));
+             choice(options_.port, swarm_transport_from));
   set.custom({"period", "duration",
               "The probe interval; the profile's other times go with it.\n"
               "Default: as long as the machine needs to stay at most 60 %\n"
@@ -131,15 +131,15 @@ FlagSet SwarmFlags::flags() {
 }
 
 std::expected<SwarmOptions, std::string> SwarmFlags::finish() {
-  auto acts = parse_acts(acts_);
+  auto acts = parse_scenario(acts_);
   if (!acts) return std::unexpected(acts.error());
   options_.acts = std::move(*acts);
   options_.view = !no_view_;
-  if (auto problem = problem_with(options_)) return std::unexpected(*std::move(problem));
+  if (auto problem = validate(options_)) return std::unexpected(*std::move(problem));
   return options_;
 }
 
-std::optional<std::string> problem_with(const SwarmOptions& options) {
+std::optional<std::string> validate(const SwarmOptions& options) {
   const auto sentence = [](std::string_view name, std::uint64_t value, std::string_view rule) {
     return std::string(name) + " is " + std::to_string(value) + ", it must be " + std::string(rule);
   };
@@ -156,14 +156,14 @@ std::optional<std::string> problem_with(const SwarmOptions& options) {
   }
   std::uint64_t gone = 0;
   std::uint64_t engines_gone = 0;
-  for (const Act& act : options.acts) {
-    const bool ends = act.kind == ActKind::kill || act.kind == ActKind::leave;
+  for (const ScenarioStep& act : options.acts) {
+    const bool ends = act.kind == StepKind::kill || act.kind == StepKind::leave;
     if (ends) gone += act.count;
-    if (act.kind == ActKind::kill_engine) {
+    if (act.kind == StepKind::kill_engine) {
       ++engines_gone;
       gone += options.members / options.engines + 1;
     }
-    if (act.kind == ActKind::update && act.count > options.members) {
+    if (act.kind == StepKind::update && act.count > options.members) {
       return "act \"" + act.text + "\": there are not so many members";
     }
     // What is left must still be a cluster in which every engine has a voice.

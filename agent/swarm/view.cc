@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/durations.h"
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 
 namespace starling::agent::swarm {
 namespace {
@@ -76,8 +76,8 @@ std::string text_of(const Row& row, const Brush& brush, std::size_t columns) {
   if (row.history.empty()) return line + row.note;
   // The line of the past ends at the page's right border.
   const std::size_t used = columns_of(line) + 26;
-  const std::size_t room = columns > used ? std::min<std::size_t>(columns - used - 1, 60) : 0;
-  return line + fitted(row.note, 26) + brush.busy(sparkline(row.history, room));
+  const std::size_t space = columns > used ? std::min<std::size_t>(columns - used - 1, 60) : 0;
+  return line + fitted(row.note, 26) + brush.busy(sparkline(row.history, space));
 }
 
 std::vector<double> history(const Timeline& timeline, double Sample::*value) {
@@ -221,9 +221,9 @@ void View::show_page(const Picture& picture) {
 }
 
 void View::show_lines(const Picture& picture, Instant now) {
-  const std::vector<ActResult>& acts = picture.so_far->acts;
+  const std::vector<StepResult>& acts = picture.so_far->acts;
   for (; acts_shown_ < acts.size(); ++acts_shown_) {
-    const ActResult& act = acts[acts_shown_];
+    const StepResult& act = acts[acts_shown_];
     out_ << fmt::format("{}  {} {}: {}\n", clock_text(picture.elapsed),
                         act.passed ? "passed" : "FAILED", act.act.text, act.verdict);
   }

@@ -1,8 +1,8 @@
-// Budget: the time that one turn of a lane may take, by a clock of the caller's.
+// Budget: the time that one turn of a shard may take, by a clock of the caller's.
 //
-// The lane has no clock, so it asks after each step: a command, a helping of mail, a datagram, a
+// The shard has no clock, so it asks after each step: a command, a helping of mail, a datagram, a
 // timer. Once the time is up it begins no further step, but for the first of each kind: so a flood
-// of datagrams starves no timer, however small the budget is. A value; the lane's thread.
+// of datagrams starves no timer, however small the budget is. A value; the shard's thread.
 #pragma once
 
 #include <cstdint>

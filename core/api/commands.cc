@@ -7,12 +7,12 @@ using CommandRecords = Records<std::uint64_t, commands::Any>;
 }
 
 bool CommandWriter::send(const Command& command) {
-  return CommandRecords::send(ring_, command.token, command.what);
+  return CommandRecords::send(ring_, command.request_id, command.what);
 }
 
 std::vector<std::byte> record_of(const Command& command) {
   std::vector<std::byte> record(CommandRecords::bytes(command.what));
-  CommandRecords::write(record, command.token, command.what);
+  CommandRecords::write(record, command.request_id, command.what);
   return record;
 }
 

@@ -1,6 +1,6 @@
 // Commands: what the owner of an engine asks of it. Values that travel through a byte ring.
 //
-// The control thread (or the embedder, or the simulator) holds the CommandWriter and the lane
+// The control thread (or the embedder, or the simulator) holds the CommandWriter and the shard
 // drains the other end in poll(). A command is a token and one of the structs of namespace
 // commands. Every command with a nonzero token is answered by exactly one event with that token, at
 // once or when the work has ended: events::Done, or events::Stats where that was asked for.
@@ -14,8 +14,8 @@
 #include "core/base/time.h"
 #include "core/serf/stop_rule.h"
 #include "wire/base/types.h"
-#include "wire/notes.h"
-#include "wire/standing.h"
+#include "wire/digest_summary.h"
+#include "wire/direct_message.h"
 
 namespace starling {
 
@@ -133,34 +133,35 @@ struct EndQuery {
   std::uint64_t asked_by = 0;  // the token of that command
 };
 
-// How the newest event of this name has travelled: events::EventTale of our own, then one for each
-// of `sample` random members of our kind that answers, then Done with how many were asked. Without
-// a name our own tales of the `sample` newest events. Nothing but Done when there is no such event.
+// How the newest event of this name has travelled: events::DeliveryReport of our own, then one for
+// each of `sample` random members of our kind that answers, then Done with how many were asked.
+// Without a name our own tales of the `sample` newest events. Nothing but Done when there is no
+// such event.
 struct TraceEvent {
   std::string_view name;
-  std::uint32_t sample = 0;  // at most event_tales_max count
+  std::uint32_t sample = 0;  // at most delivery_reports_max count
   static constexpr auto views = std::tuple(&TraceEvent::name);
 };
-inline constexpr std::uint32_t event_tales_max = 250;
+inline constexpr std::uint32_t delivery_reports_max = 250;
 
 // Says something to the owner of another node of our kind: to the member of this name; or to
 // whoever has sent us a note from `at`; or else to a random member.
-struct Note {
+struct DirectMessage {
   std::string_view to;
   Endpoint at;
   SyncCookie shown{};  // that came from there
-  Bytes content;       // at most note_bytes_max
-  static constexpr auto views = std::tuple(&Note::to, &Note::content);
+  Bytes content;       // at most direct_message_bytes_max
+  static constexpr auto views = std::tuple(&DirectMessage::to, &DirectMessage::content);
 };
 
 using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
                          Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
-                         Acknowledge, EndQuery, TraceEvent, Note>;
+                         Acknowledge, EndQuery, TraceEvent, DirectMessage>;
 
 }  // namespace commands
 
 struct Command {
-  std::uint64_t token = 0;  // 0: nobody waits for the answer
+  std::uint64_t request_id = 0;  // 0: nobody waits for the answer
   commands::Any what{};
 };
 
@@ -168,7 +169,7 @@ struct Command {
 class CommandWriter {
  public:
   explicit CommandWriter(RingWriter ring) : ring_(std::move(ring)) {}
-  // False when the ring is full: nothing was sent, try again after the lane has turned. A command
+  // False when the ring is full: nothing was sent, try again after the shard has turned. A command
   // of half the ring's length (CapacityOptions::command_ring_bytes) or more is never taken.
   bool send(const Command& command);
   // The same with what record_of() has made.

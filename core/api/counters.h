@@ -1,6 +1,6 @@
-// What a lane counts, and the snapshot of state that a stats command returns.
+// What a shard counts, and the snapshot of state that a stats command returns.
 //
-// One writer (the lane), plain integers; readers get copies through the event ring.
+// One writer (the shard), plain integers; readers get copies through the event ring.
 #pragma once
 
 #include <algorithm>
@@ -69,7 +69,7 @@ struct Stats {
   std::uint64_t digest_root = 0;
   std::uint32_t digest_count = 0;
 
-  // Adds what another lane of the same node counts.
+  // Adds what another shard of the same node counts.
   void add(const Stats& other);
 };
 
@@ -84,7 +84,7 @@ inline void Stats::add(const Stats& other) {
   members_leaving += other.members_leaving;
   nodes += other.nodes;
   health_score = std::max(health_score, other.health_score);
-  hosted = std::max(hosted, other.hosted);  // every lane knows all of them
+  hosted = std::max(hosted, other.hosted);  // every shard knows all of them
   hosted_alive += other.hosted_alive;       // by their homes
   member_time = std::max(member_time, other.member_time);
   event_time = std::max(event_time, other.event_time);

@@ -11,7 +11,7 @@ bool EventWriter::send_record(Bytes record) {
 }
 
 bool EventWriter::roomy() const {
-  return ring_.room() > ring_.record_bytes_max() / 2;
+  return ring_.space() > ring_.record_bytes_max() / 2;
 }
 
 Event decode_event(Bytes record) {
@@ -130,15 +130,15 @@ std::string_view to_text(TraceKind kind) {
       return "reconnect";
     case TraceKind::query_for_others:
       return "query-for-others";
-    case TraceKind::jury_found:
+    case TraceKind::quorum_result:
       return "jury-found";
     case TraceKind::silence_failed:
       return "silence-failed";
-    case TraceKind::fell_with_host:
+    case TraceKind::host_failed:
       return "fell-with-host";
     case TraceKind::silence_ended:
       return "silence-ended";
-    case TraceKind::silence_on_trial:
+    case TraceKind::dry_run_failure:
       return "silence-on-trial";
     case TraceKind::too_far:
       return "too-far";

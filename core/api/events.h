@@ -1,4 +1,4 @@
-// Events: everything a lane reports to its owner. Values that travel through a byte ring.
+// Events: everything a shard reports to its owner. Values that travel through a byte ring.
 //
 // The owner of the engine holds the EventReader. What becomes of an event while the ring is full:
 //
@@ -7,7 +7,8 @@
 //   never lost     Member: carries the whole row, so that a reader can keep a mirror of the member
 //                  list from them alone; rows that had to wait come as one event with the newest
 //                  content, a join with an update as a join
-//   may be lost    QueryAck, QueryResponse, EventTale (once many of them wait), User, Query, Note:
+//   may be lost    QueryAck, QueryResponse, DeliveryReport (once many of them wait), User, Query,
+//   Note:
 //                  counted; Conflict: comes again with the next claim; Trace: counted, nothing
 //                  depends on it
 #pragma once
@@ -24,8 +25,8 @@
 #include "core/serf/member_event.h"
 #include "core/serf/stop_rule.h"
 #include "wire/base/types.h"
-#include "wire/rumours.h"
-#include "wire/standing.h"
+#include "wire/digest_summary.h"
+#include "wire/extension.h"
 
 namespace starling {
 
@@ -88,11 +89,11 @@ enum class TraceKind : std::uint8_t {
   flap,              // `name` came back shortly after failing
   reconnect,         // trying a failed member again
   query_for_others,  // the query that was seen last, `name`, is for nobody hosted here
-  jury_found,        // others were asked about `name`, `text`: what it is; `number`: who were there
+  quorum_result,     // others were asked about `name`, `text`: what it is; `number`: who were there
   silence_failed,    // `name` was silent and nobody reaches it: failed; `number`: who were there
-  fell_with_host,    // nobody answers any more where `name` lives: failed
+  host_failed,       // nobody answers any more where `name` lives: failed
   silence_ended,     // `name` answers again; `number`: it did not for so many ns
-  silence_on_trial,  // the same; without `trial` it would have been called failed
+  dry_run_failure,   // the same; without `trial` it would have been called failed
   too_far,           // `name`'s round trips, `number` ns, are too long for its detection time
   process_ended,     // the machine of `name` says that nobody listens there any more: failed
 };
@@ -151,20 +152,20 @@ struct Query {
 };
 // `from` has received the query that command `token` asked.
 struct QueryAck {
-  std::uint64_t token = 0;
+  std::uint64_t request_id = 0;
   std::string_view from;
   static constexpr auto views = std::tuple(&QueryAck::from);
 };
 // `from` answers it.
 struct QueryResponse {
-  std::uint64_t token = 0;
+  std::uint64_t request_id = 0;
   std::string_view from;
   Bytes payload;
   static constexpr auto views = std::tuple(&QueryResponse::from, &QueryResponse::payload);
 };
 // Its deadline has passed: nothing more comes.
 struct QueryDone {
-  std::uint64_t token = 0;
+  std::uint64_t request_id = 0;
 };
 
 // A member hosted here is claimed by another node.
@@ -174,18 +175,18 @@ struct Conflict {
   static constexpr auto views = std::tuple(&Conflict::name);
 };
 
-// What another owner says, see wire/notes.h.
-struct Note {
+// What another owner says, see wire/direct_message.h.
+struct DirectMessage {
   Endpoint at;          // where answers go,
   SyncCookie cookie{};  // with this shown
   bool proven = false;  // it has shown ours: its address is true, and answers may be long
   Bytes content;
-  static constexpr auto views = std::tuple(&Note::content);
+  static constexpr auto views = std::tuple(&DirectMessage::content);
 };
 
 // The end of a command.
 struct Done {
-  std::uint64_t token = 0;
+  std::uint64_t request_id = 0;
   CommandResult result = CommandResult::ok;
   std::uint64_t number = 0;
   std::string_view text;
@@ -194,7 +195,7 @@ struct Done {
   static constexpr auto views = std::tuple(&Done::text, &Done::payload);
 };
 struct Stats {
-  std::uint64_t token = 0;
+  std::uint64_t request_id = 0;
   starling::Stats stats;
 };
 
@@ -210,24 +211,24 @@ struct Trace {
 };
 
 // What one node knows of an event, for commands::TraceEvent.
-struct EventTale {
-  std::uint64_t token = 0;
+struct DeliveryReport {
+  std::uint64_t request_id = 0;
   Endpoint at;        // who says so; no address: this node
   bool has = false;   // the event; otherwise nothing of what follows is known
   Instant came{};     // by our clock,
   Duration within{};  // which may be wrong by so much
-  EventAccount account;
+  DeliveryStats account;
   // Only this node tells:
   LamportTime time{};
   std::uint32_t payload_bytes = 0;
   StopRule gossip;
   std::uint32_t members = 0;  // living ones of our kind, with this node
   std::string_view name;
-  static constexpr auto views = std::tuple(&EventTale::name);
+  static constexpr auto views = std::tuple(&DeliveryReport::name);
 };
 
 using Any = std::variant<Member, User, Query, QueryAck, QueryResponse, QueryDone, Conflict, Done,
-                         Stats, Trace, EventTale, Note>;
+                         Stats, Trace, DeliveryReport, DirectMessage>;
 
 }  // namespace events
 
@@ -243,7 +244,7 @@ struct Event {
 };
 using EventRecords = Records<Instant, events::Any>;
 
-// The lane's end. Members must get through, so the lane learns when the ring is full.
+// The shard's end. Members must get through, so the shard learns when the ring is full.
 class EventWriter {
  public:
   explicit EventWriter(RingWriter ring) : ring_(std::move(ring)) {}
@@ -265,7 +266,7 @@ class EventWriter {
   // True while about a quarter of the ring is free: traces stop before members do.
   bool roomy() const;
   // True while at least half of the ring is free.
-  bool half_free() const { return ring_.room() == ring_.record_bytes_max(); }
+  bool half_free() const { return ring_.space() == ring_.record_bytes_max(); }
 
  private:
   RingWriter ring_;
@@ -279,11 +280,11 @@ Event decode_event(Bytes record);
 class EventReader {
  public:
   explicit EventReader(RingReader ring) { rings_.push_back(std::move(ring)); }
-  // One ring for each lane of the engine.
+  // One ring for each shard of the engine.
   explicit EventReader(std::vector<RingReader> rings) : rings_(std::move(rings)) {}
 
   // Calls on_event(const Event&) for at most `events_max` events; how many there were. Events about
-  // one member come in order; those of different lanes interleave as they like.
+  // one member come in order; those of different shards interleave as they like.
   template <class OnEvent>
   std::size_t drain(std::size_t events_max, OnEvent&& on_event) {
     std::size_t drained = 0;
@@ -292,7 +293,7 @@ class EventReader {
       drained +=
           ring.drain(events_max - drained, [&](Bytes record) { on_event(decode_event(record)); });
     }
-    first_ = (first_ + 1) % rings_.size();  // so that a busy lane does not hide the others
+    first_ = (first_ + 1) % rings_.size();  // so that a busy shard does not hide the others
     return drained;
   }
 

@@ -1,9 +1,9 @@
-// Explanation: all that a lane knows of one name, for the engine's owner to show.
+// Explanation: all that a shard knows of one name, for the engine's owner to show.
 //
 // The answer to commands::Explain. protocol/memberlist sections 9 to 13 and protocol/serf
 // section 6: the row with its state and incarnation, Serf's status, the running suspicion with who
 // accused and when it ends, and an intent heard of a name without a row. Accusers are given as
-// hashes of their names: their rows may be another lane's, or gone.
+// hashes of their names: their rows may be another shard's, or gone.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@
 
 namespace starling {
 
-// A value that travels as bytes between a lane and its owner, in one process.
+// A value that travels as bytes between a shard and its owner, in one process.
 struct Explanation {
   Instant now{};
   bool known = false;   // it has a row; without one only the intent below can be there
@@ -45,13 +45,14 @@ struct Explanation {
   std::array<NameHash, 1 + Suspicions::confirmers_max> accusers{};  // 1 + confirmations of them
 
   // How soon its failure is to be known, and what we know of that as one of its watchers
-  // (core/swim/watch_list.h). After a verdict: how many others were asked, and how many were there.
+  // (core/swim/heartbeat_table.h). After a verdict: how many others were asked, and how many were
+  // there.
   DetectTime detect;
   bool watched = false;
   Instant answered{};
   Duration round_trip{}, longest_silence{};
   Instant verdict{};
-  std::uint32_t jurors = 0, jurors_there = 0;
+  std::uint32_t voters = 0, voters_responded = 0;
 
   // hosted: how well it thinks the engine does, and how far its leave is.
   std::int32_t health = 0;

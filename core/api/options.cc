@@ -42,7 +42,7 @@ SwimOptions SwimOptions::of(Profile profile) {
   return options;
 }
 
-std::string_view problem_with(const HostedView& member, const CapacityOptions& capacity) {
+std::string_view validate(const HostedView& member, const CapacityOptions& capacity) {
   if (member.name.empty()) return "name is empty";
   if (member.name.size() > capacity.name_bytes_max) return "name is too long";
   if (member.advertise.address.empty()) return "advertise has no address";
@@ -53,7 +53,7 @@ std::string_view problem_with(const HostedView& member, const CapacityOptions& c
   return {};
 }
 
-std::optional<std::string> problem_with(const EngineOptions& options) {
+std::optional<std::string> validate(const EngineOptions& options) {
   const SwimOptions& swim = options.swim;
   const CapacityOptions& capacity = options.capacity;
   const auto at_most = [](const char* name, std::size_t value,
@@ -84,9 +84,9 @@ std::optional<std::string> problem_with(const EngineOptions& options) {
   }
   if (capacity.members_max < 1) return "members_max is 0";
   if (auto problem = at_most("members_max", capacity.members_max, 1u << 24)) return problem;
-  if (options.lanes < 1) return "lanes is 0";
-  if (auto problem = at_most("lanes", options.lanes, lanes_max)) return problem;
-  if (options.lanes > 1 && capacity.mail_ring_bytes < (std::size_t{64} << 10)) {
+  if (options.shards < 1) return "shards is 0";
+  if (auto problem = at_most("shards", options.shards, shards_max)) return problem;
+  if (options.shards > 1 && capacity.shard_queue_bytes < (std::size_t{64} << 10)) {
     return "mail_ring_bytes is below 65536";
   }
   if (auto problem = at_most("coordinates_max", capacity.coordinates_max, 1u << 24)) return problem;
@@ -104,14 +104,15 @@ std::optional<std::string> problem_with(const EngineOptions& options) {
     return problem;
   }
   for (const HostedMember& member : options.hosted) {
-    const std::string_view problem = problem_with(HostedView(member), capacity);
+    const std::string_view problem = validate(HostedView(member), capacity);
     if (!problem.empty()) return "hosted member \"" + member.name + "\": " + std::string(problem);
   }
   if (!options.swim.streams && !options.swim.digests) {
     return "digests are off: without streams tables are compared by them alone";
   }
-  if (capacity.watched_max < 1) return "watched_max is 0";
-  if (auto problem = at_most("watched_max", capacity.watched_max, 1u << 20)) return problem;
+  if (capacity.heartbeat_targets_max < 1) return "watched_max is 0";
+  if (auto problem = at_most("watched_max", capacity.heartbeat_targets_max, 1u << 20))
+    return problem;
   if (capacity.open_queries_max < 1) return "open_queries_max is 0";
   if (auto problem = at_most("open_queries_max", capacity.open_queries_max, 1u << 16)) {
     return problem;

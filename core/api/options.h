@@ -2,7 +2,7 @@
 //
 // protocol/memberlist section 8 and protocol/serf section 8. A plain value: the agent fills it from
 // flags and files, the simulator from a seed, an embedder by hand. Nothing reads it after start
-// except the lane, which keeps its own copy.
+// except the shard, which keeps its own copy.
 #pragma once
 
 #include <algorithm>
@@ -20,8 +20,8 @@
 
 namespace starling {
 
-// Lanes that one node may have: sets of them are bit masks of 32 bits.
-inline constexpr std::uint32_t lanes_max = 32;
+// Shards that one node may have: sets of them are bit masks of 32 bits.
+inline constexpr std::uint32_t shards_max = 32;
 
 enum class Profile : std::uint8_t { lan, wan, local };
 
@@ -50,8 +50,8 @@ struct SwimOptions {
   std::size_t udp_buffer_bytes = 1400;
 
   Duration push_pull_interval = std::chrono::seconds(30);
-  // Compare tables with peers of this kind by digests, see core/exchange/sync.h. Go peers see an
-  // unknown key in pings and acks, which they skip.
+  // Compare tables with peers of this kind by digests, see core/exchange/digest_sync.h. Go peers
+  // see an unknown key in pings and acks, which they skip.
   bool digests = true;
   Duration stream_timeout = std::chrono::seconds(10);
   // Appliances often have no TCP where their packets are. Without streams a node joins by datagrams
@@ -60,7 +60,7 @@ struct SwimOptions {
   bool streams = true;
 
   // Members that do not say how soon their failure is to be known are watched as if they said this
-  // (rounds/watch.h). None: memberlist's probes alone find out.
+  // (rounds/heartbeat.h). None: memberlist's probes alone find out.
   DetectTime detect_others;
 
   Duration dead_node_reclaim_time = Duration::zero();  // zero: off
@@ -89,7 +89,7 @@ struct SerfOptions {
   std::size_t query_bytes_max = 1024;      // both counted as encoded, the type byte included
   std::size_t query_response_bytes_max = 1024;
 
-  // Network coordinates: estimated round trips to other members (core/node/coordinates.h).
+  // Network coordinates: estimated round trips to other members (core/node/coordinate_update.h).
   bool coordinates = true;
 
   // Clocks and minima restored from an earlier run (protocol/serf section 3).
@@ -109,17 +109,17 @@ struct CapacityOptions {
   // Network coordinates kept, of the peers probed most recently: 160 bytes each, more than a
   // member's row. 0: of all members in a table of up to 16384, of that many in a larger one.
   std::uint32_t coordinates_max = 0;
-  // Members that one lane looks after, see rounds/followers.h. Among starlings they are three.
-  std::uint32_t watched_max = 4'096;
+  // Members that one shard looks after, see rounds/successors.h. Among starlings they are three.
+  std::uint32_t heartbeat_targets_max = 4'096;
   std::uint32_t open_queries_max = 256;          // asked here, until their deadline
   std::uint32_t answerable_queries_max = 1'024;  // seen here; newer ones replace the oldest
   std::size_t name_bytes_max = 255;
   std::size_t member_slab_bytes = 0;  // 0: derived from members_max, see slab_bytes()
   std::size_t event_slab_bytes = 4u << 20;
   std::size_t queue_slab_bytes = 16u << 20;
-  std::size_t event_ring_bytes = 8u << 20;           // lane to control
-  std::size_t command_ring_bytes = 1u << 20;         // control to lane
-  std::size_t mail_ring_bytes = 1u << 20;            // from each lane to each other
+  std::size_t event_ring_bytes = 8u << 20;           // shard to control
+  std::size_t command_ring_bytes = 1u << 20;         // control to shard
+  std::size_t shard_queue_bytes = 1u << 20;          // from each shard to each other
   std::size_t stream_compress_bytes_max = 1u << 20;  // larger states are sent uncompressed
   std::size_t stream_frame_bytes_max = 20u << 20;  // an encrypted frame, as Go refuses larger ones
   // Such frames that are not whole yet, of all streams together: who has no key can send them.
@@ -166,7 +166,7 @@ inline constexpr TraceSet all_traces = ~TraceSet{0};
 inline constexpr std::uint32_t earlier_incarnation_max = 1u << 31;
 
 // What our own push/pull state may be at the most: what every peer takes (protocol/memberlist
-// section 15). A larger table is told in part, see core/exchange/push_pull_image.h.
+// section 15). A larger table is told in part, see core/exchange/local_state.h.
 struct StateLimits {
   std::size_t bytes_max = 40u << 20;
   std::size_t sealed_bytes_max = 20u << 20;  // encrypted
@@ -184,7 +184,7 @@ struct EngineOptions {
   // Nonces come from it: with a keyring there has to be some, and the same once more gives away
   // what was sent. Without a keyring it keeps strangers from forging cookies (wire/sync.h).
   Entropy entropy{};
-  std::uint32_t lanes = 1;  // shards of the node, each driven by a thread of its own
+  std::uint32_t shards = 1;  // shards of the node, each driven by a thread of its own
   // The last incarnation of an earlier life, or one above it: members start beyond it, so that no
   // statement about that life overrules them. 0: none.
   Incarnation earlier_incarnation{};
@@ -217,12 +217,12 @@ struct EngineOptions {
   }
 
   // The room every blank TxPacket must offer: the gossip budget and what no budget counts.
-  std::size_t packet_room_bytes() const { return swim.udp_buffer_bytes + 512; }
+  std::size_t tx_buffer_bytes() const { return swim.udp_buffer_bytes + 512; }
 };
 
 // A sentence naming the option and the bound it breaks; nullopt when the options can run.
-std::optional<std::string> problem_with(const EngineOptions& options);
+std::optional<std::string> validate(const EngineOptions& options);
 // The same for one hosted member; empty when it can run.
-std::string_view problem_with(const HostedView& member, const CapacityOptions& capacity);
+std::string_view validate(const HostedView& member, const CapacityOptions& capacity);
 
 }  // namespace starling

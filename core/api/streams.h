@@ -1,12 +1,12 @@
-// Streams (TCP) as a lane sees them: events come in, operations go out, both plain values.
+// Streams (TCP) as a shard sees them: events come in, operations go out, both plain values.
 //
-// A port owns the sockets. The lane names a stream by its StreamId: the lane draws ids for streams
-// it dials, the port draws ids with the top bit set for streams it accepts. An id is used again
-// only after its `closed` or `failed` event was delivered or its `close` operation was taken.
+// A port owns the sockets. The shard names a stream by its StreamId: the shard draws ids for
+// streams it dials, the port draws ids with the top bit set for streams it accepts. An id is used
+// again only after its `closed` or `failed` event was delivered or its `close` operation was taken.
 //
 // Life of a dialled stream:  connect -> connected | failed;  write -> written...;  readable...;
 // close at any time. `keep` once a stream is connected or accepted. After `closed` (the peer's end
-// of stream), `failed` or `close` no further event of that id comes. Deadlines belong to the lane:
+// of stream), `failed` or `close` no further event of that id comes. Deadlines belong to the shard:
 // it sends `close` when its own timer fires, also for a pending connect.
 #pragma once
 

@@ -1,9 +1,9 @@
 // Arena: hands out one block of memory piece by piece; Footprint sums the pieces beforehand.
 //
-// A lane owns its block (fresh from mmap, so zeroed) and gives it to an Arena once, at start.
+// A shard owns its block (fresh from mmap, so zeroed) and gives it to an Arena once, at start.
 // Nothing is given back before the whole block goes. Every piece starts on a cache line, so sizes
 // add up in any order: the sum of the parts' footprints is the size of the block. An exhausted
-// arena is a wrong sum, hence a CHECK. Used by the thread that builds the lane.
+// arena is a wrong sum, hence a CHECK. Used by the thread that builds the shard.
 #pragma once
 
 #include <cstddef>

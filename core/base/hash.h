@@ -2,7 +2,7 @@
 //
 // Pure functions. Fast and well spread, but no defence against somebody who constructs collisions:
 // whoever looks up by hash compares the bytes as well, and whoever stores by hash what strangers
-// name takes the place from a PlaceKey.
+// name takes the place from a HashKey.
 #pragma once
 
 #define XXH_INLINE_ALL
@@ -33,9 +33,9 @@ inline std::uint64_t hash_bytes(Bytes bytes, std::uint64_t seed) {
 // Places of names in a table that strangers fill. Anybody can make names with equal hashes, or with
 // hashes that lie side by side; without the secret nobody can make names whose places do. Drawn at
 // start, one for each table. A value.
-class PlaceKey {
+class HashKey {
  public:
-  explicit constexpr PlaceKey(std::uint64_t secret) : secret_(secret) {}
+  explicit constexpr HashKey(std::uint64_t secret) : secret_(secret) {}
 
   // Names with equal hashes share it.
   std::uint64_t of(NameHash hash) const {

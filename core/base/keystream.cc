@@ -70,7 +70,7 @@ void Keystream::make_blocks() {
     low[block] = static_cast<std::uint32_t>(made_);
     high[block] = static_cast<std::uint32_t>(made_ >> 32);
   }
-  const Chacha<Words> chacha(key_, {low, high, Words{} + lane_, Words{} + purpose_});
+  const Chacha<Words> chacha(key_, {low, high, Words{} + shard_, Words{} + purpose_});
   for (std::size_t block = 0; block < blocks_at_once; ++block) {
     std::byte* const at = &blocks_[block * sizeof(KeystreamBlock)];
     for (std::size_t i = 0; i < 16; ++i) put_little_endian(at + 4 * i, chacha.state[i][block]);

@@ -3,7 +3,7 @@
 //
 // For what an attacker sees and must not guess: nonces and cookies. Rng is for everything else. The
 // key comes from the owner of the engine, drawn anew for each start; every use of it has a purpose
-// of its own, and every lane its own stream. Values without allocation; one thread each.
+// of its own, and every shard its own stream. Values without allocation; one thread each.
 #pragma once
 
 #include <array>
@@ -24,9 +24,9 @@ class Keystream {
  public:
   static constexpr std::size_t blocks_at_once = 4;
 
-  // Streams of another `purpose` or `lane` have nothing in common.
-  Keystream(const Entropy& key, std::uint32_t purpose, std::uint32_t lane)
-      : key_(key), purpose_(purpose), lane_(lane) {}
+  // Streams of another `purpose` or `shard` have nothing in common.
+  Keystream(const Entropy& key, std::uint32_t purpose, std::uint32_t shard)
+      : key_(key), purpose_(purpose), shard_(shard) {}
 
   // Bytes that were not given before; at most 256.
   void fill(MutableBytes out);
@@ -35,7 +35,7 @@ class Keystream {
   void make_blocks();
 
   Entropy key_;
-  std::uint32_t purpose_, lane_;
+  std::uint32_t purpose_, shard_;
   std::uint64_t made_ = 0;
   std::array<std::byte, blocks_at_once * sizeof(KeystreamBlock)> blocks_{};
   std::size_t used_ = sizeof blocks_;

@@ -1,4 +1,4 @@
-// Messages of several kinds as records in a byte ring: commands, events, and mail between lanes.
+// Messages of several kinds as records in a byte ring: commands, events, and mail between shards.
 //
 // Each kind is a small struct of plain values, and a message is a std::variant of them. What has no
 // fixed length are views, which the struct names:
@@ -61,33 +61,33 @@ class Records<Header, std::variant<Kinds...>> {
 
   // `room` has the length that bytes() says.
   template <class Kind>
-  static void write(MutableBytes room, const Header& header, const Kind& message) {
-    std::size_t at = write_struct(room, header, message);
+  static void write(MutableBytes buffer, const Header& header, const Kind& message) {
+    std::size_t at = write_struct(buffer, header, message);
     for_each_view(message, [&](const auto& view) {
-      copy_short(view.data(), view.size(), room.data() + at);
+      copy_short(view.data(), view.size(), buffer.data() + at);
       at += view.size();
     });
   }
-  static void write(MutableBytes room, const Header& header, const Message& message) {
-    std::visit([&](const auto& kind) { write(room, header, kind); }, message);
+  static void write(MutableBytes buffer, const Header& header, const Message& message) {
+    std::visit([&](const auto& kind) { write(buffer, header, kind); }, message);
   }
   // Everything but the bytes of the views, which the caller puts behind it; their place.
   template <class Kind>
-  static std::size_t write_struct(MutableBytes room, const Header& header, const Kind& message) {
+  static std::size_t write_struct(MutableBytes buffer, const Header& header, const Kind& message) {
     // Each part by itself: a label that was just put together would be waited for when it is read.
     constexpr std::uint32_t kind = number_of<Kind>();
-    if constexpr (!std::is_empty_v<Header>) std::memcpy(room.data(), &header, sizeof header);
-    std::memcpy(room.data() + offsetof(Label, kind), &kind, sizeof kind);
-    std::memcpy(room.data() + sizeof(Label), &message, sizeof message);
+    if constexpr (!std::is_empty_v<Header>) std::memcpy(buffer.data(), &header, sizeof header);
+    std::memcpy(buffer.data() + offsetof(Label, kind), &kind, sizeof kind);
+    std::memcpy(buffer.data() + sizeof(Label), &message, sizeof message);
     return sizeof(Label) + sizeof message;
   }
 
   // False when the ring has no room: nothing is written. `Kind` is one of them, or a Message.
   template <class Kind>
   static bool send(RingWriter& ring, const Header& header, const Kind& message) {
-    const MutableBytes room = ring.claim(bytes(message));
-    if (room.empty()) return false;
-    write(room, header, message);
+    const MutableBytes buffer = ring.claim(bytes(message));
+    if (buffer.empty()) return false;
+    write(buffer, header, message);
     ring.commit();
     return true;
   }

@@ -56,14 +56,14 @@ void RingWriter::commit(std::size_t bytes) {
 }
 
 bool RingWriter::write(Bytes record) {
-  const MutableBytes room = claim(record.size());
-  if (room.empty()) return false;
-  std::memcpy(room.data(), record.data(), record.size());
+  const MutableBytes buffer = claim(record.size());
+  if (buffer.empty()) return false;
+  std::memcpy(buffer.data(), record.data(), record.size());
   commit();
   return true;
 }
 
-std::size_t RingWriter::room() const {
+std::size_t RingWriter::space() const {
   // Pairs with the release store of head in RingReader::drain().
   const std::uint64_t head = memory_->head.load(std::memory_order_acquire);
   const std::size_t capacity = memory_->capacity;

@@ -1,6 +1,6 @@
-// Byte ring between two lanes: one writer, one reader, records of any length, nobody waits.
+// Byte ring between two shards: one writer, one reader, records of any length, nobody waits.
 //
-// Ownership is who holds the end: both ends are move-only and an end lives in exactly one lane (or
+// Ownership is who holds the end: both ends are move-only and an end lives in exactly one shard (or
 // both in one). The writer claims room for a record, fills it in place and commits what it used;
 // the reader drains records in order. Records start on 8-byte borders and never wrap: the rest of
 // the buffer is skipped by a padding record. A full ring returns no room and the record is lost;
@@ -49,7 +49,7 @@ class RingWriter {
   bool write(Bytes record);
 
   // The longest record that a claim would get now; 0 when there is no room.
-  std::size_t room() const;
+  std::size_t space() const;
   std::size_t record_bytes_max() const { return memory_->capacity / 2 - RingRecord::header_bytes; }
 
  private:

@@ -6,7 +6,7 @@
 
 #include <array>
 
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 
 namespace starling {
 

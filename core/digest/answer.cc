@@ -35,7 +35,7 @@ class Responder {
   }
 
   void operator()(const SyncCellsWanted& message) {
-    send_cells(header_, message.first, std::min(message.count, cells_of_a_request(out_.room())),
+    send_cells(header_, message.first, std::min(message.count, cells_of_a_request(out_.space())),
                out_);
   }
 
@@ -92,7 +92,8 @@ bool Responder::decode_opening(const SyncDigest& message) {
   Decoder decoder(space.space());
   digest_.copy_cells(0, decoder.begin(digest_.key(), static_cast<std::uint32_t>(cells)));
   for (std::uint32_t i = 0; i < cells; ++i) decoder.give(i, cell_of(message.cells[i]));
-  if (decoder.peel() != Decoder::Progress::decoded || decoder.differences().empty()) return false;
+  if (decoder.decode_envelope() != Decoder::Progress::decoded || decoder.differences().empty())
+    return false;
   std::ranges::sort(decoder.differences(), {}, &Difference::symbol);
   send_differences(decoder.differences());
   return true;
@@ -131,7 +132,7 @@ std::uint32_t Responder::cells_after(const SyncDigest& message, std::uint32_t di
   const std::uint32_t wanted =
       cells_for(estimate_difference(differing, groups), message.count, digest_.count());
   if (wanted > digest_.cells()) return 0;
-  return std::min({wanted, cells_of_a_request(out_.room()), request_cells_max});
+  return std::min({wanted, cells_of_a_request(out_.space()), request_cells_max});
 }
 
 void Responder::say_differing(const SyncDigest& message, bool whole) {
@@ -146,9 +147,9 @@ void Responder::say_differing(const SyncDigest& message, bool whole) {
     ++differing;
   }
   const auto groups = static_cast<std::uint16_t>(sums.size());
-  std::array<Cell, request_cells_max> room;
-  const std::span<Cell> cells =
-      std::span(room).first(whole ? cells_after(message, differing, groups) : 0);
+  std::array<CodedSymbol, request_cells_max> buffer;
+  const std::span<CodedSymbol> cells =
+      std::span(buffer).first(whole ? cells_after(message, differing, groups) : 0);
   const Root root = digest_.copy_cells(0, cells);
   const SyncDiffering answer{
       .root = root.sum,
@@ -159,11 +160,11 @@ void Responder::say_differing(const SyncDigest& message, bool whole) {
       .buckets = groups,
       .bitmap = Bytes(bitmap).first((std::size_t{groups} + 7) / 8),
   };
-  Writer out = out_.blank();
+  Writer out = out_.tx_buffer();
   encode(header_, answer, out);
   if (!out.ok()) return;  // more groups than a message of this room can tell of
   std::uint32_t sent = 0;
-  for (; sent < cells.size() && out.room() >= sync_cell_bytes; ++sent) {
+  for (; sent < cells.size() && out.space() >= sync_cell_bytes; ++sent) {
     put_cell(wire_cell(cells[sent]), out);
   }
   out_.send(out.written());
@@ -179,7 +180,7 @@ bool Responder::is_too_long(const SyncRangeWanted& message) const {
 }
 
 // Pages are cut where a datagram is full, so the rows before a page are packed again to find its
-// start: a range is some pages only. Of `of` lanes that have rows of the range each has every
+// start: a range is some pages only. Of `of` shards that have rows of the range each has every
 // `of`th page for its own; the peer knows how many there are once each has sent its first.
 void Responder::operator()(const SyncRangeWanted& message) {
   if (is_too_long(message)) return;
@@ -192,12 +193,12 @@ void Responder::operator()(const SyncRangeWanted& message) {
                                .sum = digest_.sum(first, message.buckets)}};
   if (answer.range.sum == message.sum) return out_.send(header_, answer);
   std::array<std::byte, sync_message_bytes_max> rest;  // pages that are not asked for
-  Writer wanted = out_.blank();
-  Writer other(MutableBytes(rest).first(out_.room()));
+  Writer wanted = out_.tx_buffer();
+  Writer other(MutableBytes(rest).first(out_.space()));
   encode(header_, answer, wanted);
   encode(header_, answer, other);
   const std::size_t head = wanted.size();
-  const RecordSource::Turn turn = source_.turn_at(first, message.buckets);
+  const RecordSource::PageShare turn = source_.turn_at(first, message.buckets);
   std::uint32_t page = turn.place;
   std::optional<SyncRecordWriter> records;
   records.emplace(page == message.page ? wanted : other);
@@ -219,18 +220,18 @@ void Responder::operator()(const SyncRangeWanted& message) {
 
 }  // namespace
 
-void answer(const Endpoint& from, const SyncMessage& message, std::size_t room,
+void answer(const Endpoint& from, const SyncMessage& message, std::size_t space,
             RecordSource& source) {
-  CHECK(room >= sync_room_min);
+  CHECK(space >= sync_room_min);
   if (message.header.from_responder) return;
-  SyncOutbox out(source, from, room);
+  SyncOutbox out(source, from, space);
   std::visit(Responder(message.header, out), message.body);
 }
 
-void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t room,
+void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
                  RecordSource& source) {
-  CHECK(room >= sync_room_min);
-  SyncOutbox out(source, from, room);
+  CHECK(space >= sync_room_min);
+  SyncOutbox out(source, from, space);
   Responder responder(message.header, out);
   if (const auto* records = std::get_if<SyncRecords>(&message.body))
     return responder.take(*records);

@@ -16,11 +16,11 @@ inline constexpr std::size_t sync_room_min = 900;
 
 // Answers a message from an initiator (not header.from_responder) to `from`. `room`: the longest
 // message to send, at least sync_room_min.
-void answer(const Endpoint& from, const SyncMessage& message, std::size_t room,
+void answer(const Endpoint& from, const SyncMessage& message, std::size_t space,
             RecordSource& source);
-// Where several lanes share a digest: what concerns the rows of this one in a message from `from`
-// that another lane has taken, or in its own name put together; of either side of the exchange.
-void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t room,
+// Where several shards share a digest: what concerns the rows of this one in a message from `from`
+// that another shard has taken, or in its own name put together; of either side of the exchange.
+void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
                  RecordSource& source);
 
 }  // namespace starling

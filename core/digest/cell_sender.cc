@@ -31,17 +31,17 @@ std::uint32_t cells_for(double rows, std::uint32_t count, std::uint32_t other_co
   return static_cast<std::uint32_t>(std::min(factor * symbols + extra_cells, 4e9));
 }
 
-std::uint32_t cells_of_a_request(std::size_t room) {
-  const std::size_t bytes = std::min(room, sync_message_bytes_max) - cells_head_bytes;
+std::uint32_t cells_of_a_request(std::size_t space) {
+  const std::size_t bytes = std::min(space, sync_message_bytes_max) - cells_head_bytes;
   return static_cast<std::uint32_t>(request_messages * (bytes / sync_cell_bytes));
 }
 
 void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
-                std::span<const Cell> cells, SyncOutbox& out) {
+                std::span<const CodedSymbol> cells, SyncOutbox& out) {
   while (!cells.empty()) {
-    Writer message = out.blank();
+    Writer message = out.tx_buffer();
     encode(header, SyncCellsPart{.root = root, .first = first}, message);
-    while (!cells.empty() && message.room() >= sync_cell_bytes) {
+    while (!cells.empty() && message.space() >= sync_cell_bytes) {
       put_cell(wire_cell(cells.front()), message);
       cells = cells.subspan(1);
       ++first;
@@ -53,11 +53,11 @@ void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t firs
 void send_cells(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
                 SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
-  const std::uint32_t held = digest.cells();  // once: another lane may let its cells go meanwhile
+  const std::uint32_t held = digest.cells();  // once: another shard may let its cells go meanwhile
   if (first >= held) return;
-  std::array<Cell, request_cells_max> room;
-  const std::span<Cell> cells =
-      std::span(room).first(std::min({count, held - first, request_cells_max}));
+  std::array<CodedSymbol, request_cells_max> buffer;
+  const std::span<CodedSymbol> cells =
+      std::span(buffer).first(std::min({count, held - first, request_cells_max}));
   const Root root = digest.copy_cells(first, cells);
   send_cells(header, root.sum, first, cells, out);
 }

@@ -9,10 +9,10 @@
 
 namespace starling {
 
-inline SyncCell wire_cell(const Cell& cell) {
+inline SyncCell wire_cell(const CodedSymbol& cell) {
   return {cell.sum, cell.check, static_cast<std::uint8_t>(cell.count & 0xff)};
 }
-inline Cell cell_of(const SyncCell& cell) {
+inline CodedSymbol cell_of(const SyncCell& cell) {
   return {cell.sum, cell.check, cell.count};
 }
 
@@ -25,7 +25,7 @@ bool is_saturated(std::uint32_t differing, std::uint32_t groups);
 std::uint32_t cells_for(double rows, std::uint32_t count, std::uint32_t other_count);
 
 // The most that one request is answered with: about eight datagrams.
-std::uint32_t cells_of_a_request(std::size_t room);
+std::uint32_t cells_of_a_request(std::size_t space);
 inline constexpr std::uint32_t request_messages = 8;
 inline constexpr std::uint32_t request_cells_max =
     request_messages * (sync_message_bytes_max / sync_cell_bytes);
@@ -33,7 +33,7 @@ inline constexpr std::uint32_t request_cells_max =
 // Sends these cells, from number `first` on, of the table with this root, in as many messages as
 // needed.
 void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
-                std::span<const Cell> cells, SyncOutbox& out);
+                std::span<const CodedSymbol> cells, SyncOutbox& out);
 // Sends our cells first..first+count-1, as far as there are such; request_cells_max at most.
 void send_cells(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
                 SyncOutbox& out);

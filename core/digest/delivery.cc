@@ -9,7 +9,7 @@ namespace {
 // One burst: this many datagrams of records, or rows wanted, which the peer answers with as many.
 constexpr std::uint32_t burst_messages = 16;
 constexpr std::uint32_t burst_wants = 512;
-// Rows that other lanes are asked to send: about as many datagrams as above.
+// Rows that other shards are asked to send: about as many datagrams as above.
 constexpr std::uint32_t burst_rows_of_others = 256;
 // Rows looked up at a time: a burst may become longer by them.
 constexpr std::size_t step = 32;
@@ -22,7 +22,7 @@ class Wants {
   void add(Symbol symbol) {
     writer_.u64(to_number(symbol));
     ++count_;
-    if (writer_.room() == 0) flush();
+    if (writer_.space() == 0) flush();
   }
   void flush() {
     if (writer_.size() == 0) return;

@@ -55,10 +55,10 @@ void DigestSum::fold(std::uint32_t log2, std::uint32_t first_group,
   fold_to(log2, first_group, 0, out);
 }
 
-Root DigestSum::copy_cells(std::uint32_t first, std::span<Cell> out) const {
+Root DigestSum::copy_cells(std::uint32_t first, std::span<CodedSymbol> out) const {
   Root root;
   for (int copies = 0; copies < copies_max; ++copies) {
-    std::ranges::fill(out, Cell{});
+    std::ranges::fill(out, CodedSymbol{});
     root = {};
     bool whole = true;
     for (const DigestTable* table : tables_) whole &= table->add_cells(first, out, root);

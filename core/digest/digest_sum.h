@@ -1,10 +1,11 @@
-// DigestSum: what the digest tables of a node's lanes add up to, read while the lanes change them.
+// DigestSum: what the digest tables of a node's shards add up to, read while the shards change
+// them.
 //
 // The root, the sums of buckets and the cells of the union of all rows, as if one table held them
-// (digest_table.h). Nothing is stored: each call reads the tables. Numbers of different lanes may
-// be of different instants, which is as if the one lane's change had come a little earlier; the
-// cells of one lane are of one instant. With one lane it is that lane's table. A value; any lane's
-// thread.
+// (digest_table.h). Nothing is stored: each call reads the tables. Numbers of different shards may
+// be of different instants, which is as if the one shard's change had come a little earlier; the
+// cells of one shard are of one instant. With one shard it is that shard's table. A value; any
+// shard's thread.
 #pragma once
 
 #include "core/digest/digest_table.h"
@@ -32,9 +33,9 @@ class DigestSum {
 
   // How many cells there are; none while those of any table are not complete.
   std::uint32_t cells() const;
-  // The cells from `first` on, and the root of the rows that they are of. Lanes whose rows change
+  // The cells from `first` on, and the root of the rows that they are of. Shards whose rows change
   // all the time may make them useless; the peer's decoder then finds a contradiction, or nothing.
-  Root copy_cells(std::uint32_t first, std::span<Cell> out) const;
+  Root copy_cells(std::uint32_t first, std::span<CodedSymbol> out) const;
 
  private:
   template <class Number>

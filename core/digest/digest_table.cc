@@ -29,7 +29,7 @@ struct Signed {
 
 template <std::size_t count>
 void accumulate_in_step(const DigestKey& key, const std::array<Signed, count>& symbols,
-                        std::span<Cell> cells) {
+                        std::span<CodedSymbol> cells) {
   struct Walker {
     CellWalk walk;
     std::uint64_t symbol;
@@ -49,7 +49,7 @@ void accumulate_in_step(const DigestKey& key, const std::array<Signed, count>& s
     any = false;
     for (Walker& one : walkers) {
       if (one.walk.cell() >= cells.size()) continue;
-      Cell& cell = cells[one.walk.cell()];
+      CodedSymbol& cell = cells[one.walk.cell()];
       put(cell.sum, cell.sum ^ one.symbol);
       put(cell.check, cell.check ^ one.check);
       put(cell.count, cell.count + one.sign);
@@ -81,18 +81,18 @@ class DigestTable::Change {
 DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t cells)
     : key_(key),
       leaves_(arena.make_zeroed<Leaf>(bucket_count)),
-      cells_(arena.make_zeroed<Cell>(cells)) {
+      cells_(arena.make_zeroed<CodedSymbol>(cells)) {
   CHECK(cells <= cells_most);
 }
 
 std::size_t DigestTable::footprint(std::uint32_t cells) {
   Footprint sum;
   sum.make_zeroed<Leaf>(bucket_count);
-  sum.make_zeroed<Cell>(cells);
+  sum.make_zeroed<CodedSymbol>(cells);
   return sum.total();
 }
 
-inline void DigestTable::add_to_leaf(const DigestMark& mark) {
+inline void DigestTable::add_to_leaf(const DigestTerm& mark) {
   Leaf& leaf = leaves_[to_number(bucket_of(mark.symbol))];
   put(leaf.sum, leaf.sum + mark.weight);
   ++leaf.count;
@@ -100,7 +100,7 @@ inline void DigestTable::add_to_leaf(const DigestMark& mark) {
   put_root({before.sum + mark.weight, before.count + 1});
 }
 
-inline void DigestTable::remove_from_leaf(const DigestMark& mark) {
+inline void DigestTable::remove_from_leaf(const DigestTerm& mark) {
   Leaf& leaf = leaves_[to_number(bucket_of(mark.symbol))];
   DCHECK(leaf.count > 0);
   put(leaf.sum, leaf.sum - mark.weight);
@@ -109,21 +109,21 @@ inline void DigestTable::remove_from_leaf(const DigestMark& mark) {
   put_root({before.sum - mark.weight, before.count - 1});
 }
 
-void DigestTable::add(const DigestMark& mark, InCells cells) {
+void DigestTable::add(const DigestTerm& mark, InCells cells) {
   const Change change(*this);
   add_to_leaf(mark);
   if (cells_.empty() || cells == InCells::no) return;
   accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, cells_);
 }
 
-void DigestTable::remove(const DigestMark& mark, InCells cells) {
+void DigestTable::remove(const DigestTerm& mark, InCells cells) {
   const Change change(*this);
   remove_from_leaf(mark);
   if (cells_.empty() || cells == InCells::no) return;
   accumulate_in_step<1>(key_, {{{mark.symbol, Sign::out}}}, cells_);
 }
 
-void DigestTable::replace(const DigestMark& before, const DigestMark& after, InCells cells) {
+void DigestTable::replace(const DigestTerm& before, const DigestTerm& after, InCells cells) {
   if (before == after) return;
   const Change change(*this);
   remove_from_leaf(before);
@@ -132,25 +132,25 @@ void DigestTable::replace(const DigestMark& before, const DigestMark& after, InC
   accumulate_in_step<2>(key_, {{{before.symbol, Sign::out}, {after.symbol, Sign::in}}}, cells_);
 }
 
-void DigestTable::add_all(std::span<const DigestMark> marks) {
+void DigestTable::add_all(std::span<const DigestTerm> marks) {
   const Change change(*this);
-  for (const DigestMark& mark : marks) add_to_leaf(mark);
+  for (const DigestTerm& mark : marks) add_to_leaf(mark);
   accumulate_all(marks);
 }
 
-void DigestTable::add_to_cells(std::span<const DigestMark> marks) {
+void DigestTable::add_to_cells(std::span<const DigestTerm> marks) {
   const Change change(*this);
   accumulate_all(marks);
 }
 
-void DigestTable::accumulate_all(std::span<const DigestMark> marks) {
+void DigestTable::accumulate_all(std::span<const DigestTerm> marks) {
   if (cells_.empty()) return;
   for (; marks.size() >= in_step; marks = marks.subspan(in_step)) {
     std::array<Signed, in_step> symbols;
     for (std::size_t i = 0; i < in_step; ++i) symbols[i].symbol = marks[i].symbol;
     accumulate_in_step(key_, symbols, cells_);
   }
-  for (const DigestMark& mark : marks) {
+  for (const DigestTerm& mark : marks) {
     accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, cells_);
   }
 }
@@ -164,7 +164,7 @@ void DigestTable::drop_cells() {
 }
 
 void DigestTable::clear_cells() {
-  for (Cell& cell : cells_) {
+  for (CodedSymbol& cell : cells_) {
     put(cell.sum, std::uint64_t{0});
     put(cell.check, std::uint32_t{0});
     put(cell.count, std::int32_t{0});
@@ -192,12 +192,12 @@ std::uint64_t DigestTable::sum(Bucket first, std::uint32_t buckets) const {
   return total;
 }
 
-bool DigestTable::add_cells(std::uint32_t first, std::span<Cell> out, Root& sum) const {
+bool DigestTable::add_cells(std::uint32_t first, std::span<CodedSymbol> out, Root& sum) const {
   CHECK(first <= cells_.size() && out.size() <= cells_.size() - first);
   // Pairs with the release store in ~Change().
   const std::uint32_t version = version_.load(std::memory_order_acquire);
   for (std::size_t i = 0; i < out.size(); ++i) {
-    Cell& cell = cells_[first + i];
+    CodedSymbol& cell = cells_[first + i];
     out[i].sum ^= get(cell.sum);
     out[i].check ^= get(cell.check);
     out[i].count += get(cell.count);

@@ -2,10 +2,10 @@
 //
 // For each of the 4096 buckets the sum of its rows' weights modulo 2^64 and their number; beside
 // that a prefix of the rateless cells of the rows' symbols (rateless.h). Two tables with the same
-// rows are equal; sums and cells of several tables add up to those of the union, so each lane keeps
-// its own (digest_sum.h adds them). Sums, not exclusive ors: a sum does not forget what is in it
-// twice. The weights are keyed (symbol.h). Owned by one shard and changed by its thread alone; what
-// is marked "any thread" the other lanes of the node may call meanwhile.
+// rows are equal; sums and cells of several tables add up to those of the union, so each shard
+// keeps its own (digest_sum.h adds them). Sums, not exclusive ors: a sum does not forget what is in
+// it twice. The weights are keyed (symbol.h). Owned by one shard and changed by its thread alone;
+// what is marked "any thread" the other shards of the node may call meanwhile.
 #pragma once
 
 #include <atomic>
@@ -41,20 +41,20 @@ class DigestTable {
 
   // Whether a change goes into the cells, too, or into the sums alone.
   enum class InCells : bool { no, yes };
-  void add(const DigestMark& mark, InCells cells = InCells::yes);
+  void add(const DigestTerm& mark, InCells cells = InCells::yes);
   // The mark must have been added.
-  void remove(const DigestMark& mark, InCells cells = InCells::yes);
-  void replace(const DigestMark& before, const DigestMark& after, InCells cells = InCells::yes);
+  void remove(const DigestTerm& mark, InCells cells = InCells::yes);
+  void replace(const DigestTerm& before, const DigestTerm& after, InCells cells = InCells::yes);
   // For batches: fetches what a change of this member's row writes.
   void prefetch(NameHash hash) const { prefetch_to_write(&leaves_[to_number(bucket_of(hash))]); }
   // Faster than one by one where there are cells.
-  void add_all(std::span<const DigestMark> marks);
+  void add_all(std::span<const DigestTerm> marks);
 
   // The cells cost many times what the sums cost, and only exchanges of different tables read them.
   // The owner may do without them: from then on nobody sees any. To have them again it puts the
   // marks of all rows in, in portions, and then says that they are complete.
   void drop_cells();
-  void add_to_cells(std::span<const DigestMark> marks);
+  void add_to_cells(std::span<const DigestTerm> marks);
   void complete_cells() {
     // Pairs with the acquire load in cells_held().
     cells_complete_.store(true, std::memory_order_release);
@@ -74,7 +74,7 @@ class DigestTable {
   // Any thread. Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
-  std::span<const Cell> cells() const { return cells_; }
+  std::span<const CodedSymbol> cells() const { return cells_; }
   // Any thread: how many; none while they are not complete.
   std::uint32_t cells_held() const {
     // Pairs with the release store in complete_cells().
@@ -83,7 +83,7 @@ class DigestTable {
   }
   // Any thread. Adds the cells from `first` on to `out`, and where the table stands to `root`.
   // False: a row changed meanwhile, so what was added may be of no instant at all.
-  bool add_cells(std::uint32_t first, std::span<Cell> out, Root& root) const;
+  bool add_cells(std::uint32_t first, std::span<CodedSymbol> out, Root& root) const;
 
  private:
   struct Leaf {
@@ -99,14 +99,14 @@ class DigestTable {
     root_sum_.store(root.sum, std::memory_order_release);
     root_count_.store(root.count, std::memory_order_release);
   }
-  void add_to_leaf(const DigestMark& mark);
-  void remove_from_leaf(const DigestMark& mark);
-  void accumulate_all(std::span<const DigestMark> marks);
+  void add_to_leaf(const DigestTerm& mark);
+  void remove_from_leaf(const DigestTerm& mark);
+  void accumulate_all(std::span<const DigestTerm> marks);
   void clear_cells();
 
   DigestKey key_;
   std::span<Leaf> leaves_;
-  std::span<Cell> cells_;
+  std::span<CodedSymbol> cells_;
   std::atomic<std::uint64_t> root_sum_{0};
   std::atomic<std::uint32_t> root_count_{0};
   std::atomic<bool> cells_complete_{true};

@@ -28,7 +28,7 @@ constexpr std::uint32_t wants_max = 4;
 // refuses. So few are tried again all the same, because loss may be the reason.
 constexpr std::uint32_t found_small = 64;
 // More may be in vain once: rows that were still on their way when both said where they stand.
-constexpr std::uint32_t in_vain_max = 2;
+constexpr std::uint32_t failed_attempts_max = 2;
 // What streaming found: more than any number of symbols.
 constexpr std::uint32_t found_streaming = UINT32_MAX / 2;
 
@@ -36,7 +36,7 @@ constexpr std::uint32_t found_streaming = UINT32_MAX / 2;
 
 Exchange::Exchange(Arena& arena, const ExchangeOptions& options)
     : options_(options), decoder_(DecoderSpace::make(arena, options.cells_max)), stream_(arena) {
-  CHECK(options.room >= sync_room_min);
+  CHECK(options.space >= sync_room_min);
 }
 
 std::size_t Exchange::footprint(const ExchangeOptions& options) {
@@ -55,8 +55,8 @@ void Exchange::begin(Instant now, ExchangeId id, const Endpoint& peer, SyncCooki
   serial_ = 0;
   deadline_ = now + options_.deadline;
   found_ = found_before_ = UINT32_MAX;
-  in_vain_ = 0;
-  SyncOutbox out(source, peer_, options_.room);
+  failed_attempts_ = 0;
+  SyncOutbox out(source, peer_, options_.space);
   open(now, out);
   count(out);
 }
@@ -67,16 +67,16 @@ void Exchange::on_message(Instant now, const SyncMessage& message, std::size_t b
   if (!message.header.from_responder || message.header.cookie != cookie_) return;
   ++outcome_.messages_in;
   outcome_.bytes_in += bytes;
-  if (outcome_.messages_in > options_.messages_max) return end(ExchangeEnd::overrun);
-  SyncOutbox out(source, peer_, options_.room);
+  if (outcome_.messages_in > options_.messages_max) return end(ExchangeEnd::is_overloaded);
+  SyncOutbox out(source, peer_, options_.space);
   std::visit([&](const auto& body) { on(now, body, out); }, message.body);
   count(out);
 }
 
 void Exchange::on_time(Instant now, RecordSource& source) {
   if (!running()) return;
-  if (now >= deadline_) return end(ExchangeEnd::overrun);
-  SyncOutbox out(source, peer_, options_.room);
+  if (now >= deadline_) return end(ExchangeEnd::is_overloaded);
+  SyncOutbox out(source, peer_, options_.space);
   if (phase_ == Phase::streaming) {
     if (!stream_.on_time(now, header(), out)) end(ExchangeEnd::silent);
   } else if (now >= due_) {
@@ -149,13 +149,13 @@ void Exchange::begin_decoding(const DigestSum& digest, std::uint32_t cells) {
 
 void Exchange::send_opening(SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
-  std::array<Cell, opening_cells> room;
-  const std::span<Cell> cells =
-      std::span(room).first(std::min(opening_cells, cells_usable(digest)));
+  std::array<CodedSymbol, opening_cells> buffer;
+  const std::span<CodedSymbol> cells =
+      std::span(buffer).first(std::min(opening_cells, cells_usable(digest)));
   opened_ = digest.copy_cells(0, cells);
   std::array<std::uint8_t, coarse_groups> sums;
   digest.fold(coarse_log2, 0, byte_of_round(), sums);
-  Writer message = out.blank();
+  Writer message = out.tx_buffer();
   encode(header(),
          SyncDigest{.root = opened_.sum,
                     .count = opened_.count,
@@ -163,7 +163,7 @@ void Exchange::send_opening(SyncOutbox& out) {
                     .fold_log2 = coarse_log2,
                     .sums = std::as_bytes(std::span(sums))},
          message);
-  for (const Cell& cell : cells) put_cell(wire_cell(cell), message);
+  for (const CodedSymbol& cell : cells) put_cell(wire_cell(cell), message);
   CHECK(message.ok());
   out.send(message.written());
 }
@@ -202,7 +202,7 @@ void Exchange::on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& 
   if (!cells_come) return choose(now, rows, out);
   // The responder reckons as we do: so many cells are on their way.
   const std::uint32_t target = cells_for(rows, opened_.count, message.count);
-  fetch(now, std::min(target, cells_of_a_request(out.room())), target, out);
+  fetch(now, std::min(target, cells_of_a_request(out.space())), target, out);
   begin_decoding(digest, std::min(peer_cells_, cells_usable(digest)));
   take_cells(now, 0, message.cells, out);
 }
@@ -295,14 +295,14 @@ void Exchange::fetch(Instant now, std::uint32_t asked, std::uint32_t target,
                      const SyncOutbox& out) {
   cells_asked_ = asked;
   cells_target_ = target;
-  cells_waited_for_ = asked > 0 ? asked : cell_requests_max * cells_of_a_request(out.room());
+  cells_waited_for_ = asked > 0 ? asked : cell_requests_max * cells_of_a_request(out.space());
   wait_in(Phase::fetching, now);
 }
 
 void Exchange::ask_for_cells(SyncOutbox& out) {
   // A peer may send more than it was asked for.
   cells_asked_ = std::max(cells_asked_, decoder_.first_missing());
-  const std::uint32_t request = cells_of_a_request(out.room());
+  const std::uint32_t request = cells_of_a_request(out.space());
   const std::uint32_t target = std::min(cells_target_, decoder_.cells_max());
   while (cells_asked_ < target &&
          cells_asked_ - decoder_.first_missing() < cell_requests_max * request) {
@@ -317,7 +317,7 @@ void Exchange::ask_for_gaps(SyncOutbox& out) {
   std::uint32_t gaps = 0;
   for (std::uint32_t i = decoder_.first_missing(); i < end && gaps < gaps_max; ++gaps) {
     const std::uint32_t first = i;
-    while (i < end && i - first < cells_of_a_request(out.room()) && !decoder_.has(i)) ++i;
+    while (i < end && i - first < cells_of_a_request(out.space()) && !decoder_.has(i)) ++i;
     out.send(header(), SyncCellsWanted{.first = first, .count = i - first});
     while (i < end && decoder_.has(i)) ++i;
   }
@@ -339,7 +339,7 @@ void Exchange::take_cells(Instant now, std::uint32_t first, const SyncCells& cel
   if (decoder_.cells() == had) return;  // a double
   due_ = now + options_.answer_wait;
   asks_ = 0;
-  switch (decoder_.peel()) {
+  switch (decoder_.decode_envelope()) {
     case Decoder::Progress::decoded: {
       found_ = static_cast<std::uint32_t>(decoder_.differences().size());
       outcome_.differences += found_;
@@ -391,9 +391,9 @@ void Exchange::on(Instant now, const SyncFinished& message, SyncOutbox& out) {
 
 void Exchange::next_round(Instant now, SyncOutbox& out) {
   if (found_ >= found_before_ && found_ > found_small) {
-    in_vain_ += found_ < found_streaming ? 1 : in_vain_max;
+    failed_attempts_ += found_ < found_streaming ? 1 : failed_attempts_max;
   }
-  if (outcome_.rounds >= options_.rounds_max || in_vain_ >= in_vain_max) {
+  if (outcome_.rounds >= options_.rounds_max || failed_attempts_ >= failed_attempts_max) {
     return end(ExchangeEnd::differing);
   }
   open(now, out);

@@ -37,7 +37,7 @@ struct ExchangeOptions {
   std::uint32_t cells_max = 4096;
   // Longest message, type byte included; at least sync_room_min, and of use up to
   // sync_message_bytes_max.
-  std::size_t room = sync_message_bytes_max;
+  std::size_t space = sync_message_bytes_max;
   // How long to wait for an answer before asking again, and how often to ask.
   Duration answer_wait = std::chrono::milliseconds(300);
   std::uint32_t asks_max = 5;
@@ -56,10 +56,10 @@ struct ExchangeOptions {
 
 enum class ExchangeEnd : std::uint8_t {
   running,
-  converged,  // both tables are equal
-  differing,  // everything was done and they are not: rows changed, or one side refuses some
-  silent,     // the peer stopped answering
-  overrun,    // the deadline or messages_max was reached
+  converged,      // both tables are equal
+  differing,      // everything was done and they are not: rows changed, or one side refuses some
+  silent,         // the peer stopped answering
+  is_overloaded,  // the deadline or messages_max was reached
 };
 
 struct ExchangeOutcome {
@@ -92,7 +92,7 @@ class Exchange {
   std::optional<Instant> next_due() const;
   // Ends it as if its time had run out: the digest begins anew.
   void abandon() {
-    if (running()) end(ExchangeEnd::overrun);
+    if (running()) end(ExchangeEnd::is_overloaded);
   }
 
   bool running() const { return outcome_.end == ExchangeEnd::running && phase_ != Phase::idle; }
@@ -178,7 +178,7 @@ class Exchange {
   // What this round and the one before found.
   std::uint32_t found_ = 0;
   std::uint32_t found_before_ = 0;
-  std::uint32_t in_vain_ = 0;
+  std::uint32_t failed_attempts_ = 0;
 };
 
 }  // namespace starling

@@ -116,10 +116,10 @@ void RangeStream::finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& 
   };
   source.for_each_in_buckets(slot.first, slot.buckets, RecordVisitor(visit));
   sender.finish(false);
-  const RecordSource::Turn turn = source.turn_at(slot.first, slot.buckets);
+  const RecordSource::PageShare turn = source.turn_at(slot.first, slot.buckets);
   if (turn.of == 1 && turn.place == 0) return;  // all of them are here
-  std::array<std::uint32_t, RangeSlot::fingerprints_max> room;
-  source.send_unseen_of_others(slot.first, slot.buckets, RangeWindow::list(slot, room), header,
+  std::array<std::uint32_t, RangeSlot::fingerprints_max> buffer;
+  source.send_unseen_of_others(slot.first, slot.buckets, RangeWindow::list(slot, buffer), header,
                                out.to());
 }
 

@@ -75,12 +75,12 @@ bool RangeWindow::has_seen(std::span<const std::uint32_t> fingerprints, NameHash
 }
 
 std::span<const std::uint32_t> RangeWindow::list(
-    const RangeSlot& slot, std::array<std::uint32_t, RangeSlot::fingerprints_max>& room) {
+    const RangeSlot& slot, std::array<std::uint32_t, RangeSlot::fingerprints_max>& buffer) {
   std::size_t count = 0;
   for (const std::uint32_t name : slot.names) {
-    if (name != 0) room[count++] = name;
+    if (name != 0) buffer[count++] = name;
   }
-  const std::span<std::uint32_t> names = std::span(room).first(count);
+  const std::span<std::uint32_t> names = std::span(buffer).first(count);
   std::ranges::sort(names);
   return names;
 }

@@ -68,7 +68,7 @@ class RangeWindow {
   static bool has_seen(std::span<const std::uint32_t> fingerprints, NameHash name);
   // What was seen, in ascending order.
   static std::span<const std::uint32_t> list(
-      const RangeSlot& slot, std::array<std::uint32_t, RangeSlot::fingerprints_max>& room);
+      const RangeSlot& slot, std::array<std::uint32_t, RangeSlot::fingerprints_max>& buffer);
 
  private:
   std::span<RangeSlot> slots_;

@@ -13,12 +13,12 @@ std::size_t found_size(std::uint32_t cells_max) {
 }  // namespace
 
 void accumulate(const DigestKey& key, Symbol symbol, Sign sign, std::uint32_t first_cell,
-                std::span<Cell> cells) {
+                std::span<CodedSymbol> cells) {
   const std::uint64_t hash = key.hash(symbol);
   const std::uint64_t end = std::uint64_t{first_cell} + cells.size();
   for (CellWalk walk(hash); walk.cell() < end; walk.next()) {
     if (walk.cell() < first_cell) continue;
-    Cell& cell = cells[walk.cell() - first_cell];
+    CodedSymbol& cell = cells[walk.cell() - first_cell];
     cell.sum ^= to_number(symbol);
     cell.check ^= check_of(hash);
     cell.count += static_cast<std::int32_t>(sign);
@@ -32,7 +32,7 @@ double estimate_difference(std::uint32_t differing, std::uint32_t buckets) {
 }
 
 DecoderSpace DecoderSpace::make(Arena& arena, std::uint32_t cells_max) {
-  return {.cells = arena.make_zeroed<Cell>(cells_max),
+  return {.cells = arena.make_zeroed<CodedSymbol>(cells_max),
           .marks = arena.make<std::uint8_t>(cells_max),
           .queue = arena.make<std::uint32_t>(cells_max),
           .differences = arena.make_zeroed<Difference>(cells_max),
@@ -41,7 +41,7 @@ DecoderSpace DecoderSpace::make(Arena& arena, std::uint32_t cells_max) {
 
 std::size_t DecoderSpace::footprint(std::uint32_t cells_max) {
   Footprint sum;
-  sum.make_zeroed<Cell>(cells_max);
+  sum.make_zeroed<CodedSymbol>(cells_max);
   sum.make<std::uint8_t>(cells_max);
   sum.make<std::uint32_t>(cells_max);
   sum.make_zeroed<Difference>(cells_max);
@@ -49,12 +49,12 @@ std::size_t DecoderSpace::footprint(std::uint32_t cells_max) {
   return sum.total();
 }
 
-void Decoder::begin(const DigestKey& key, std::span<const Cell> ours) {
-  const std::span<Cell> places = begin(key, static_cast<std::uint32_t>(ours.size()));
+void Decoder::begin(const DigestKey& key, std::span<const CodedSymbol> ours) {
+  const std::span<CodedSymbol> places = begin(key, static_cast<std::uint32_t>(ours.size()));
   std::copy_n(ours.begin(), places.size(), places.begin());
 }
 
-std::span<Cell> Decoder::begin(const DigestKey& key, std::uint32_t cells) {
+std::span<CodedSymbol> Decoder::begin(const DigestKey& key, std::uint32_t cells) {
   key_ = &key;
   cells_max_ = static_cast<std::uint32_t>(std::min<std::size_t>(cells, space_.cells.size()));
   std::ranges::fill(space_.marks, std::uint8_t{0});
@@ -64,10 +64,10 @@ std::span<Cell> Decoder::begin(const DigestKey& key, std::uint32_t cells) {
   return space_.cells.first(cells_max_);
 }
 
-void Decoder::give(std::uint32_t index, const Cell& theirs) {
+void Decoder::give(std::uint32_t index, const CodedSymbol& theirs) {
   CHECK(index < cells_max_);
   if (has(index)) return;
-  Cell& cell = space_.cells[index];
+  CodedSymbol& cell = space_.cells[index];
   cell.sum ^= theirs.sum;
   cell.check ^= theirs.check;
   cell.count -= theirs.count & 0xff;
@@ -85,7 +85,7 @@ void Decoder::enqueue_if_pure(std::uint32_t index) {
   space_.queue[queue_size_++] = index;
 }
 
-Decoder::Progress Decoder::peel() {
+Decoder::Progress Decoder::decode_envelope() {
   while (queue_size_ > 0 && !contradiction_) {
     const std::uint32_t index = space_.queue[--queue_size_];
     space_.marks[index] &= static_cast<std::uint8_t>(~queued);
@@ -98,7 +98,7 @@ Decoder::Progress Decoder::peel() {
 }
 
 bool Decoder::take_out(std::uint32_t index) {
-  const Cell pure = space_.cells[index];
+  const CodedSymbol pure = space_.cells[index];
   if (!may_be_pure(pure)) return true;  // changed since it was queued
   const Symbol symbol{pure.sum};
   const std::uint64_t hash = key_->hash(symbol);
@@ -110,7 +110,7 @@ bool Decoder::take_out(std::uint32_t index) {
   if (!remember(symbol, ours ? Holder::ours : Holder::theirs)) return false;
   for (CellWalk walk(hash); walk.cell() < cells_max_; walk.next()) {
     const auto at = static_cast<std::uint32_t>(walk.cell());
-    Cell& cell = space_.cells[at];
+    CodedSymbol& cell = space_.cells[at];
     const bool counts = has(at);
     if (counts && !is_empty(cell)) --not_empty_;
     cell.sum ^= pure.sum;

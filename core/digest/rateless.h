@@ -22,11 +22,11 @@
 
 namespace starling {
 
-struct Cell {
+struct CodedSymbol {
   std::uint64_t sum = 0;    // exclusive or of the symbols
   std::uint32_t check = 0;  // exclusive or of their checks
   std::int32_t count = 0;
-  friend bool operator==(const Cell&, const Cell&) = default;
+  friend bool operator==(const CodedSymbol&, const CodedSymbol&) = default;
 };
 
 // The cells of one symbol in ascending order, cell 0 first. The places must be the same on every
@@ -61,7 +61,7 @@ enum class Sign : std::int8_t { in = 1, out = -1 };
 
 // Puts a symbol into, or takes it out of, the cells from `first_cell` on.
 void accumulate(const DigestKey& key, Symbol symbol, Sign sign, std::uint32_t first_cell,
-                std::span<Cell> cells);
+                std::span<CodedSymbol> cells);
 
 // The number of rows that differ if `differing` of `buckets` buckets do: -B ln(1 - x/B). All of
 // them: counted as all but half of one.
@@ -76,7 +76,7 @@ struct Difference {
 
 // The memory of a decoder of at most cells.size() cells.
 struct DecoderSpace {
-  std::span<Cell> cells;
+  std::span<CodedSymbol> cells;
   std::span<std::uint8_t> marks;      // one for each cell
   std::span<std::uint32_t> queue;     // as many
   std::span<Difference> differences;  // as many
@@ -95,7 +95,7 @@ class SmallDecoderSpace {
   DecoderSpace space() { return {cells_, marks_, queue_, differences_, found_}; }
 
  private:
-  std::array<Cell, cells_max> cells_{};
+  std::array<CodedSymbol, cells_max> cells_{};
   std::array<std::uint8_t, cells_max> marks_{};
   std::array<std::uint32_t, cells_max> queue_{};
   std::array<Difference, cells_max> differences_{};
@@ -110,10 +110,10 @@ class Decoder {
 
   // Our cells as they are now; later changes of the table do not matter. Of more cells than there
   // is space for, the first are taken. `key` must stay until the last call of peel().
-  void begin(const DigestKey& key, std::span<const Cell> ours);
+  void begin(const DigestKey& key, std::span<const CodedSymbol> ours);
   // The same with `cells` cells, ours to be written into the span that comes back before anything
   // is given. It is shorter if there is less space.
-  std::span<Cell> begin(const DigestKey& key, std::uint32_t cells);
+  std::span<CodedSymbol> begin(const DigestKey& key, std::uint32_t cells);
 
   // How many cells can be given.
   std::uint32_t cells_max() const { return cells_max_; }
@@ -124,14 +124,14 @@ class Decoder {
 
   // The peer's cell number `index`, which must be below cells_max(). Ignored if given before. Of
   // the count only the lowest 8 bits matter.
-  void give(std::uint32_t index, const Cell& theirs);
+  void give(std::uint32_t index, const CodedSymbol& theirs);
 
   enum class Progress : std::uint8_t {
     more,      // not yet: give more cells
     decoded,   // differences() is all there is
     hopeless,  // the cells contradict each other, or all were given and are not enough
   };
-  Progress peel();
+  Progress decode_envelope();
 
   // What was found so far; the whole difference once peel() said decoded. May be sorted in place,
   // after which only begin() may be called.
@@ -141,11 +141,11 @@ class Decoder {
   static constexpr std::uint8_t present = 1;
   static constexpr std::uint8_t queued = 2;
 
-  static bool is_empty(const Cell& cell) {
+  static bool is_empty(const CodedSymbol& cell) {
     return cell.sum == 0 && cell.check == 0 && (cell.count & 0xff) == 0;
   }
   // Whether it may hold one symbol alone.
-  static bool may_be_pure(const Cell& cell) {
+  static bool may_be_pure(const CodedSymbol& cell) {
     const std::int32_t count = cell.count & 0xff;
     return count == 1 || count == 0xff;
   }

@@ -19,11 +19,11 @@ struct SyncTraffic {
 // Sends messages to one peer and counts them.
 class SyncOutbox {
  public:
-  SyncOutbox(RecordSource& source, const Endpoint& to, std::size_t room)
-      : source_(source), to_(to), room_(std::min(room, sync_message_bytes_max)) {}
+  SyncOutbox(RecordSource& source, const Endpoint& to, std::size_t space)
+      : source_(source), to_(to), room_(std::min(space, sync_message_bytes_max)) {}
 
   // A blank message of the permitted length.
-  Writer blank() { return Writer(MutableBytes(buffer_).first(room_)); }
+  Writer tx_buffer() { return Writer(MutableBytes(buffer_).first(room_)); }
   // Sends what was written into a blank.
   void send(Bytes message) {
     ++traffic_.messages;
@@ -32,7 +32,7 @@ class SyncOutbox {
   }
   template <class Message>
   void send(const SyncHeader& header, const Message& message) {
-    Writer out = blank();
+    Writer out = tx_buffer();
     encode(header, message, out);
     CHECK(out.ok());
     send(out.written());
@@ -40,7 +40,7 @@ class SyncOutbox {
 
   RecordSource& source() { return source_; }
   const Endpoint& to() const { return to_; }
-  std::size_t room() const { return room_; }
+  std::size_t space() const { return room_; }
   const SyncTraffic& traffic() const { return traffic_; }
 
  private:
@@ -58,7 +58,7 @@ class RecordSender {
       : out_(out),
         header_(header),
         flags_(flags),
-        writer_(MutableBytes(buffer_).first(out.room())) {
+        writer_(MutableBytes(buffer_).first(out.space())) {
     begin();
   }
 

@@ -1,7 +1,7 @@
 // RecordSource: what reconciliation needs from whoever owns the member rows and the sockets.
 //
 // Implemented by the shard, called on the thread that calls the exchange or answer(). Where several
-// lanes share one digest each has the rows of its own buckets, and asks the others to do what
+// shards share one digest each has the rows of its own buckets, and asks the others to do what
 // concerns theirs; the functions for that need not be implemented where all rows are here. A port:
 // the only virtual calls of this floor.
 #pragma once
@@ -33,7 +33,7 @@ class RecordVisitor {
 
 class RecordSource {
  public:
-  // Of the rows of all lanes.
+  // Of the rows of all shards.
   virtual const DigestSum& digest() const = 0;
 
   // The digested rows (alive or suspect) of these buckets that are here, each once, in an order
@@ -60,30 +60,30 @@ class RecordSource {
   // One message, type byte first, at most as long as the room that was given. May be lost.
   virtual void send(const Endpoint& to, Bytes message) = 0;
 
-  // --- Several lanes ---
+  // --- Several shards ---
 
   // Whether the row of this name, if there is one, is here.
   virtual bool owns(NameHash) const { return true; }
 
-  // Leaves those symbols, in their order, whose rows would be here. Lanes that have the others are
+  // Leaves those symbols, in their order, whose rows would be here. Shards that have the others are
   // asked to send theirs to `to`.
   virtual std::span<const Symbol> keep_own(std::span<Symbol> symbols, const SyncHeader& /*header*/,
                                            const Endpoint& /*to*/) {
     return symbols;
   }
 
-  // Asks the other lanes to send `to` their rows of these buckets whose names have none of these
+  // Asks the other shards to send `to` their rows of these buckets whose names have none of these
   // fingerprints (range_window.h).
   virtual void send_unseen_of_others(Bucket /*first*/, std::uint32_t /*buckets*/,
                                      std::span<const std::uint32_t> /*fingerprints*/,
                                      const SyncHeader& /*header*/, const Endpoint& /*to*/) {}
 
-  // The lanes that have the rows of a range answer for its pages in turn: which of how many this
+  // The shards that have the rows of a range answer for its pages in turn: which of how many this
   // one is. Place `of`: none of them.
-  struct Turn {
+  struct PageShare {
     std::uint32_t place = 0, of = 1;
   };
-  virtual Turn turn_at(Bucket /*first*/, std::uint32_t /*buckets*/) const { return {}; }
+  virtual PageShare turn_at(Bucket /*first*/, std::uint32_t /*buckets*/) const { return {}; }
 
  protected:
   ~RecordSource() = default;

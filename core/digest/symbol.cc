@@ -72,16 +72,16 @@ DigestKey::DigestKey(Bytes cluster_key) {
   CHECK(made == XXH_OK);
 }
 
-DigestMark mark_of(const DigestKey& key, const MemberRecord& record) {
-  return mark_of(key, TextMarks(key, record.hash, record.name, record.meta),
+DigestTerm mark_of(const DigestKey& key, const MemberRecord& record) {
+  return mark_of(key, TextHashes(key, record.hash, record.name, record.meta),
                  {.incarnation = record.incarnation,
                   .status_time = record.status_time,
                   .endpoint = record.endpoint,
                   .versions = record.versions});
 }
 
-[[gnu::flatten]] TextMarks::TextMarks(const DigestKey& key, NameHash hash, std::string_view text,
-                                      Bytes meta)
+[[gnu::flatten]] TextHashes::TextHashes(const DigestKey& key, NameHash hash, std::string_view text,
+                                        Bytes meta)
     : name(hash),
       name_bytes(static_cast<std::uint16_t>(text.size())),
       meta_bytes(static_cast<std::uint16_t>(meta.size())),
@@ -90,7 +90,7 @@ DigestMark mark_of(const DigestKey& key, const MemberRecord& record) {
   CHECK(text.size() <= name_bytes_max && meta.size() <= meta_bytes_max);
 }
 
-DigestMark mark_of(const DigestKey& key, const TextMarks& texts, const RowFacts& facts) {
+DigestTerm mark_of(const DigestKey& key, const TextHashes& texts, const RowFacts& facts) {
   const IpAddress& address = facts.endpoint.address;
   const Serialised row{
       .status_time = little_endian(to_number(facts.status_time)),

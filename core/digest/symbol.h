@@ -88,18 +88,18 @@ class DigestKey {
   alignas(64) std::array<std::byte, 192> secret_;
 };
 
-struct DigestMark {
+struct DigestTerm {
   Symbol symbol{};
   std::uint64_t weight = 0;
-  friend bool operator==(const DigestMark&, const DigestMark&) = default;
+  friend bool operator==(const DigestTerm&, const DigestTerm&) = default;
 };
 
 // The name must have 255 bytes at most and the meta 512.
-DigestMark mark_of(const DigestKey& key, const MemberRecord& record);
+DigestTerm mark_of(const DigestKey& key, const MemberRecord& record);
 
 // The same in two steps, for who marks a row again and again: its texts change rarely.
-struct TextMarks {
-  TextMarks(const DigestKey& key, NameHash hash, std::string_view text, Bytes meta);
+struct TextHashes {
+  TextHashes(const DigestKey& key, NameHash hash, std::string_view text, Bytes meta);
   NameHash name;  // of hash_name
   std::uint16_t name_bytes, meta_bytes;
   std::uint64_t keyed_name, keyed_meta;
@@ -110,6 +110,6 @@ struct RowFacts {
   const Endpoint& endpoint;
   const Versions& versions;
 };
-DigestMark mark_of(const DigestKey& key, const TextMarks& texts, const RowFacts& facts);
+DigestTerm mark_of(const DigestKey& key, const TextHashes& texts, const RowFacts& facts);
 
 }  // namespace starling

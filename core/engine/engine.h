@@ -1,7 +1,7 @@
-// An engine: one node of the cluster, made of lanes. The public door of the library.
+// An engine: one node of the cluster, made of shards. The public door of the library.
 //
 // Create it from options and a block of zeroed memory (footprint() says how much; untouched pages
-// of a fresh mmap cost nothing), drive each lane, send commands, drain events. The engine owns no
+// of a fresh mmap cost nothing), drive each shard, send commands, drain events. The engine owns no
 // memory but its own small object; the block must outlive it.
 #pragma once
 
@@ -13,7 +13,7 @@
 #include "core/api/commands.h"
 #include "core/api/events.h"
 #include "core/api/options.h"
-#include "core/engine/lane.h"
+#include "core/engine/shard.h"
 
 namespace starling {
 
@@ -32,17 +32,17 @@ class Engine {
   Engine(Engine&&) noexcept;
   Engine& operator=(Engine&&) noexcept;
 
-  // EngineOptions::lanes of them. Each may be driven by a thread of its own; see Lane.
-  std::span<Lane> lanes() { return lanes_; }
+  // EngineOptions::shards of them. Each may be driven by a thread of its own; see Shard.
+  std::span<Shard> shards() { return shards_; }
   // The first, which alone has streams and takes commands.
-  Lane& lane() { return lanes_.front(); }
+  Shard& shard() { return shards_.front(); }
 
   // One past the highest events::Member::number.
   static std::uint32_t numbers_end(const EngineOptions& options);
   std::uint32_t numbers_end() const { return numbers_end_; }
 
-  // The owner's ends of the rings, one of commands and one of events for each lane. They may be
-  // used by another thread than the lane's: one thread sends commands, one thread drains events.
+  // The owner's ends of the rings, one of commands and one of events for each shard. They may be
+  // used by another thread than the shard's: one thread sends commands, one thread drains events.
   CommandWriter& commands() { return *commands_; }
   EventReader& events() { return *events_; }
 
@@ -50,8 +50,8 @@ class Engine {
   Engine() = default;
 
   std::unique_ptr<NodeView> view_;
-  std::vector<std::unique_ptr<Shard>> shards_;
-  std::vector<Lane> lanes_;
+  std::vector<std::unique_ptr<ShardImpl>> impls_;
+  std::vector<Shard> shards_;
   std::uint32_t numbers_end_ = 0;
   std::unique_ptr<CommandWriter> commands_;
   std::unique_ptr<EventReader> events_;

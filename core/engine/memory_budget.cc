@@ -1,7 +1,7 @@
 #include "core/engine/memory_budget.h"
 
 #include "core/engine/engine.h"
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 
 namespace starling {
 

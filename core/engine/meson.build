@@ -1,5 +1,5 @@
 core_sources += files(
   'engine.cc',
-  'lane.cc',
+  'shard.cc',
   'memory_budget.cc',
 )

@@ -1,6 +1,6 @@
 #include "core/exchange/merge.h"
 
-#include "core/exchange/clocks.h"
+#include "core/exchange/clock_sync.h"
 #include "core/members/alive.h"
 #include "core/members/dead.h"
 #include "core/members/status.h"
@@ -14,8 +14,8 @@ namespace starling {
 bool MergeSink::on_push_pull_header(const PushPullHeader& header) {
   session_.message = Session::Message::push_pull;
   session_.header = header;
-  session_.epoch = ++node_.merging.epoch;
-  session_.versions.add_alive(node_.options.versions);
+  session_.epoch = ++shard_.merging.epoch;
+  session_.versions.add_alive(shard_.options.versions);
   return true;
 }
 
@@ -24,11 +24,11 @@ void MergeSink::expect_nodes(std::span<const NodeState> nodes) {
   std::array<NameHash, nodes_ahead_max> hashes;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     hashes[i] = hash_name(nodes[i].name);
-    node_.members.prefetch(hashes[i]);
+    shard_.members.prefetch(hashes[i]);
   }
   for (const NameHash hash : std::span(hashes).first(nodes.size())) {
-    node_.members.prefetch_row(hash);
-    if (node_.sync) node_.sync->digest.prefetch(hash);
+    shard_.members.prefetch_row(hash);
+    if (shard_.sync) shard_.sync->digest.prefetch(hash);
   }
 }
 
@@ -38,7 +38,7 @@ bool MergeSink::on_node(const NodeState& state) {
   if (session_.merge_refused) return true;
   ++session_.nodes_merged;
   const NameHash hash = hash_name(state.name);
-  if (!node_.owns(hash)) {
+  if (!shard_.owns(hash)) {
     pass_on(state);
     return true;
   }
@@ -46,7 +46,7 @@ bool MergeSink::on_node(const NodeState& state) {
     case MergeAction::ignore:
       break;
     case MergeAction::alive:
-      apply_alive(node_, now_,
+      apply_alive(shard_, now_,
                   {.incarnation = state.incarnation,
                    .node = state.name,
                    .address = state.address,
@@ -57,21 +57,21 @@ bool MergeSink::on_node(const NodeState& state) {
       break;
     case MergeAction::suspect:
       apply_suspect(
-          node_, now_,
-          {.incarnation = state.incarnation, .node = state.name, .from = node_.speaker_name()});
+          shard_, now_,
+          {.incarnation = state.incarnation, .node = state.name, .from = shard_.speaker_name()});
       break;
     case MergeAction::left:
-      apply_dead(node_, now_,
+      apply_dead(shard_, now_,
                  {.incarnation = state.incarnation, .node = state.name, .from = state.name}, 0);
       break;
   }
   return true;
 }
 
-// The same statements as below, as messages for the lane that owns the member.
+// The same statements as below, as messages for the shard that owns the member.
 void MergeSink::pass_on(const NodeState& state) {
-  std::array<std::byte, 4096> room;
-  Writer out(room);
+  std::array<std::byte, 4096> buffer;
+  Writer out(buffer);
   switch (merge_action(state.state)) {
     case MergeAction::ignore:
       return;
@@ -87,7 +87,7 @@ void MergeSink::pass_on(const NodeState& state) {
     case MergeAction::suspect:
       encode(
           Suspect{
-              .incarnation = state.incarnation, .node = state.name, .from = node_.speaker_name()},
+              .incarnation = state.incarnation, .node = state.name, .from = shard_.speaker_name()},
           out);
       break;
     case MergeAction::left:
@@ -95,10 +95,11 @@ void MergeSink::pass_on(const NodeState& state) {
       break;
   }
   if (!out.ok()) {
-    ++node_.counters.messages_dropped;
+    ++shard_.counters.messages_dropped;
     return;
   }
-  post(node_, node_.buckets.owner(hash_name(state.name)), mails::Merged{.message = out.written()});
+  post(shard_, shard_.buckets.owner(hash_name(state.name)),
+       shard_messages::Merged{.message = out.written()});
 }
 
 bool MergeSink::on_user_state(Bytes part) {
@@ -115,9 +116,9 @@ bool MergeSink::on_user_state(Bytes part) {
   const auto progress = session_.state.feed(part, *this);
   if (!progress) {
     session_.state_broken = true;
-    ++node_.counters.messages_dropped;
-    node_.report.trace(now_, TraceKind::message_dropped,
-                       {.endpoint = session_.peer, .error = progress.error()}, node_.counters);
+    ++shard_.counters.messages_dropped;
+    shard_.report.trace(now_, TraceKind::message_dropped,
+                        {.endpoint = session_.peer, .error = progress.error()}, shard_.counters);
   }
   return true;
 }
@@ -134,7 +135,7 @@ bool MergeSink::on_user_bytes(Bytes) {
 
 bool MergeSink::on_ping(const Ping& ping) {
   if (session_.kind != Session::Kind::inbound) return false;
-  if (!ping.node.empty() && node_.hosted.find(ping.node) == nullptr) return false;
+  if (!ping.node.empty() && shard_.hosted.find(ping.node) == nullptr) return false;
   session_.message = Session::Message::ping;
   session_.ping_sequence = ping.sequence;
   return true;
@@ -152,68 +153,71 @@ bool MergeSink::on_error_message(const ErrorMessage& message) {
   return true;
 }
 
-bool MergeSink::on_tether(const Tether& message) {
+bool MergeSink::on_liveness_hello(const LivenessHello& message) {
   if (session_.kind != Session::Kind::inbound) return false;
-  if (!node_.hosted.has(NameHash{message.meant})) return false;
-  session_.message = Session::Message::tether;
-  session_.tether = message;
+  if (!shard_.hosted.has(NameHash{message.meant})) return false;
+  session_.message = Session::Message::liveness;
+  session_.liveness = message;
   return true;
 }
 
 void MergeSink::on_member_clock(LamportTime time) {
-  if (session_.dial.enter_time) node_.member_clock.join_clock(time);
-  node_.member_clock.witness_clock(time);
-  node_.publish();  // the other lanes judge by it what this state says of their members
+  if (session_.dial.enter_time) shard_.member_clock.join_clock(time);
+  shard_.member_clock.witness_clock(time);
+  shard_.publish();  // the other shards judge by it what this state says of their members
 }
 
 void MergeSink::on_event_clock(LamportTime time) {
-  take_event_clock(node_, now_, time, session_.dial);
+  take_event_clock(shard_, now_, time, session_.dial);
 }
 
 void MergeSink::on_query_clock(LamportTime time) {
-  if (session_.dial.enter_time) node_.queries.join_clock(time);
-  node_.queries.witness_clock(time);
+  if (session_.dial.enter_time) shard_.queries.join_clock(time);
+  shard_.queries.witness_clock(time);
 }
 
 void MergeSink::on_left_member(std::string_view name) {
   const NameHash hash = hash_name(name);
-  if (node_.owns(hash)) return list_as_left(node_, session_.epoch, name, hash);
-  if (name.size() > node_.options.capacity.name_bytes_max) return;
-  post(node_, node_.buckets.owner(hash), mails::LeftListed{.merge = session_.epoch, .name = name});
+  if (shard_.owns(hash)) return list_as_left(shard_, session_.epoch, name, hash);
+  if (name.size() > shard_.options.capacity.name_bytes_max) return;
+  post(shard_, shard_.buckets.owner(hash),
+       shard_messages::LeftListed{.merge = session_.epoch, .name = name});
 }
 
 void MergeSink::on_status(std::string_view name, LamportTime time) {
-  if (name.size() > node_.options.capacity.name_bytes_max) return;
+  if (name.size() > shard_.options.capacity.name_bytes_max) return;
   const NameHash hash = hash_name(name);
-  if (node_.owns(hash)) return apply_listed_status(node_, now_, session_.epoch, {name, hash, time});
-  post(node_, node_.buckets.owner(hash),
-       mails::StatusListed{.merge = session_.epoch, .time = time, .name = name});
+  if (shard_.owns(hash))
+    return apply_listed_status(shard_, now_, session_.epoch, {name, hash, time});
+  post(shard_, shard_.buckets.owner(hash),
+       shard_messages::StatusListed{.merge = session_.epoch, .time = time, .name = name});
 }
 
-void list_as_left(Node& node, std::uint32_t epoch, std::string_view name, NameHash hash) {
-  const std::optional<Slot> slot = node.members.find(hash, name);
+void list_as_left(ShardState& shard, std::uint32_t epoch, std::string_view name, NameHash hash) {
+  const std::optional<Slot> slot = shard.members.find(hash, name);
   if (slot) {
-    node.merging.left[index_of(*slot)] = epoch;
+    shard.merging.left[index_of(*slot)] = epoch;
   } else {
-    node.merging.left_unknown.add(epoch, hash);
+    shard.merging.left_unknown.add(epoch, hash);
   }
 }
 
-void apply_listed_status(Node& node, Instant now, std::uint32_t epoch, const ListedStatus& status) {
-  const std::optional<Slot> slot = node.members.find(status.hash, status.name);
-  const bool left = slot ? node.merging.left[index_of(*slot)] == epoch
-                         : node.merging.left_unknown.contains(epoch, status.hash);
+void apply_listed_status(ShardState& shard, Instant now, std::uint32_t epoch,
+                         const ListedStatus& status) {
+  const std::optional<Slot> slot = shard.members.find(status.hash, status.name);
+  const bool left = slot ? shard.merging.left[index_of(*slot)] == epoch
+                         : shard.merging.left_unknown.contains(epoch, status.hash);
   if (!left) {
-    apply_join_intent(node, now, {.time = status.time, .node = status.name});
+    apply_join_intent(shard, now, {.time = status.time, .node = status.name});
     return;
   }
   if (to_number(status.time) == UINT64_MAX) return;
   const LamportTime after{to_number(status.time) + 1};
-  apply_leave_intent(node, now, {.time = after, .node = status.name, .prune = false});
+  apply_leave_intent(shard, now, {.time = after, .node = status.name, .prune = false});
 }
 
 void MergeSink::on_event(const UserEvent& event) {
-  apply_user_event(node_, now_, {.time = event.time, .name = event.name, .payload = event.payload},
+  apply_user_event(shard_, now_, {.time = event.time, .name = event.name, .payload = event.payload},
                    EventSource::push_pull);
 }
 

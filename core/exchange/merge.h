@@ -6,7 +6,7 @@
 // fit the versions of the cluster nothing more is merged; it is still answered, as Go does.
 #pragma once
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 #include "core/stream/inbound.h"
 
 namespace starling {
@@ -14,8 +14,8 @@ namespace starling {
 // Lives for one chunk of one session; what must last is in the Session.
 class MergeSink final : public InboundSink {
  public:
-  MergeSink(Node& node, Instant now, Session& session)
-      : node_(node), now_(now), session_(session) {}
+  MergeSink(ShardState& shard, Instant now, Session& session)
+      : shard_(shard), now_(now), session_(session) {}
 
   bool on_push_pull_header(const PushPullHeader& header) override;
   bool on_node(const NodeState& state) override;
@@ -25,7 +25,7 @@ class MergeSink final : public InboundSink {
   bool on_ping(const Ping& ping) override;
   bool on_ack(const Ack& ack) override;
   bool on_error_message(const ErrorMessage& message) override;
-  bool on_tether(const Tether& message) override;
+  bool on_liveness_hello(const LivenessHello& message) override;
   void expect_nodes(std::span<const NodeState> nodes) override;
 
   // What the Serf state calls (see SerfStateSink).
@@ -39,19 +39,20 @@ class MergeSink final : public InboundSink {
  private:
   void pass_on(const NodeState& state);
 
-  Node& node_;
+  ShardState& shard_;
   Instant now_;
   Session& session_;
 };
 
 // A state that is merge number `epoch` lists the member as left.
-void list_as_left(Node& node, std::uint32_t epoch, std::string_view name, NameHash hash);
+void list_as_left(ShardState& shard, std::uint32_t epoch, std::string_view name, NameHash hash);
 // ... and gives it a status time.
 struct ListedStatus {
   std::string_view name;
   NameHash hash;
   LamportTime time;
 };
-void apply_listed_status(Node& node, Instant now, std::uint32_t epoch, const ListedStatus& status);
+void apply_listed_status(ShardState& shard, Instant now, std::uint32_t epoch,
+                         const ListedStatus& status);
 
 }  // namespace starling

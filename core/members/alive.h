@@ -4,7 +4,7 @@
 // facts are looked up and the verdict is carried out.
 #pragma once
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 #include "core/swim/versions.h"
 
 namespace starling {
@@ -21,14 +21,14 @@ struct AliveOrigin {
   NameHash subject{};      // of the name, if somebody has taken it
 };
 
-void apply_alive(Node& node, Instant now, const Alive& alive, const AliveOrigin& origin);
+void apply_alive(ShardState& shard, Instant now, const Alive& alive, const AliveOrigin& origin);
 
 // A hosted member's own alive message, with its current incarnation and metadata.
-Alive own_alive(const Node& node, const Hosted& member, VersionNumbers& versions_room);
+Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& versions_buffer);
 // The member can do this as well, as somebody else has heard: its row says so from now on.
-void learn_abilities(Node& node, Slot slot, std::uint8_t abilities);
+void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities);
 
 // A hosted member answers an accusation of incarnation `accused` (section 10.5).
-void refute(Node& node, Instant now, Hosted& member, Incarnation accused);
+void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused);
 
 }  // namespace starling

@@ -1,7 +1,7 @@
 core_sources += files(
   'alive.cc',
   'dead.cc',
-  'event_order.cc',
+  'lamport_order.cc',
   'status.cc',
   'suspect.cc',
   'user_events.cc',

@@ -1,6 +1,6 @@
 #include "core/members/user_events.h"
 
-#include "core/members/event_order.h"
+#include "core/members/lamport_order.h"
 #include "core/node/broadcast.h"
 
 namespace starling {
@@ -12,90 +12,91 @@ constexpr Duration ordered_expected_for = std::chrono::hours(1);
 constexpr int probes_for_stamp = 10;
 
 // An event has come that left out the times from `clock`, the clock before it came, up to its own.
-void note_event_gap(Node& node, Instant now, LamportTime clock) {
-  if (node.options.swim.push_pull_interval <= Duration::zero()) return;
-  if (node.wheel.armed(timer(FixedTimer::event_repair))) return;
-  node.event_repair.to = clock;
-  look_for_gaps(node, now);
+void note_event_gap(ShardState& shard, Instant now, LamportTime clock) {
+  if (shard.options.swim.push_pull_interval <= Duration::zero()) return;
+  if (shard.wheel.armed(timer(FixedTimer::event_repair))) return;
+  shard.event_repair.to = clock;
+  look_for_gaps(shard, now);
 }
 
 // What a push/pull brings has lost its stamp. While ordered events are about, members of our kind
 // are asked for it, which takes as long as a probe finds out that they have it.
-bool is_uncertain(Node& node, Instant now, const UserEvent& event, EventSource source) {
+bool is_uncertain(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   if (!find_event_part(event.parts, EventPart::stamp).empty()) {
-    node.ordered.expected_until = now + ordered_expected_for;
+    shard.ordered.expected_until = now + ordered_expected_for;
   }
-  const Duration probe = node.options.swim.probe_interval;
-  if (source != EventSource::push_pull || now >= node.ordered.expected_until) return false;
-  if (probe <= Duration::zero() || !gossips_by_ids(node)) return false;
+  const Duration probe = shard.options.swim.probe_interval;
+  if (source != EventSource::push_pull || now >= shard.ordered.expected_until) return false;
+  if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
   // Anew with each: the last of them has to have its time, too. But who always brings more must not
   // keep the others waiting.
   const Duration time = probes_for_stamp * probe;
   const TimerId due = timer(FixedTimer::uncertain_events);
-  if (!node.wheel.armed(due)) node.ordered.uncertain_since = now;
-  node.wheel.arm(due, std::min(now + time, node.ordered.uncertain_since + 3 * time));
+  if (!shard.wheel.armed(due)) shard.ordered.uncertain_since = now;
+  shard.wheel.arm(due, std::min(now + time, shard.ordered.uncertain_since + 3 * time));
   return true;
 }
 
 }  // namespace
 
-bool apply_user_event(Node& node, Instant now, const UserEvent& event, EventSource source) {
-  const LamportTime clock = node.events.time();
-  if (node.events.believes(event.time)) {
-    tell_events_before(node, now, event.time,
+bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
+  const LamportTime clock = shard.events.time();
+  if (shard.events.believes(event.time)) {
+    tell_events_before(shard, now, event.time,
                        event.name.size() + event.payload.size() + event.parts.size());
   }
   const EventId id = EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts);
   const auto way =
-      node.wanted_events.size() > 0 ? node.wanted_events.forget(id) : std::optional<EventSource>();
+      shard.event_wants.size() > 0 ? shard.event_wants.forget(id) : std::optional<EventSource>();
   if (way && source == EventSource::gossip) source = *way;
   const EventBuffer::Origin origin{.coalesce = event.coalesce,
                                    .parts = event.parts,
-                                   .uncertain = is_uncertain(node, now, event, source)};
-  switch (node.events.accept(event.time, event.name, event.payload, origin)) {
+                                   .uncertain = is_uncertain(shard, now, event, source)};
+  switch (shard.events.accept(event.time, event.name, event.payload, origin)) {
     case EventBuffer::Verdict::fresh:
       break;
     case EventBuffer::Verdict::duplicate:
-      ++node.counters.user_events_duplicate;
+      ++shard.counters.user_events_duplicate;
       return false;
     case EventBuffer::Verdict::before_minimum:  // sent before we joined: not worth a warning
-      ++node.counters.user_events_old;
+      ++shard.counters.user_events_old;
       return false;
     case EventBuffer::Verdict::too_old:
     case EventBuffer::Verdict::no_space:
     case EventBuffer::Verdict::not_believed:
-      ++node.counters.user_events_old;
-      node.report.trace(now, TraceKind::event_dropped,
-                        {.name = event.name, .number = to_number(event.time)}, node.counters);
+      ++shard.counters.user_events_old;
+      shard.report.trace(now, TraceKind::event_dropped,
+                         {.name = event.name, .number = to_number(event.time)}, shard.counters);
       return false;
   }
-  ++node.counters.user_events;
-  if (source == EventSource::repaired) ++node.counters.user_events_repaired;
-  if (const auto held = node.events.find(id)) {
-    held->story->came = now;
-    held->story->source = source;
+  ++shard.counters.user_events;
+  if (source == EventSource::repaired) ++shard.counters.user_events_repaired;
+  if (const auto held = shard.events.find(id)) {
+    held->delivery->came = now;
+    held->delivery->source = source;
   }
-  if (event.time > clock) note_event_gap(node, now, clock);
-  return true;  // the owner is told at the end of the turn, see event_order.h
+  if (event.time > clock) note_event_gap(shard, now, clock);
+  return true;  // the owner is told at the end of the turn, see lamport_order.h
 }
 
-bool gossips_by_ids(const Node& node) {
-  return node.sync && (node.alone() ? node.live_kin : node.view->live_kin()) > 0;
+bool gossips_by_ids(const ShardState& shard) {
+  return shard.sync &&
+         (shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers()) > 0;
 }
 
-Duration gossip_time(const Node& node) {
-  return node.options.swim.gossip_interval * 2 * serf_transmits(node);
+Duration gossip_time(const ShardState& shard) {
+  return shard.options.swim.gossip_interval * 2 * serf_transmits(shard);
 }
 
-void look_for_gaps(Node& node, Instant now) {
-  EventRepair& repair = node.event_repair;
+void look_for_gaps(ShardState& shard, Instant now) {
+  EventRepair& repair = shard.event_repair;
   repair.from = repair.to;
-  repair.to = node.events.time();
+  repair.to = shard.events.time();
   repair.tries = 0;
-  if (!node.events.misses(repair.from, repair.to)) return;
+  if (!shard.events.misses(repair.from, repair.to)) return;
   const Duration wait =
-      gossips_by_ids(node) ? node.options.swim.gossip_interval : gossip_time(node);
-  node.wheel.arm(timer(FixedTimer::event_repair), now + wait);
+      gossips_by_ids(shard) ? shard.options.swim.gossip_interval : gossip_time(shard);
+  shard.wheel.arm(timer(FixedTimer::event_repair), now + wait);
 }
 
 }  // namespace starling

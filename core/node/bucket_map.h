@@ -1,7 +1,7 @@
 // Which shard owns which member: buckets of the name hash, permuted per node.
 //
 // Two nodes never cut the cluster the same way, so that nothing local to a shard repeats across the
-// cluster. With one shard everything is its own. Immutable; shared by all lanes of a node.
+// cluster. With one shard everything is its own. Immutable; shared by all shards of a node.
 #pragma once
 
 #include <array>

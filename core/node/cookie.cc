@@ -5,11 +5,11 @@
 
 #include "core/base/keystream.h"
 #include "wire/compound.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 
 namespace starling {
 
-SyncCookie cookie_for(const Node& node, const IpAddress& address) {
+SyncCookie cookie_for(const ShardState& shard, const IpAddress& address) {
   // IPv4 in its sixteen bytes, as a socket for both may give it.
   std::array<std::byte, 16> place{};
   const Bytes raw = address.bytes();
@@ -17,20 +17,20 @@ SyncCookie cookie_for(const Node& node, const IpAddress& address) {
   std::ranges::copy(raw, place.end() - static_cast<std::ptrdiff_t>(raw.size()));
   std::array<std::uint32_t, 4> input;
   std::memcpy(input.data(), place.data(), sizeof input);
-  const KeystreamBlock block = keystream_block(node.cookie_key, input);
+  const KeystreamBlock block = keystream_block(shard.cookie_key, input);
   std::uint32_t cookie = 0;
   std::memcpy(&cookie, block.data(), sizeof cookie);
   return SyncCookie{std::max(cookie, 1u)};  // zero is none
 }
 
-void give_cookies(const Node& node, MutableBytes body, const IpAddress& address) {
+void give_cookies(const ShardState& shard, MutableBytes body, const IpAddress& address) {
   SyncCookie cookie{};
   const auto give = [&](Bytes message) {
-    if (message.size() < rumour_header_bytes) return;
-    if (message.front() != std::byte{rumour_message_type}) return;
-    if (cookie == SyncCookie{}) cookie = cookie_for(node, address);
+    if (message.size() < extension_header_bytes) return;
+    if (message.front() != std::byte{extension_message_type}) return;
+    if (cookie == SyncCookie{}) cookie = cookie_for(shard, address);
     const auto offset = static_cast<std::size_t>(message.data() - body.data());
-    Writer out(body.subspan(offset + rumour_cookie_offset, sizeof(SyncCookie)));
+    Writer out(body.subspan(offset + extension_cookie_offset, sizeof(SyncCookie)));
     out.u32(to_number(cookie));
   };
   if (body.empty()) return;

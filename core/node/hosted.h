@@ -67,7 +67,7 @@ struct Hosted {
   // answer to an older one is dropped by the asker.
   std::array<std::uint64_t, 4> answered{};
   std::uint64_t leave_token = 0;
-  std::uint32_t generation = 0;  // tells one use of the place from the next, across lanes
+  std::uint32_t generation = 0;  // tells one use of the place from the next, across shards
 };
 
 class HostedMembers {
@@ -77,7 +77,7 @@ class HostedMembers {
 
   // A new one in the lowest free place; nullptr when all are taken. The name must not be hosted.
   Hosted* add(std::string_view name, const Endpoint& advertise, std::int32_t awareness_bound);
-  // The same in a place that another lane has chosen; who was there goes.
+  // The same in a place that another shard has chosen; who was there goes.
   Hosted* add_at(HostedId id, std::string_view name, const Endpoint& advertise,
                  std::int32_t awareness_bound);
   // The row stays; it is an ordinary member's from now on.
@@ -87,7 +87,7 @@ class HostedMembers {
   void set_leave(Hosted& hosted, LeaveStage stage);
 
   std::uint32_t size() const { return size_; }
-  // Of those with a row, so of several lanes those whose home this is: who does not leave, and who
+  // Of those with a row, so of several shards those whose home this is: who does not leave, and who
   // has not left.
   std::uint32_t staying() const { return staying_; }
   std::uint32_t present() const { return present_; }

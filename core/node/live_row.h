@@ -3,7 +3,7 @@
 // Made before a row changes its state, its owner or its abilities, and gone after it. Not nested.
 #pragma once
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 
@@ -11,7 +11,7 @@ namespace starling {
 
 class LiveRow {
  public:
-  LiveRow(Node& node, Slot slot) : node_(node), slot_(slot) {
+  LiveRow(ShardState& shard, Slot slot) : shard_(shard), slot_(slot) {
     count(static_cast<std::uint32_t>(-1));
   }
   ~LiveRow() { count(1); }
@@ -20,12 +20,12 @@ class LiveRow {
 
  private:
   void count(std::uint32_t change) const {
-    if (node_.is_self(slot_) || !is_exposed(node_.members.state(slot_))) return;
-    node_.live_others += change;
-    if (speaks_rumours(node_.members.versions(slot_))) node_.live_kin += change;
+    if (shard_.is_self(slot_) || !is_exposed(shard_.members.state(slot_))) return;
+    shard_.live_others += change;
+    if (speaks_extensions(shard_.members.versions(slot_))) shard_.live_starling_peers += change;
   }
 
-  Node& node_;
+  ShardState& shard_;
   Slot slot_;
 };
 

@@ -21,16 +21,16 @@ class Outbox {
  public:
   Outbox(Arena& arena, std::size_t stream_ops_max) : ops_(arena.make<StreamOp>(stream_ops_max)) {}
 
-  void lend(std::span<TxPacket> blanks) {
-    blanks_ = blanks;
+  void lend(std::span<TxPacket> tx_buffers) {
+    tx_buffers_ = tx_buffers;
     filled_ = 0;
     for_timers_ = packets_reserved();
   }
-  std::size_t packets_left() const { return blanks_.size() - filled_; }
+  std::size_t packets_left() const { return tx_buffers_.size() - filled_; }
   std::size_t filled() const { return filled_; }
   // A turn stops taking received packets and mail when fewer blanks than this are left: they are
   // for timers. Of a few blanks half. Whatever one datagram asks for, it does not get them.
-  std::size_t packets_reserved() const { return std::min<std::size_t>(16, blanks_.size() / 2); }
+  std::size_t packets_reserved() const { return std::min<std::size_t>(16, tx_buffers_.size() / 2); }
   void begin_timers() { for_timers_ = 0; }
 
   // Whether packet() has none any more.
@@ -38,13 +38,13 @@ class Outbox {
   // The next blank packet, addressed; nullptr when none is left. Call commit() once it is filled.
   TxPacket* packet(const Endpoint& to) {
     if (full()) return nullptr;
-    TxPacket& blank = blanks_[filled_];
-    blank.to = to;
-    blank.bytes = 0;
-    return &blank;
+    TxPacket& tx_buffer = tx_buffers_[filled_];
+    tx_buffer.to = to;
+    tx_buffer.bytes = 0;
+    return &tx_buffer;
   }
   void commit(std::size_t bytes) {
-    blanks_[filled_].bytes = static_cast<std::uint32_t>(bytes);
+    tx_buffers_[filled_].bytes = static_cast<std::uint32_t>(bytes);
     ++filled_;
   }
 
@@ -67,7 +67,7 @@ class Outbox {
   }
 
  private:
-  std::span<TxPacket> blanks_;
+  std::span<TxPacket> tx_buffers_;
   std::size_t filled_ = 0;
   std::size_t for_timers_ = 0;  // blanks that are held back
   std::span<StreamOp> ops_;

@@ -21,11 +21,11 @@
 #include "core/swim/recent_targets.h"
 #include "core/swim/slot.h"
 #include "wire/base/types.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 
 namespace starling {
 
-struct Node;
+struct ShardState;
 
 // An indirect probe done for somebody else.
 struct ProbeRelay {
@@ -49,14 +49,14 @@ struct Probing {
 struct Gossiping {
   TokenBucket allowance;           // for gossip beyond memberlist's
   std::uint32_t dead_targets = 0;  // dead members that still get gossip, as of the last tick
-  // What each lane's members, those of our kind apart, have not yet got of their share of packets.
+  // What each shard's members, those of our kind apart, have not yet got of their share of packets.
   static constexpr std::int64_t nobody_yet = std::numeric_limits<std::int64_t>::min();
-  std::array<std::int64_t, 2 * lanes_max> due = [] {
-    std::array<std::int64_t, 2 * lanes_max> none;
+  std::array<std::int64_t, 2 * shards_max> due = [] {
+    std::array<std::int64_t, 2 * shards_max> none;
     none.fill(nobody_yet);
     return none;
   }();
-  std::array<RecentTargets, lanes_max> recent;  // members here, by the lane whose rounds they got
+  std::array<RecentTargets, shards_max> recent;  // members here, by the shard whose rounds they got
   // Who has just got news along with pings and acks, by a hash of its address.
   struct Served {
     Endpoint at;
@@ -88,7 +88,7 @@ struct Urgency {
 };
 
 // What holds from one reading of our followers to the next: rounds/followers.
-struct Following {
+struct SuccessorState {
   std::uint32_t looks_left_out = 0;  // before the list is read again; some only if it is long
   std::uint64_t reach = 0;           // how far behind our hash it ended
   Duration least_time{};             // shorter detection times are stretched to this
@@ -98,7 +98,7 @@ struct Following {
 };
 
 // Addresses at which somebody has failed, for the sake of the others there: rounds/fallen.
-struct FallenPlace {
+struct HostFailure {
   enum class Phase : std::uint8_t {
     none,
     sought,  // others at this address are being looked for
@@ -111,27 +111,27 @@ struct FallenPlace {
   Duration step{};            // of the jury; zero: none is needed
   Slot witness{};             // of the others the one who is to be missed soonest
   Duration patience{};        // his
-  std::uint32_t unclear = 0;  // juries
+  std::uint32_t unclear = 0;  // quorum_probes
 };
-struct Fallen {
-  std::array<FallenPlace, 16> places;
+struct HostFailures {
+  std::array<HostFailure, 16> places;
   Slot next{};       // where the search of the table goes on
   Endpoint dialled;  // last, because somebody there came back
   Instant dialled_at{};
 };
 
 // The engine's first member was called dead, more than once: rounds/comeback, members/dead.
-struct Comeback {
+struct FlapDamping {
   bool asks = false;   // whether others reach it: a jury sits, or will
   bool weak = false;   // the last jury found that they hardly do
   bool waits = false;  // with its answer, until they do
-  std::uint32_t in_vain = 0;
+  std::uint32_t failed_attempts = 0;
   Incarnation accused{};  // the highest
   Instant refuted{};      // when it was called dead last and said no; zero: never
 };
 
 // Members that have failed for us though no jury could confirm it: members/dead. We may be cut off.
-struct QuietDeaths {
+struct UnconfirmedDeaths {
   struct Death {
     Slot slot = no_slot;
     Endpoint at;
@@ -141,12 +141,12 @@ struct QuietDeaths {
   Instant newest{};
 };
 
-// How the lane keeps up: node/keep_up.
-struct Pace {
+// How the shard keeps up: node/keep_up.
+struct OverloadState {
   Instant turn{};                     // when this one began
-  Instant turn_due = Instant::max();  // when this lane asked to be called again
+  Instant turn_due = Instant::max();  // when this shard asked to be called again
   Instant late_until{};
-  std::uint32_t full_turns = 0;  // turns in a row that were handed a full burst
+  std::uint32_t full_polls = 0;  // turns in a row that were handed a full burst
 };
 
 // Members that go: node/forget, rounds/reap.
@@ -164,41 +164,41 @@ struct Merging {
   LeftListed left_unknown;        // the same for names without a row
 };
 
-// What a lane adds to its node's push/pull state. The bytes lie in the lane's own memory.
-struct ImagePart {
+// What a shard adds to its node's push/pull state. The bytes lie in the shard's own memory.
+struct LocalStatePart {
   Bytes nodes;     // node states
   Bytes left;      // names of left members
   Bytes statuses;  // names and status times
   std::uint32_t node_count = 0, left_count = 0, status_count = 0;
 };
-// A node's state, put together from the parts of all lanes: exchange/image_gather.
-struct ImageGathering {
-  MutableBytes part_room;
-  ImagePart part;                          // what the front lane has asked for last,
-  std::uint64_t request = 0;               // and with which request
-  std::array<ImagePart, lanes_max> parts;  // front lane
+// A node's state, put together from the parts of all shards: exchange/image_gather.
+struct LocalStateGather {
+  MutableBytes part_buffer;
+  LocalStatePart part;                           // what shard 0 has asked for last,
+  std::uint64_t request = 0;                     // and with which request
+  std::array<LocalStatePart, shards_max> parts;  // shard 0
 };
 
 // An event in the round under way.
-struct Saying {
+struct RoundItem {
   EventId id{};
-  Say say{};
+  GossipAction say{};
   std::uint8_t peers = 0;
 };
-// User events that this node talks about: rounds/rumours, exchange/event_ids. Front lane.
-struct Talking {
+// User events that this node talks about: rounds/rumours, exchange/event_ids. Front shard.
+struct EventGossipState {
   static constexpr std::uint32_t events_max = 4'096;
   std::span<EventId> events;  // the longest first
   std::uint32_t events_count = 0;
   Instant next_round{};  // not before
   bool at_once = false;  // it begins in this turn
   // The round under way: what is said, to how many, and how many of them have been told.
-  std::span<Saying> sayings;
+  std::span<RoundItem> sayings;
   std::uint32_t sayings_count = 0;
   std::uint32_t peers = 0, told = 0, first = 0;
   std::uint64_t round = 0;
-  std::array<std::uint8_t, lanes_max> share{};  // of the peers, by lane
-  std::array<Slot, stop_fanout_max> chosen;     // this lane's
+  std::array<std::uint8_t, shards_max> share{};  // of the peers, by shard
+  std::array<Slot, stop_fanout_max> chosen;      // this shard's
   // What peers have answered to the checksums of the last round.
   std::uint32_t sums_sent = 0, sums_equal = 0, sums_different = 0;
 };
@@ -209,9 +209,9 @@ struct OrderedEvents {
   Instant expected_until{};   // some have come lately, so more may
   Instant uncertain_since{};  // events wait to be told whether they are ordered
 };
-// The members of this lane that another lane's round of events goes to: rounds/rumours.
-struct RumourRound {
-  ShardId lane{};
+// The members of this shard that another shard's round of events goes to: rounds/rumours.
+struct EventRound {
+  ShardId shard{};
   std::uint64_t number = 0;
   std::uint32_t count = 0;
   std::array<Slot, stop_fanout_max> chosen;
@@ -222,10 +222,10 @@ struct EventLists {
   std::uint32_t number = 0;  // of the last one that came
   // Pairs of checksums for which one was sent, by their low bits.
   std::span<std::uint32_t> tried;
-  std::uint32_t in_vain = 0;  // sent in a row for such pairs, and nobody lacked anything
-  std::uint32_t wait = 0;     // such pairs to let pass before the next one
-  bool past_known = false;    // see note_past_known
-  bool without_past = false;  // see note_join
+  std::uint32_t failed_attempts = 0;  // sent in a row for such pairs, and nobody lacked anything
+  std::uint32_t wait = 0;             // such pairs to let pass before the next one
+  bool past_known = false;            // see note_past_known
+  bool without_past = false;          // see note_join
   // Who got the newest ones. The ids that he says until then are those that ours lacked.
   struct Sent {
     Endpoint to;
@@ -235,7 +235,7 @@ struct EventLists {
   std::uint32_t sent_next = 0;
 };
 
-// A trace under way, of one event: exchange/event_trace. Front lane.
+// A trace under way, of one event: exchange/event_trace. Front shard.
 struct EventTracing {
   struct Asked {
     Endpoint at;
@@ -243,12 +243,12 @@ struct EventTracing {
   };
   std::span<Asked> asked;
   std::uint32_t count = 0;     // of them
-  std::uint32_t awaited = 0;   // as many as the lanes are to name
+  std::uint32_t awaited = 0;   // as many as the shards are to name
   std::uint32_t answered = 0;  // have answered
   std::uint32_t next = 0;      // whom to ask next in this round
   std::uint32_t rounds = 0;
-  std::uint32_t number = 0;  // counts traces
-  std::uint64_t token = 0;   // of the command; 0: no trace is under way
+  std::uint32_t number = 0;      // counts traces
+  std::uint64_t request_id = 0;  // of the command; 0: no trace is under way
   EventId event{};
   Instant began{}, next_round{};
 };
@@ -267,18 +267,18 @@ struct EventOrder {
 
 // All hosted members leave: shard/leave.
 struct Leaving {
-  bool all = false;         // they are to leave
-  std::uint64_t token = 0;  // the command that wants it; front lane
-  std::uint32_t next = 0;   // where to look for the next that begins to leave
+  bool all = false;              // they are to leave
+  std::uint64_t request_id = 0;  // the command that wants it; shard 0
+  std::uint32_t next = 0;        // where to look for the next that begins to leave
 };
 
-// A new keyring on its way to the other lanes: shard/rekey.
+// A new keyring on its way to the other shards: shard/rekey.
 struct KeyChange {
-  std::uint64_t token = 0;   // of the command that waits; 0: none does
-  std::uint64_t number = 0;  // counts keyrings
+  std::uint64_t request_id = 0;  // of the command that waits; 0: none does
+  std::uint64_t number = 0;      // counts keyrings
 };
 
-// Numbers of all lanes, being added up for stats commands: shard/stats.
+// Numbers of all shards, being added up for stats commands: shard/stats.
 struct StatsGathering {
   struct Tokens {
     static constexpr std::uint32_t tokens_max = 64;
@@ -291,22 +291,22 @@ struct StatsGathering {
   Tokens next;            // who has asked since they were asked for: the next gathering's
 };
 
-// Commands that the front lane hands to other lanes: shard/mail_in, shard/commands_in.
+// Commands that shard 0 hands to other shards: shard/mail_in, shard/commands_in.
 struct CommandFlow {
-  // That a lane may be sent ahead of what it has done.
+  // That a shard may be sent ahead of what it has done.
   static constexpr std::uint32_t ahead_max = 64;
-  std::array<std::uint32_t, lanes_max> sent{};  // front lane, by lane
-  std::uint32_t taken = 0;                      // by this lane
-  std::uint32_t hosted_generation = 0;          // front lane: counts members taken in
+  std::array<std::uint32_t, shards_max> sent{};  // shard 0, by shard
+  std::uint32_t taken = 0;                       // by this shard
+  std::uint32_t hosted_generation = 0;           // shard 0: counts members taken in
 };
 
-// What a lane asks the others for: node/requests.
+// What a shard asks the others for: node/requests.
 enum class Purpose : std::uint8_t { image, stats, keys, leave, push_pull_peer, repair_peer, count };
 struct Request {
-  using Ask = void (*)(Node& node, ShardId lane, std::uint64_t number);
+  using Ask = void (*)(ShardState& shard, ShardId shard_id, std::uint64_t number);
   Ask ask = nullptr;
   std::uint64_t number = 0;
-  std::uint32_t missing = 0;  // lanes that have not answered, as a bit mask
+  std::uint32_t missing = 0;  // shards that have not answered, as a bit mask
   Instant until{};            // then nobody waits for them any more
 };
 

@@ -40,8 +40,8 @@ Reporter::Reporter(Arena& arena, const Limits& limits, EventWriter events, Ring 
       answers_out_(std::move(answers.second)),
       pending_(arena.make<std::uint8_t>(limits.members_max)),
       queue_(arena.make<Slot>(limits.members_max)),
-      lane_(limits.lane),
-      lanes_(limits.lanes) {}
+      shard_(limits.shard),
+      shards_(limits.shards) {}
 
 std::size_t Reporter::footprint(const Limits& limits) {
   Footprint sum;
@@ -55,7 +55,7 @@ bool Reporter::send_row(Instant now, const MemberTable& members, const SerfMembe
                         std::optional<MemberEventKind> change) {
   return events_.send(now, events::Member{.change = change,
                                           .status = serf.status(slot),
-                                          .number = to_number(slot) * lanes_ + lane_,
+                                          .number = to_number(slot) * shards_ + shard_,
                                           .time = serf.status_time(slot),
                                           .endpoint = members.endpoint(slot),
                                           .versions = members.versions(slot),
@@ -94,9 +94,9 @@ std::optional<Slot> Reporter::flush_row(Instant now, const MemberTable& members,
   return slot;
 }
 
-void Reporter::done(Instant now, std::uint64_t token, CommandResult result, std::uint64_t number,
-                    std::string_view text, const WireError& error) {
-  answer(now, events::Done{.token = token,
+void Reporter::done(Instant now, std::uint64_t request_id, CommandResult result,
+                    std::uint64_t number, std::string_view text, const WireError& error) {
+  answer(now, events::Done{.request_id = request_id,
                            .result = result,
                            .number = number,
                            .text = text,

@@ -14,7 +14,7 @@
 #include "core/api/counters.h"
 #include "core/api/events.h"
 #include "core/base/arena.h"
-#include "core/serf/members.h"
+#include "core/serf/serf_members.h"
 #include "core/swim/member_table.h"
 #include "wire/base/check.h"
 
@@ -25,7 +25,7 @@ class Reporter {
   struct Limits {
     std::uint32_t members_max = 0;
     std::uint32_t answers_max = 0;  // that may be due at a time
-    std::uint32_t lane = 0, lanes = 1;
+    std::uint32_t shard = 0, shards = 1;
   };
   Reporter(Arena& arena, const Limits& limits, EventWriter events);
   static std::size_t footprint(const Limits& limits);
@@ -62,12 +62,12 @@ class Reporter {
   // An answer to a command, with its token in place; for token 0 nobody waits.
   template <class Kind>
   void answer(Instant now, const Kind& answer) {
-    if (answer.token == 0 || send(now, answer)) return;
+    if (answer.request_id == 0 || send(now, answer)) return;
     const bool kept = answers_in_.send(now, answer);
     DCHECK(kept);
   }
   // The same for a command that ends with events::Done.
-  void done(Instant now, std::uint64_t token, CommandResult result, std::uint64_t number = 0,
+  void done(Instant now, std::uint64_t request_id, CommandResult result, std::uint64_t number = 0,
             std::string_view text = {}, const WireError& error = {});
   // What another member says to a query: waits as an answer does, but not too many of them. False:
   // lost.
@@ -111,7 +111,7 @@ class Reporter {
   std::uint64_t traces_ = ~std::uint64_t{0};
   std::span<std::uint8_t> pending_;  // by slot: what is to be told, see code_of; 0: nothing
   std::span<Slot> queue_;            // slots with a pending row, oldest first, as a ring
-  std::uint32_t lane_, lanes_;
+  std::uint32_t shard_, shards_;
   std::uint32_t queue_head_ = 0;
   std::uint32_t queue_count_ = 0;
 };

@@ -1,6 +1,6 @@
 #include "core/node/route.h"
 
-#include "wire/rumours.h"
+#include "wire/extension.h"
 #include "wire/serf_messages.h"
 #include "wire/sync.h"
 
@@ -13,14 +13,14 @@ std::string_view subject_of(const Decoded<Message>& message) {
   return message ? message->node : std::string_view{};
 }
 
-Route route_by_subject(const Node& node, std::string_view subject) {
-  if (subject.empty()) return {node.id};
+Route route_by_subject(const ShardState& shard, std::string_view subject) {
+  if (subject.empty()) return {shard.id};
   const NameHash hash = hash_name(subject);
-  return {node.buckets.owner(hash), hash};
+  return {shard.buckets.owner(hash), hash};
 }
 
-Route route_of_user_message(const Node& node, Bytes message) {
-  if (message.empty()) return {node.id};
+Route route_of_user_message(const ShardState& shard, Bytes message) {
+  if (message.empty()) return {shard.id};
   const Bytes body = message.subspan(1);
   std::string_view subject;
   switch (static_cast<SerfType>(message.front())) {
@@ -33,24 +33,24 @@ Route route_of_user_message(const Node& node, Bytes message) {
     case SerfType::user_event:
     case SerfType::query:
     case SerfType::query_response:
-      return {front_lane};
+      return {shard_zero};
     default:
-      return {node.id};
+      return {shard.id};
   }
-  return route_by_subject(node, subject);
+  return route_by_subject(shard, subject);
 }
 
 // Messages that are not laid out as Go writes them are decoded in full.
-std::string_view decoded_subject(Node& node, Bytes message) {
+std::string_view decoded_subject(ShardState& shard, Bytes message) {
   const Bytes body = message.subspan(1);
-  node.decode_scratch.reset();
+  shard.decode_scratch.reset();
   switch (static_cast<MessageType>(message.front())) {
     case MessageType::alive:
-      return subject_of(decode_alive(body, node.decode_scratch));
+      return subject_of(decode_alive(body, shard.decode_scratch));
     case MessageType::suspect:
-      return subject_of(decode_suspect(body, node.decode_scratch));
+      return subject_of(decode_suspect(body, shard.decode_scratch));
     case MessageType::dead:
-      return subject_of(decode_dead(body, node.decode_scratch));
+      return subject_of(decode_dead(body, shard.decode_scratch));
     default:
       return {};
   }
@@ -58,46 +58,48 @@ std::string_view decoded_subject(Node& node, Bytes message) {
 
 }  // namespace
 
-ShardId owner_of(const Node& node, SequenceNumber sequence) {
-  const std::uint32_t lane = to_number(sequence) >> 24;
-  return lane < node.lanes ? ShardId{static_cast<std::uint8_t>(lane)} : node.id;
+ShardId owner_of(const ShardState& shard, SequenceNumber sequence) {
+  const std::uint32_t shard_id = to_number(sequence) >> 24;
+  return shard_id < shard.shards ? ShardId{static_cast<std::uint8_t>(shard_id)} : shard.id;
 }
 
-Route route_of(Node& node, Bytes message) {
-  if (message.empty()) return {node.id};
+Route route_of(ShardState& shard, Bytes message) {
+  if (message.empty()) return {shard.id};
   const Bytes body = message.subspan(1);
-  // The front lane runs the exchange. What another node's exchange asks every lane can answer.
+  // shard 0 runs the exchange. What another node's exchange asks every shard can answer.
   if (message.front() == std::byte{sync_message_type}) {
-    return {is_from_responder(message) ? front_lane : node.id};
+    return {is_from_responder(message) ? shard_zero : shard.id};
   }
-  if (is_about_members(message)) return {node.id};
-  if (message.front() == std::byte{rumour_message_type}) return {front_lane};
+  if (is_about_members(message)) return {shard.id};
+  if (message.front() == std::byte{extension_message_type}) return {shard_zero};
   switch (static_cast<MessageType>(message.front())) {
     case MessageType::alive:
     case MessageType::suspect:
     case MessageType::dead: {
       const std::string_view subject = peek_node(message);
-      return route_by_subject(node, subject.empty() ? decoded_subject(node, message) : subject);
+      return route_by_subject(shard, subject.empty() ? decoded_subject(shard, message) : subject);
     }
     case MessageType::ack: {
-      node.decode_scratch.reset();
-      const Decoded<Ack> ack = decode_ack(body, node.decode_scratch);
-      return {ack ? owner_of(node, ack->sequence) : node.id};
+      shard.decode_scratch.reset();
+      const Decoded<Ack> ack = decode_ack(body, shard.decode_scratch);
+      return {ack ? owner_of(shard, ack->sequence) : shard.id};
     }
     case MessageType::nack: {
       const Decoded<Nack> nack = decode_nack(body);
-      return {nack ? owner_of(node, nack->sequence) : node.id};
+      return {nack ? owner_of(shard, nack->sequence) : shard.id};
     }
     case MessageType::user:
-      return route_of_user_message(node, body);
+      return route_of_user_message(shard, body);
     default:
-      return {node.id};
+      return {shard.id};
   }
 }
 
-void post_bundle(Node& node, ShardId to, const Endpoint& from, std::span<const Parcel> parcels) {
-  const bool sent = node.mail.send_bundle(to, from, parcels);
-  (sent ? node.counters.mails_sent : node.counters.mails_lost) += parcels.size();
+void post_batch(ShardState& shard, ShardId to, const Endpoint& from,
+                std::span<const RoutedMessage> routed_messages) {
+  const bool sent = shard.queues.send_batch(to, from, routed_messages);
+  (sent ? shard.counters.shard_messages_sent : shard.counters.shard_messages_dropped) +=
+      routed_messages.size();
 }
 
 }  // namespace starling

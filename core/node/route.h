@@ -1,42 +1,43 @@
-// Which lane a message belongs to: the owner of the member it is about.
+// Which shard a message belongs to: the owner of the member it is about.
 //
-// Pings are answered where they arrive, acks and nacks go to the lane whose number their sequence
-// carries, user events, queries and their answers to lane 0, where the node remembers which it has
-// seen and which it has asked. With one lane everything is its own and none of this runs.
+// Pings are answered where they arrive, acks and nacks go to the shard whose number their sequence
+// carries, user events, queries and their answers to shard 0, where the node remembers which it has
+// seen and which it has asked. With one shard everything is its own and none of this runs.
 #pragma once
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 
 namespace starling {
 
-// The lane of node-wide work: streams, user events, queries, commands.
-inline constexpr ShardId front_lane{0};
+// The shard of node-wide work: streams, user events, queries, commands.
+inline constexpr ShardId shard_zero{0};
 
-// The lane that must apply a message, and whom the message is about.
+// The shard that must apply a message, and whom the message is about.
 struct Route {
   ShardId owner{};
   NameHash subject{};  // 0: nobody
 };
 // Of a message with its type byte first. What cannot be decoded stays here, where it is counted.
-Route route_of(Node& node, Bytes message);
-// The lane that a sequence number waits in; a number of no lane stays here, unmatched.
-ShardId owner_of(const Node& node, SequenceNumber sequence);
+Route route_of(ShardState& shard, Bytes message);
+// The shard that a sequence number waits in; a number of no shard stays here, unmatched.
+ShardId owner_of(const ShardState& shard, SequenceNumber sequence);
 
 // Sends one of namespace mails; a record that is lost because the ring is full is counted.
 template <class Kind>
-bool post(Node& node, ShardId to, const Kind& mail) {
-  const bool sent = node.mail.send(to, mail);
-  ++(sent ? node.counters.mails_sent : node.counters.mails_lost);
+bool post(ShardState& shard, ShardId to, const Kind& mail) {
+  const bool sent = shard.queues.send(to, mail);
+  ++(sent ? shard.counters.shard_messages_sent : shard.counters.shard_messages_dropped);
   return sent;
 }
 // The same with messages of a datagram; each counts.
-void post_bundle(Node& node, ShardId to, const Endpoint& from, std::span<const Parcel> parcels);
-// The same to every other lane.
+void post_batch(ShardState& shard, ShardId to, const Endpoint& from,
+                std::span<const RoutedMessage> routed_messages);
+// The same to every other shard.
 template <class Kind>
-void post_all(Node& node, const Kind& mail) {
-  for (std::uint32_t lane = 0; lane < node.lanes; ++lane) {
-    const ShardId to{static_cast<std::uint8_t>(lane)};
-    if (to != node.id) post(node, to, mail);
+void post_all(ShardState& shard, const Kind& mail) {
+  for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
+    const ShardId to{static_cast<std::uint8_t>(shard_id)};
+    if (to != shard.id) post(shard, to, mail);
   }
 }
 

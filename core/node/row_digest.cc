@@ -6,72 +6,72 @@ namespace starling {
 
 namespace {
 
-bool counts(const Node& node, Slot slot) {
-  const MemberTable& members = node.members;
-  if (static_cast<std::uint32_t>(slot) >= node.sync->digested_end) return false;
+bool counts(const ShardState& shard, Slot slot) {
+  const MemberTable& members = shard.members;
+  if (static_cast<std::uint32_t>(slot) >= shard.sync->digested_end) return false;
   return members.occupied(slot) && members.listed(slot) && is_digested(members.state(slot));
 }
 
-DigestMark mark_with(const Node& node, Slot slot, const TextMarks& texts) {
-  return mark_of(node.sync->digest.key(), texts,
-                 {.incarnation = node.members.incarnation(slot),
-                  .status_time = node.serf.status_time(slot),
-                  .endpoint = node.members.endpoint(slot),
-                  .versions = node.members.versions(slot)});
+DigestTerm mark_with(const ShardState& shard, Slot slot, const TextHashes& texts) {
+  return mark_of(shard.sync->digest.key(), texts,
+                 {.incarnation = shard.members.incarnation(slot),
+                  .status_time = shard.serf.status_time(slot),
+                  .endpoint = shard.members.endpoint(slot),
+                  .versions = shard.members.versions(slot)});
 }
 
 }  // namespace
 
-[[gnu::flatten]] RowDigest::RowDigest(Node& node, Slot slot, NameHash hash)
-    : node_(node),
+[[gnu::flatten]] RowDigest::RowDigest(ShardState& shard, Slot slot, NameHash hash)
+    : shard_(shard),
       slot_(slot),
       hash_(hash),
-      watches_(node.sync && node.sync->watched != slot),
-      outer_(watches_ ? std::exchange(node.sync->watched, slot) : no_slot),
-      before_(watches_ ? mark() : DigestMark{}) {}
+      watches_(shard.sync && shard.sync->heartbeats != slot),
+      outer_(watches_ ? std::exchange(shard.sync->heartbeats, slot) : no_slot),
+      before_(watches_ ? mark() : DigestTerm{}) {}
 
-DigestMark RowDigest::mark() {
-  if (!counts(node_, slot_)) return {};
-  const std::uint32_t as_of = node_.members.text_changes();
+DigestTerm RowDigest::mark() {
+  if (!counts(shard_, slot_)) return {};
+  const std::uint32_t as_of = shard_.members.text_changes();
   if (!texts_ || texts_as_of_ != as_of) {
-    texts_.emplace(node_.sync->digest.key(), hash_, node_.members.name(slot_),
-                   node_.members.meta(slot_));
+    texts_.emplace(shard_.sync->digest.key(), hash_, shard_.members.name(slot_),
+                   shard_.members.meta(slot_));
   }
   texts_as_of_ = as_of;
-  return mark_with(node_, slot_, *texts_);
+  return mark_with(shard_, slot_, *texts_);
 }
 
 [[gnu::flatten]] RowDigest::~RowDigest() {
   if (!watches_) return;
-  node_.sync->watched = outer_;
-  const DigestMark after = mark();
+  shard_.sync->heartbeats = outer_;
+  const DigestTerm after = mark();
   if (before_ == after) return;
-  DigestTable& digest = node_.sync->digest;
-  const auto cells = DigestTable::InCells{to_number(slot_) < node_.sync->celled_end};
-  if (before_ == DigestMark{}) {
+  DigestTable& digest = shard_.sync->digest;
+  const auto cells = DigestTable::InCells{to_number(slot_) < shard_.sync->celled_end};
+  if (before_ == DigestTerm{}) {
     digest.add(after, cells);
-  } else if (after == DigestMark{}) {
+  } else if (after == DigestTerm{}) {
     digest.remove(before_, cells);
   } else {
     digest.replace(before_, after, cells);
   }
-  note_cell_change(node_);
+  note_cell_change(shard_);
 }
 
-DigestMark mark_of_row(const Node& node, Slot slot) {
-  if (!counts(node, slot)) return {};
-  return mark_of(node.sync->digest.key(), record_of(node, slot));
+DigestTerm term_of_row(const ShardState& shard, Slot slot) {
+  if (!counts(shard, slot)) return {};
+  return mark_of(shard.sync->digest.key(), record_of(shard, slot));
 }
 
-MemberRecord record_of(const Node& node, Slot slot) {
-  const MemberTable& members = node.members;
+MemberRecord record_of(const ShardState& shard, Slot slot) {
+  const MemberTable& members = shard.members;
   return {.name = members.name(slot),
           .hash = members.hash(slot),
           .incarnation = members.incarnation(slot),
           .endpoint = members.endpoint(slot),
           .versions = members.versions(slot),
           .meta = members.meta(slot),
-          .status_time = node.serf.status_time(slot),
+          .status_time = shard.serf.status_time(slot),
           .state = members.state(slot)};
 }
 

@@ -7,35 +7,35 @@
 
 #include <optional>
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 
 namespace starling {
 
 class RowDigest {
  public:
-  RowDigest(Node& node, Slot slot) : RowDigest(node, slot, node.members.hash(slot)) {}
+  RowDigest(ShardState& shard, Slot slot) : RowDigest(shard, slot, shard.members.hash(slot)) {}
   // For who has the hash of the row's name at hand.
-  RowDigest(Node& node, Slot slot, NameHash hash);
+  RowDigest(ShardState& shard, Slot slot, NameHash hash);
   ~RowDigest();
   RowDigest(const RowDigest&) = delete;
   RowDigest& operator=(const RowDigest&) = delete;
 
  private:
-  DigestMark mark();
+  DigestTerm mark();
 
-  Node& node_;
+  ShardState& shard_;
   const Slot slot_;
   const NameHash hash_;
   const bool watches_;
   const Slot outer_;
-  std::optional<TextMarks> texts_;  // of the row as it was marked last
-  std::uint32_t texts_as_of_ = 0;   // MemberTable::text_changes at that time
-  const DigestMark before_;
+  std::optional<TextHashes> texts_;  // of the row as it was marked last
+  std::uint32_t texts_as_of_ = 0;    // MemberTable::text_changes at that time
+  const DigestTerm before_;
 };
 
-// What the row adds to the digest; DigestMark{} where it does not count.
-DigestMark mark_of_row(const Node& node, Slot slot);
+// What the row adds to the digest; DigestTerm{} where it does not count.
+DigestTerm term_of_row(const ShardState& shard, Slot slot);
 // The row as reconciliation sees it.
-MemberRecord record_of(const Node& node, Slot slot);
+MemberRecord record_of(const ShardState& shard, Slot slot);
 
 }  // namespace starling

@@ -6,32 +6,32 @@
 #include "core/node/broadcast.h"
 #include "core/node/cookie.h"
 #include "core/swim/versions.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 
 namespace starling {
 
 namespace {
 
-constexpr std::size_t piggyback_when_overrun = 200;
+constexpr std::size_t piggyback_when_overloaded = 200;
 
-std::size_t encryption_overhead(const Node& node, bool only_when_sending) {
-  if (!node.cipher.enabled()) return 0;
-  if (only_when_sending && !node.policy.verify_outgoing) return 0;
-  return node.policy.encryption_version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
+std::size_t encryption_overhead(const ShardState& shard, bool only_when_sending) {
+  if (!shard.cipher.enabled()) return 0;
+  if (only_when_sending && !shard.policy.verify_outgoing) return 0;
+  return shard.policy.encryption_version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
 }
 
 // What a datagram may hold besides the compound header, `taken` bytes of it being used already.
-std::size_t gossip_budget(const Node& node, std::size_t taken, bool piggyback) {
-  const std::size_t overhead = compound_header_bytes + label_overhead(node.policy.label.label) +
-                               encryption_overhead(node, piggyback) + taken;
-  const std::size_t limit = node.options.swim.udp_buffer_bytes;
+std::size_t gossip_budget(const ShardState& shard, std::size_t taken, bool piggyback) {
+  const std::size_t overhead = compound_header_bytes + label_overhead(shard.policy.label.label) +
+                               encryption_overhead(shard, piggyback) + taken;
+  const std::size_t limit = shard.options.swim.udp_buffer_bytes;
   return overhead < limit ? limit - overhead : 0;
 }
 
 // The messages of a datagram body, one by one. `kin`: it goes to somebody who understands all.
-void add_parts(CompoundBuilder& builder, Bytes body, bool kin) {
+void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
   const auto add = [&](Bytes message) {
-    if (kin || message.empty() || message.front() != std::byte{rumour_message_type}) {
+    if (starling_peers || message.empty() || message.front() != std::byte{extension_message_type}) {
       builder.add(message);
     }
   };
@@ -45,132 +45,133 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool kin) {
 // Each statement is sent a fixed number of times. Pings of a gateway come in bursts: their acks
 // would take all copies to one address, and others would never hear it. But whoever accuses a
 // member of ours gets the refutation.
-bool gets_news_along(Node& node, const Endpoint& to) {
+bool gets_news_along(ShardState& shard, const Endpoint& to) {
   constexpr Duration a_burst = std::chrono::milliseconds(5);
   constexpr std::uint32_t times_max = 2;
-  Gossiping& gossiping = node.gossiping;
-  const Instant now = node.pace.turn;
+  Gossiping& gossiping = shard.gossiping;
+  const Instant now = shard.pace.turn;
   auto& served =
       gossiping.served[hash_bytes(to.address.bytes(), to.port) % gossiping.served.size()];
   if (served.at != to || now - served.since >= a_burst) served = {.at = to, .since = now};
-  const std::uint64_t before = std::exchange(gossiping.refutations, node.counters.refutations);
-  return ++served.times <= times_max || before != node.counters.refutations;
+  const std::uint64_t before = std::exchange(gossiping.refutations, shard.counters.refutations);
+  return ++served.times <= times_max || before != shard.counters.refutations;
 }
 
 // The finished datagram, with the cookies that are for this address.
-Bytes finish_for(Node& node, CompoundBuilder& builder, const Endpoint& to, bool kin) {
+Bytes finish_for(ShardState& shard, CompoundBuilder& builder, const Endpoint& to,
+                 bool starling_peers) {
   const Bytes body = builder.finish();
-  if (kin) give_cookies(node, node.packet_scratch.first(body.size()), to.address);
+  if (starling_peers) give_cookies(shard, shard.packet_scratch.first(body.size()), to.address);
   return body;
 }
 
 }  // namespace
 
-Source own_source(const Node& node, const Hosted& member) {
+Source own_source(const ShardState& shard, const Hosted& member) {
   return {.address = member.advertise.address.bytes(),
           .port = member.advertise.port,
-          .node = node.hosted.name(member)};
+          .node = shard.hosted.name(member)};
 }
 
 namespace {
 
-void send_wrapped(Node& node, const Endpoint& to, Bytes message, bool with_crc,
+void send_encoded(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc,
                   const EnvelopePolicy& policy) {
-  TxPacket* packet = node.out.packet(to);
+  TxPacket* packet = shard.out.packet(to);
   if (packet == nullptr) {
-    ++node.counters.packets_not_sent;
+    ++shard.counters.packets_not_sent;
     return;
   }
-  const Nonce nonce = node.next_nonce();
-  const std::size_t bytes =
-      node.wrapper.datagram(message, with_crc, policy, node.cipher, nonce, packet->room);
+  const Nonce nonce = shard.next_nonce();
+  const std::size_t bytes = shard.envelope_encoder.datagram(message, with_crc, policy, shard.cipher,
+                                                            nonce, packet->buffer);
   if (bytes == 0) {
-    ++node.counters.packets_not_sent;
+    ++shard.counters.packets_not_sent;
     return;
   }
-  node.out.commit(bytes);
-  ++node.counters.packets_out;
-  node.counters.bytes_out += bytes;
+  shard.out.commit(bytes);
+  ++shard.counters.packets_out;
+  shard.counters.bytes_out += bytes;
 }
 
 }  // namespace
 
-void send_datagram(Node& node, const Endpoint& to, Bytes message, bool with_crc) {
-  send_wrapped(node, to, message, with_crc, node.policy);
+void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc) {
+  send_encoded(shard, to, message, with_crc, shard.policy);
 }
 
-void send_uncompressed(Node& node, const Endpoint& to, Bytes message) {
-  EnvelopePolicy plain = node.policy;
+void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message) {
+  EnvelopePolicy plain = shard.policy;
   plain.compress = false;
-  send_wrapped(node, to, message, false, plain);
+  send_encoded(shard, to, message, false, plain);
 }
 
-void send_with_gossip(Node& node, const Endpoint& to, Bytes message, std::size_t gossip_bytes_max,
-                      bool kin) {
+void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
+                      std::size_t gossip_bytes_max, bool starling_peers) {
   // By itself it is short and says nothing twice: an attempt to compress it costs more than all
   // else that a ping does.
-  if (!anything_to_gossip(node) || !gets_news_along(node, to)) {
-    return send_uncompressed(node, to, message);
+  if (!anything_to_gossip(shard) || !gets_news_along(shard, to)) {
+    return send_uncompressed(shard, to, message);
   }
-  CompoundBuilder builder(node.packet_scratch);
-  if (node.out.packets_left() == 0 || !builder.add(message)) {
-    ++node.counters.packets_not_sent;
+  CompoundBuilder builder(shard.packet_scratch);
+  if (shard.out.packets_left() == 0 || !builder.add(message)) {
+    ++shard.counters.packets_not_sent;
     return;
   }
-  std::size_t room = std::min(gossip_budget(node, message.size(), true), gossip_bytes_max);
+  std::size_t space = std::min(gossip_budget(shard, message.size(), true), gossip_bytes_max);
   // Where many are overrun, a packet full of news costs its receiver ten times what a ping does. A
   // few statements still go along: the newest first, so that who is accused refutes with the ack.
-  if (node.overrun()) room = std::min(room, piggyback_when_overrun);
-  fill_broadcasts(node, builder, room, kin);
-  send_datagram(node, to, finish_for(node, builder, to, kin), false);
+  if (shard.is_overloaded()) space = std::min(space, piggyback_when_overloaded);
+  fill_broadcasts(shard, builder, space, starling_peers);
+  send_datagram(shard, to, finish_for(shard, builder, to, starling_peers), false);
 }
 
-void spend_on_gossip(Node& node, std::uint64_t bytes) {
-  node.gossiping.allowance.spend(bytes);
+void spend_on_gossip(ShardState& shard, std::uint64_t bytes) {
+  shard.gossiping.allowance.spend(bytes);
 }
 
-std::size_t packet_room(const Node& node) {
-  return gossip_budget(node, 0, false);
+std::size_t tx_buffer_size(const ShardState& shard) {
+  return gossip_budget(shard, 0, false);
 }
 
-Bytes gossip_body(Node& node, bool kin) {
-  CompoundBuilder builder(node.packet_scratch);
-  fill_broadcasts(node, builder, packet_room(node), kin);
+Bytes gossip_body(ShardState& shard, bool starling_peers) {
+  CompoundBuilder builder(shard.packet_scratch);
+  fill_broadcasts(shard, builder, tx_buffer_size(shard), starling_peers);
   return builder.finish();
 }
 
-bool send_gossip(Node& node, Slot to, Bytes from_another_lane) {
-  CompoundBuilder builder(node.packet_scratch);
-  const bool kin = speaks_rumours(node.members.versions(to));
-  add_parts(builder, from_another_lane, kin);
-  fill_broadcasts(node, builder, gossip_budget(node, builder.size(), false), kin);
+bool send_gossip(ShardState& shard, Slot to, Bytes from_another_shard) {
+  CompoundBuilder builder(shard.packet_scratch);
+  const bool starling_peers = speaks_extensions(shard.members.versions(to));
+  add_parts(builder, from_another_shard, starling_peers);
+  fill_broadcasts(shard, builder, gossip_budget(shard, builder.size(), false), starling_peers);
   if (builder.parts() == 0) return false;
-  const bool with_crc = node.members.versions(to).protocol_max >= 5;
-  const Endpoint& at = node.members.endpoint(to);
-  const Bytes datagram = finish_for(node, builder, at, kin);
-  send_datagram(node, at, datagram, with_crc);
-  ++node.counters.gossip_packets;
-  node.counters.gossip_bytes += datagram.size();
+  const bool with_crc = shard.members.versions(to).protocol_max >= 5;
+  const Endpoint& at = shard.members.endpoint(to);
+  const Bytes datagram = finish_for(shard, builder, at, starling_peers);
+  send_datagram(shard, at, datagram, with_crc);
+  ++shard.counters.gossip_packets;
+  shard.counters.gossip_bytes += datagram.size();
   return true;
 }
 
-bool Bundles::add(Bytes message) {
+bool PacketBatcher::add(Bytes message) {
   const std::size_t bytes = builder_.size() + message.size() + 2 * compound_part_overhead_bytes;
-  if (bytes > packet_room(node_) || builder_.parts() == compound_parts_max) send();
-  return may_answer(node_) && builder_.add(message);
+  if (bytes > tx_buffer_size(shard_) || builder_.parts() == compound_parts_max) send();
+  return may_answer(shard_) && builder_.add(message);
 }
 
-void Bundles::send() {
+void PacketBatcher::send() {
   if (builder_.parts() == 0) return;
-  send_datagram(node_, to_, builder_.finish(), false);
-  builder_ = CompoundBuilder(node_.packet_scratch);
+  send_datagram(shard_, to_, builder_.finish(), false);
+  builder_ = CompoundBuilder(shard_.packet_scratch);
 }
 
-void send_user_message(Node& node, const Endpoint& to, Bytes message) {
-  Writer out(node.user_scratch);
+void send_user_message(ShardState& shard, const Endpoint& to, Bytes message) {
+  Writer out(shard.user_scratch);
   out.u8(static_cast<std::uint8_t>(MessageType::user));
   out.put(message);
-  if (out.ok()) send_datagram(node, to, out.written(), false);
+  if (out.ok()) send_datagram(shard, to, out.written(), false);
 }
 
 }  // namespace starling

@@ -1,8 +1,8 @@
 // What a shard keeps for reconciliation with peers of this kind: the digest of its rows, and the
 // exchange it runs.
 //
-// Part of a Node; what happens with it is in sync_turn. Of several lanes each keeps the digest of
-// its own rows, and the front lane runs the exchange.
+// Part of a Node; what happens with it is in sync_tick. Of several shards each keeps the digest of
+// its own rows, and shard 0 runs the exchange.
 #pragma once
 
 #include <array>
@@ -11,9 +11,9 @@
 #include "core/api/options.h"
 #include "core/base/token_bucket.h"
 #include "core/digest/exchange.h"
-#include "core/node/sessions.h"
+#include "core/node/session_pool.h"
 #include "core/swim/slot.h"
-#include "wire/standing.h"
+#include "wire/digest_summary.h"
 
 namespace starling {
 
@@ -21,7 +21,7 @@ struct SyncState {
   SyncState(Arena& arena, const EngineOptions& options, Instant start);
   static std::size_t footprint(const EngineOptions& options);
   // The longest message that an exchange sends.
-  static std::size_t room(const EngineOptions& options);
+  static std::size_t space(const EngineOptions& options);
   // Whether these options allow it: datagrams and names of a usual size, not switched off.
   static bool possible(const EngineOptions& options);
 
@@ -29,15 +29,15 @@ struct SyncState {
   Exchange exchange;
   // News of large exchanges is not gossiped on: everybody finds it in the same way.
   TokenBucket gossip_allowance;
-  Slot watched = no_slot;      // the row that a RowDigest looks after now
-  SyncHeader left_question{};  // the last of exchange/gone.h, by which its answers are known
+  Slot heartbeats = no_slot;   // the row that a RowDigest looks after now
+  SyncHeader left_question{};  // the last of exchange/left_sync.h, by which its answers are known
   bool reported = true;        // the outcome of the exchange was taken note of
 
   // The rows before this slot are in the digest's cells; see sync_cells.h.
   std::uint32_t celled_end = UINT32_MAX;
   std::uint32_t cell_changes = 0;  // since somebody was seen to read the cells
   std::uint32_t cell_reads = 0;    // NodeView::cell_reads at that time
-  // An exchange that waits for the cells of all lanes.
+  // An exchange that waits for the cells of all shards.
   struct Waiting {
     Endpoint peer;
     SyncCookie cookie;
@@ -55,7 +55,7 @@ struct SyncState {
     Endpoint peer;
     DialOptions dial;  // of a join
     // Of a join without streams that has had its answer, and now waits for the peer's clocks.
-    std::optional<Standing> standing{};
+    std::optional<DigestSummary> digest_summary{};
     Instant due{};
   };
   std::array<Ask, 16> asks;
@@ -69,11 +69,11 @@ struct SyncState {
 
   Instant full_due{};  // no full push/pull with a periodic peer before
 
-  // "This is where I stand" says nothing while other lanes are still at what came before it. One
+  // "This is where I stand" says nothing while other shards are still at what came before it. One
   // that comes in, or goes out, waits here until each of them has said that it is through.
   struct Held {
-    std::uint64_t number = 0;   // names it among the lanes; 0: unused
-    std::uint32_t missing = 0;  // lanes that have not answered, as a bit mask
+    std::uint64_t number = 0;   // names it among the shards; 0: unused
+    std::uint32_t missing = 0;  // shards that have not answered, as a bit mask
     bool outgoing = false;
     Endpoint peer;
     std::array<std::byte, sync_finished_bytes> message;

@@ -16,83 +16,85 @@ namespace {
 constexpr Duration surplus_interval = std::chrono::milliseconds(20);
 // Rounds in a row that may find nothing to send: to members of one kind there may be nothing to
 // say.
-constexpr int rounds_in_vain_max = 8;
+constexpr int failed_rounds_max = 8;
 
-bool gets_gossip(const Node& node, Instant now, Slot slot) {
-  if (node.is_self(slot)) return false;
-  const MemberState state = node.members.state(slot);
+bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
+  if (shard.is_self(slot)) return false;
+  const MemberState state = shard.members.state(slot);
   if (state == MemberState::left) return false;
   if (state != MemberState::dead) return true;
-  return now - node.members.state_changed(slot) <= node.options.swim.gossip_to_the_dead_time;
+  return now - shard.members.state_changed(slot) <= shard.options.swim.gossip_to_the_dead_time;
 }
 
-// Members for which `wanted` holds: first of all those that did not get the last packets of `lane`,
-// then those that got theirs longest ago. So an update reaches as many as it is sent to, and in a
-// small cluster everybody. How many were found.
+// Members for which `wanted` holds: first of all those that did not get the last packets of
+// `shard`, then those that got theirs longest ago. So an update reaches as many as it is sent to,
+// and in a small cluster everybody. How many were found.
 template <class Wanted>
-std::size_t sample(Node& node, ShardId lane, std::span<Slot> chosen, const Wanted& wanted) {
-  RecentTargets& recent = node.gossiping.recent[static_cast<std::size_t>(lane)];
-  recent.keep(std::max<std::size_t>(serf_transmits(node), node.options.swim.gossip_nodes) - 1);
-  std::size_t found = node.peers.sample(
-      node.rng, chosen, [&](Slot slot) { return recent.contains(slot) || !wanted(slot); });
+std::size_t sample(ShardState& shard, ShardId shard_id, std::span<Slot> chosen,
+                   const Wanted& wanted) {
+  RecentTargets& recent = shard.gossiping.recent[static_cast<std::size_t>(shard_id)];
+  recent.keep(std::max<std::size_t>(serf_transmits(shard), shard.options.swim.gossip_nodes) - 1);
+  std::size_t found = shard.peers.sample(
+      shard.rng, chosen, [&](Slot slot) { return recent.contains(slot) || !wanted(slot); });
   for (std::size_t back = recent.size(); back > 0 && found < chosen.size(); --back) {
     const Slot slot = recent.at(back - 1);
-    const bool there = node.members.occupied(slot) && node.members.listed(slot);
+    const bool there = shard.members.occupied(slot) && shard.members.listed(slot);
     if (there && wanted(slot)) chosen[found++] = slot;
   }
   for (const Slot slot : chosen.first(found)) recent.add(slot);
   return found;
 }
 
-// The other lanes must know how many members here gossip may go to. In a long list the dead are few
-// enough not to matter, and too many to look at.
-std::uint32_t count_dead_targets(const Node& node, Instant now) {
+// The other shards must know how many members here gossip may go to. In a long list the dead are
+// few enough not to matter, and too many to look at.
+std::uint32_t count_dead_targets(const ShardState& shard, Instant now) {
   constexpr std::uint32_t few = 64;
-  if (node.alone() || node.peers.size() > few) return 0;
+  if (shard.alone() || shard.peers.size() > few) return 0;
   std::uint32_t count = 0;
-  for (const Slot slot : node.peers.all()) {
-    count += node.members.state(slot) == MemberState::dead && gets_gossip(node, now, slot);
+  for (const Slot slot : shard.peers.all()) {
+    count += shard.members.state(slot) == MemberState::dead && gets_gossip(shard, now, slot);
   }
   return count;
 }
 
-bool send_to_own_members(Node& node, Instant now, std::size_t packets) {
+bool send_to_own_members(ShardState& shard, Instant now, std::size_t packets) {
   std::array<Slot, RecentTargets::slots_max> chosen;
-  const std::size_t count = sample(node, node.id, std::span(chosen).first(packets),
-                                   [&](Slot slot) { return gets_gossip(node, now, slot); });
+  const std::size_t count = sample(shard, shard.id, std::span(chosen).first(packets),
+                                   [&](Slot slot) { return gets_gossip(shard, now, slot); });
   // There may be nothing for one of our kind, and something for the next.
   bool sent = false;
   for (const Slot slot : std::span(chosen).first(count)) {
-    const bool told = send_gossip(node, slot);
+    const bool told = send_gossip(shard, slot);
     sent |= told;
-    if (!told && !anything_to_gossip(node)) break;
+    if (!told && !anything_to_gossip(shard)) break;
   }
   return sent;
 }
 
-// Of another lane only its owner knows the members: a packet for it says for which kind it is.
+// Of another shard only its owner knows the members: a packet for it says for which kind it is.
 struct Group {
-  ShardId lane;
-  bool kin;
+  ShardId shard;
+  bool starling_peers;
 };
 
 // Whose turn it is: each group gets as many packets as it has members, spread evenly. Of a small
 // cluster, packets in a row reach everybody. Nobody: there are fewer members than `drawn` packets.
-std::optional<Group> next_group(Node& node, std::size_t drawn) {
-  std::array<std::int64_t, 2 * lanes_max> members{};
+std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
+  std::array<std::int64_t, 2 * shards_max> members{};
   std::int64_t total = 0;
-  for (std::uint32_t i = 0; i < node.lanes; ++i) {
-    const LaneView& lane = node.view->lane(ShardId{static_cast<std::uint8_t>(i)});
-    const std::uint32_t targets = lane.gossip_targets.load(std::memory_order_relaxed);
-    const std::uint32_t kin = std::min(targets, lane.live_kin.load(std::memory_order_relaxed));
-    members[2 * i] = targets - kin;
-    members[2 * i + 1] = kin;
+  for (std::uint32_t i = 0; i < shard.shards; ++i) {
+    const ShardView& shard_id = shard.view->shard(ShardId{static_cast<std::uint8_t>(i)});
+    const std::uint32_t targets = shard_id.gossip_targets.load(std::memory_order_relaxed);
+    const std::uint32_t starling_peers =
+        std::min(targets, shard_id.live_starling_peers.load(std::memory_order_relaxed));
+    members[2 * i] = targets - starling_peers;
+    members[2 * i + 1] = starling_peers;
     total += targets;
   }
   if (static_cast<std::int64_t>(drawn) >= total) return std::nullopt;
-  std::array<std::int64_t, 2 * lanes_max>& due = node.gossiping.due;
+  std::array<std::int64_t, 2 * shards_max>& due = shard.gossiping.due;
   std::size_t next = due.size();
-  for (std::size_t i = 0; i < 2 * node.lanes; ++i) {
+  for (std::size_t i = 0; i < 2 * shard.shards; ++i) {
     if (members[i] == 0) {
       due[i] = Gossiping::nobody_yet;
       continue;
@@ -100,100 +102,103 @@ std::optional<Group> next_group(Node& node, std::size_t drawn) {
     // Not at every node at the same moment.
     if (due[i] == Gossiping::nobody_yet) {
       due[i] =
-          static_cast<std::int64_t>(node.rng.below(static_cast<std::uint64_t>(total))) - total / 2;
+          static_cast<std::int64_t>(shard.rng.below(static_cast<std::uint64_t>(total))) - total / 2;
     }
     // What is left of a time with other members must not decide for long who gets packets.
     due[i] = std::clamp(due[i], -total, total) + members[i];
     if (next == due.size() || due[i] > due[next]) next = i;
   }
   due[next] -= total;
-  return Group{.lane = ShardId{static_cast<std::uint8_t>(next / 2)}, .kin = next % 2 != 0};
+  return Group{.shard = ShardId{static_cast<std::uint8_t>(next / 2)},
+               .starling_peers = next % 2 != 0};
 }
 
-// What this lane has to say to members of other lanes goes there by mail.
-bool send_through_lanes(Node& node, Instant now, std::size_t packets) {
+// What this shard has to say to members of other shards goes there by mail.
+bool send_through_shards(ShardState& shard, Instant now, std::size_t packets) {
   bool sent = false;
   for (std::size_t drawn = 0; drawn < packets; ++drawn) {
-    const std::optional<Group> group = next_group(node, drawn);
+    const std::optional<Group> group = next_group(shard, drawn);
     if (!group) break;
-    if (group->lane == node.id) {
-      sent |= send_to_own_members(node, now, 1);
+    if (group->shard == shard.id) {
+      sent |= send_to_own_members(shard, now, 1);
       continue;
     }
-    const Bytes body = gossip_body(node, group->kin);
-    if (body.empty() && !anything_to_gossip(node)) break;
+    const Bytes body = gossip_body(shard, group->starling_peers);
+    if (body.empty() && !anything_to_gossip(shard)) break;
     if (body.empty()) continue;
-    sent |= post(node, group->lane, mails::Gossip{.kin = group->kin, .body = body});
-    node.gossiping.allowance.spend(body.size());
+    sent |= post(shard, group->shard,
+                 shard_messages::Gossip{.starling_peers = group->starling_peers, .body = body});
+    shard.gossiping.allowance.spend(body.size());
   }
   return sent;
 }
 
 // Whether more is queued than the packets of one tick hold together: then some of it is not sent in
 // this tick at all, however often it still has to be.
-bool backlogged(const Node& node) {
+bool backlogged(const ShardState& shard) {
   std::size_t queued = 0;
   for (const Dissemination* queue :
-       {&node.broadcasts, &node.intent_queue, &node.query_queue, &node.event_queue}) {
+       {&shard.broadcasts, &shard.intent_queue, &shard.query_queue, &shard.event_queue}) {
     queued += queue->bytes() + queue->size() * compound_part_overhead_bytes;
   }
-  return queued > node.options.swim.gossip_nodes * node.options.swim.udp_buffer_bytes;
+  return queued > shard.options.swim.gossip_nodes * shard.options.swim.udp_buffer_bytes;
 }
 
-bool may_send_surplus(Node& node, Instant now) {
+bool may_send_surplus(ShardState& shard, Instant now) {
   // Urgent news that waits for the allowance has it first.
-  if (node.overrun() || node.urgency.count > 0) return false;
+  if (shard.is_overloaded() || shard.urgency.count > 0) return false;
   const std::size_t round_bytes =
-      node.options.swim.gossip_nodes * node.options.swim.udp_buffer_bytes;
-  const std::size_t round_packets = gossip_packets_max(node);
-  return node.gossiping.allowance.allowance(now) >= round_bytes &&
-         node.out.packets_left() >= node.out.packets_reserved() + round_packets;
+      shard.options.swim.gossip_nodes * shard.options.swim.udp_buffer_bytes;
+  const std::size_t round_packets = gossip_packets_max(shard);
+  return shard.gossiping.allowance.allowance(now) >= round_bytes &&
+         shard.out.packets_left() >= shard.out.packets_reserved() + round_packets;
 }
 
 }  // namespace
 
-bool gossip_round(Node& node, Instant now) {
+bool gossip_round(ShardState& shard, Instant now) {
   const std::size_t packets =
-      std::min<std::size_t>(node.options.swim.gossip_nodes, RecentTargets::slots_max);
-  const std::uint64_t bytes_before = node.counters.bytes_out;
-  const bool sent = node.alone() ? send_to_own_members(node, now, packets)
-                                 : send_through_lanes(node, now, packets);
-  node.gossiping.allowance.spend(node.counters.bytes_out - bytes_before);
+      std::min<std::size_t>(shard.options.swim.gossip_nodes, RecentTargets::slots_max);
+  const std::uint64_t bytes_before = shard.counters.bytes_out;
+  const bool sent = shard.alone() ? send_to_own_members(shard, now, packets)
+                                  : send_through_shards(shard, now, packets);
+  shard.gossiping.allowance.spend(shard.counters.bytes_out - bytes_before);
   return sent;
 }
 
-bool may_send_more(Node& node, Instant now) {
-  return node.gossiping.allowance.allowance(now) >= node.options.swim.udp_buffer_bytes;
+bool may_send_more(ShardState& shard, Instant now) {
+  return shard.gossiping.allowance.allowance(now) >= shard.options.swim.udp_buffer_bytes;
 }
 
-void gossip_turn(Node& node, Instant now) {
-  node.gossiping.dead_targets = count_dead_targets(node, now);
-  gossip_round(node, now);
-  gossip_surplus_turn(node, now);
+void gossip_tick(ShardState& shard, Instant now) {
+  shard.gossiping.dead_targets = count_dead_targets(shard, now);
+  gossip_round(shard, now);
+  gossip_surplus_tick(shard, now);
 }
 
-void gossip_surplus_turn(Node& node, Instant now) {
-  if (node.options.swim.gossip_bytes_per_second_max == 0) return;
-  for (int in_vain = 0; in_vain < rounds_in_vain_max && backlogged(node);) {
-    if (!may_send_surplus(node, now)) {
-      node.wheel.arm(timer(FixedTimer::gossip_surplus), now + surplus_interval);
+void gossip_surplus_tick(ShardState& shard, Instant now) {
+  if (shard.options.swim.gossip_bytes_per_second_max == 0) return;
+  for (int failed_attempts = 0; failed_attempts < failed_rounds_max && backlogged(shard);) {
+    if (!may_send_surplus(shard, now)) {
+      shard.wheel.arm(timer(FixedTimer::gossip_surplus), now + surplus_interval);
       return;
     }
-    in_vain = gossip_round(node, now) ? 0 : in_vain + 1;
+    failed_attempts = gossip_round(shard, now) ? 0 : failed_attempts + 1;
   }
 }
 
-void send_for_others(Node& node, Instant now, ShardId from, const mails::Gossip& mail) {
+void send_for_others(ShardState& shard, Instant now, ShardId from,
+                     const shard_messages::Gossip& mail) {
   std::array<Slot, 1> chosen;
-  std::size_t found = sample(node, from, chosen, [&](Slot slot) {
-    const bool kin = speaks_rumours(node.members.versions(slot));
-    return kin == mail.kin && gets_gossip(node, now, slot);
+  std::size_t found = sample(shard, from, chosen, [&](Slot slot) {
+    const bool starling_peers = speaks_extensions(shard.members.versions(slot));
+    return starling_peers == mail.starling_peers && gets_gossip(shard, now, slot);
   });
   // There was one when the packet was made.
   if (found == 0) {
-    found = sample(node, from, chosen, [&](Slot slot) { return gets_gossip(node, now, slot); });
+    found = sample(shard, from, chosen, [&](Slot slot) { return gets_gossip(shard, now, slot); });
   }
-  if (found > 0) send_gossip(node, chosen[0], mail.body);
+  if (found > 0) send_gossip(shard, chosen[0], mail.body);
 }
 
 }  // namespace starling

@@ -1,7 +1,7 @@
 #include "core/rounds/reap.h"
 
-#include "core/node/coordinates.h"
-#include "core/node/forget.h"
+#include "core/node/coordinate_update.h"
+#include "core/node/remove.h"
 
 namespace starling {
 
@@ -16,40 +16,40 @@ constexpr Duration retry_delay = std::chrono::milliseconds(100);
 // A leave is over after two broadcasts and a pause. Who is still there after twice that time has
 // come back, and its word of it was lost or overtaken by an older claim. Serf would show such a
 // member as leaving for ever: nothing in its protocol corrects that.
-void revive_stayers(Node& node, Instant now) {
-  const SerfOptions& serf = node.options.serf;
+void revive_stayers(ShardState& shard, Instant now) {
+  const SerfOptions& serf = shard.options.serf;
   const Duration patience = 2 * (2 * serf.broadcast_timeout + serf.leave_propagate_delay);
   // From the back: a member that stayed leaves the list, and the last one takes its place.
-  auto place = static_cast<std::uint32_t>(node.serf.leaving().size());
+  auto place = static_cast<std::uint32_t>(shard.serf.leaving().size());
   for (std::uint32_t looked_at = 0; place > 0 && looked_at < reap_budget; ++looked_at) {
-    const Slot slot = node.serf.leaving()[--place];
-    if (node.is_self(slot) || !node.members.listed(slot)) continue;
-    if (node.members.state(slot) != MemberState::alive) continue;
-    if (now - node.serf.gone_since(slot) <= patience) continue;
-    node.serf.stayed(slot);
-    node.report.member(now, node.members, node.serf, slot, std::nullopt, node.counters);
+    const Slot slot = shard.serf.leaving()[--place];
+    if (shard.is_self(slot) || !shard.members.listed(slot)) continue;
+    if (shard.members.state(slot) != MemberState::alive) continue;
+    if (now - shard.serf.gone_since(slot) <= patience) continue;
+    shard.serf.stayed(slot);
+    shard.report.member(now, shard.members, shard.serf, slot, std::nullopt, shard.counters);
   }
 }
 
 // Whether a node is gone for longer than memberlist remembers it; then it is no longer listed.
-bool reap_node(Node& node, Instant now, Slot slot) {
-  const MemberState state = node.members.state(slot);
+bool reap_node(ShardState& shard, Instant now, Slot slot) {
+  const MemberState state = shard.members.state(slot);
   const bool gone = state == MemberState::dead || state == MemberState::left;
-  if (!gone || node.is_self(slot)) return false;
-  if (now - node.members.state_changed(slot) <= node.options.swim.gossip_to_the_dead_time) {
+  if (!gone || shard.is_self(slot)) return false;
+  if (now - shard.members.state_changed(slot) <= shard.options.swim.gossip_to_the_dead_time) {
     return false;
   }
-  if (!node.report.calm()) return false;  // next round
-  node.report.trace(now, TraceKind::member_reaped, {.name = node.members.name(slot)},
-                    node.counters);
-  node.members.listed(slot) = false;
-  if (node.view->known) node.view->known->forget(node.members.hash(slot));
-  release_row(node, slot);
+  if (!shard.report.calm()) return false;  // next round
+  shard.report.trace(now, TraceKind::member_reaped, {.name = shard.members.name(slot)},
+                     shard.counters);
+  shard.members.listed(slot) = false;
+  if (shard.view->known) shard.view->known->forget(shard.members.hash(slot));
+  release_row(shard, slot);
   return true;
 }
 
-void sweep_nodes(Node& node, Instant now) {
-  node.peers.sweep(reap_budget, [&](Slot slot) { return reap_node(node, now, slot); });
+void sweep_nodes(ShardState& shard, Instant now) {
+  shard.peers.sweep(reap_budget, [&](Slot slot) { return reap_node(shard, now, slot); });
 }
 
 // Fewer than one row in eight is free.
@@ -59,54 +59,54 @@ bool crowded(const MemberTable& members) {
 
 }  // namespace
 
-void reap_nodes(Node& node, Instant now) {
-  node.peers.start_sweep();
-  sweep_nodes(node, now);
+void reap_nodes(ShardState& shard, Instant now) {
+  shard.peers.start_sweep();
+  sweep_nodes(shard, now);
 }
 
-void reap_more_nodes(Node& node, Instant now) {
+void reap_more_nodes(ShardState& shard, Instant now) {
   // Probe ticks come by the thousand where many members are hosted: once in an interval is enough.
-  if (!node.peers.sweeping() && crowded(node.members) &&
-      now - node.reaping.crowded_sweep >= node.options.swim.probe_interval) {
-    node.reaping.crowded_sweep = now;
-    node.peers.start_sweep();
+  if (!shard.peers.sweeping() && crowded(shard.members) &&
+      now - shard.reaping.crowded_sweep >= shard.options.swim.probe_interval) {
+    shard.reaping.crowded_sweep = now;
+    shard.peers.start_sweep();
   }
-  sweep_nodes(node, now);
+  sweep_nodes(shard, now);
 }
 
-void reap_turn(Node& node, Instant now) {
-  const SerfOptions& serf = node.options.serf;
-  node.recent_intents.expire(now, serf.recent_intent_timeout);
-  revive_stayers(node, now);
+void reap_tick(ShardState& shard, Instant now) {
+  const SerfOptions& serf = shard.options.serf;
+  shard.recent_intents.expire(now, serf.recent_intent_timeout);
+  revive_stayers(shard, now);
   bool finished = true;
-  if (node.report.calm()) {
-    finished = node.serf.reap(now,
-                              {.reconnect = serf.reconnect_timeout,
-                               .tombstone = serf.tombstone_timeout,
-                               .prune = prune_delay(node)},
-                              reap_budget, [&](Slot slot) {
-                                node.report.member(now, node.members, node.serf, slot,
-                                                   MemberEventKind::reap, node.counters);
-                                forget_coordinate(node, node.members.name(slot));
-                                node.serf.erase(slot);
-                                release_row(node, slot);
-                              });
+  if (shard.report.calm()) {
+    finished = shard.serf.reap(now,
+                               {.reconnect = serf.reconnect_timeout,
+                                .tombstone = serf.tombstone_timeout,
+                                .prune = prune_delay(shard)},
+                               reap_budget, [&](Slot slot) {
+                                 shard.report.member(now, shard.members, shard.serf, slot,
+                                                     MemberEventKind::reap, shard.counters);
+                                 forget_coordinate(shard, shard.members.name(slot));
+                                 shard.serf.erase(slot);
+                                 release_row(shard, slot);
+                               });
   }
-  node.wheel.arm(timer(FixedTimer::reap), now + (finished ? serf.reap_interval : retry_delay));
+  shard.wheel.arm(timer(FixedTimer::reap), now + (finished ? serf.reap_interval : retry_delay));
 }
 
-void queue_check_turn(Node& node, Instant now) {
-  const SerfOptions& serf = node.options.serf;
-  node.wheel.arm(timer(FixedTimer::queue_check), now + serf.queue_check_interval);
+void queue_check_tick(ShardState& shard, Instant now) {
+  const SerfOptions& serf = shard.options.serf;
+  shard.wheel.arm(timer(FixedTimer::queue_check), now + serf.queue_check_interval);
   const struct {
     std::string_view name;
     Dissemination& queue;
   } queues[] = {
-      {"Intent", node.intent_queue}, {"Event", node.event_queue}, {"Query", node.query_queue}};
+      {"Intent", shard.intent_queue}, {"Event", shard.event_queue}, {"Query", shard.query_queue}};
   for (const auto& [name, queue] : queues) {
     if (queue.size() < serf.queue_depth_warning) continue;
-    node.report.trace(now, TraceKind::queue_warning, {.number = queue.size(), .text = name},
-                      node.counters);
+    shard.report.trace(now, TraceKind::queue_warning, {.number = queue.size(), .text = name},
+                       shard.counters);
     if (queue.size() > serf.queue_depth_max) {
       queue.prune(static_cast<std::uint32_t>(serf.queue_depth_max));
     }

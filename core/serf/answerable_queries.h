@@ -2,7 +2,7 @@
 //
 // protocol/serf section 10: one response for each query, before its deadline. The deadline is the
 // asker's to choose, so room is not kept until it: a newer query takes the place of the oldest, and
-// a peer that sends many cannot hold the table. Owned by one shard, called on its lane.
+// a peer that sends many cannot hold the table. Owned by one shard, called on its shard.
 //
 // Bounds: `queries_max` entries with a name of `name_bytes_max` each, from the arena.
 #pragma once

@@ -6,7 +6,7 @@
 // of the member with its newest tags: Serf tells of the update only, so that whoever sets a tag
 // right after its start is never seen to join. User events: of each name those with the highest
 // Lamport time. Machines driven by the caller's time, without a clock. Owned and called by the
-// agent's control thread; they own copies of names, so unlike the rest of this folder they
+// agent's control thread; they own copies of names, so unlike the rest of this directory they
 // allocate.
 //
 // Some failures, and returns from them, are to be known sooner. They are held for a time of their

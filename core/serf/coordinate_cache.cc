@@ -10,7 +10,7 @@ std::size_t index_size(std::uint32_t entries_max) {
 }
 }  // namespace
 
-CoordinateCache::CoordinateCache(Arena& arena, std::uint32_t entries_max, PlaceKey key)
+CoordinateCache::CoordinateCache(Arena& arena, std::uint32_t entries_max, HashKey key)
     : key_(key),
       places_(arena.make_zeroed<Place>(entries_max)),
       index_(arena.make_zeroed<Number>(index_size(entries_max))) {

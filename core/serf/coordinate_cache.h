@@ -3,7 +3,7 @@
 // A coordinate with its latency filter is larger than a member's whole row, so a large cluster
 // keeps only the peers probed most recently: a full cache gives the place of the one that was
 // touched longest ago. Names themselves are not kept: who constructs a name whose 64-bit hash
-// equals another's can show a wrong estimate, nothing more. Owned by a Node's front lane; one
+// equals another's can show a wrong estimate, nothing more. Owned by a Node's shard 0; one
 // thread. Memory from the arena, untouched until it is needed; every call is O(1).
 #pragma once
 
@@ -23,7 +23,7 @@ class CoordinateCache {
   };
 
   // `entries_max` must be positive. `key`: where names go; no member can tell.
-  CoordinateCache(Arena& arena, std::uint32_t entries_max, PlaceKey key);
+  CoordinateCache(Arena& arena, std::uint32_t entries_max, HashKey key);
   static std::size_t footprint(std::uint32_t entries_max);
 
   // nullptr when there is none. Valid until the next touch() or forget().
@@ -54,7 +54,7 @@ class CoordinateCache {
   void unlink(Number number);
   void link_newest(Number number);
 
-  PlaceKey key_;
+  HashKey key_;
   std::span<Place> places_;
   std::span<Number> index_;  // open addressing, at most half full
   Number oldest_ = 0, newest_ = 0, free_ = 0;

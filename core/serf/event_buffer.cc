@@ -35,7 +35,7 @@ std::size_t EventBuffer::footprint(EventBufferLimits limits) {
   return footprint.total();
 }
 
-EventBuffer::EventBuffer(Arena& arena, EventBufferLimits limits, PlaceKey key)
+EventBuffer::EventBuffer(Arena& arena, EventBufferLimits limits, HashKey key)
     : key_(key), clock_(LamportTime{1}) {
   CHECK(limits.slots > 0 && limits.events_max > 0 && limits.events_max < (1u << 30));
   slots_ = arena.make_zeroed<RingSlot>(limits.slots);
@@ -64,12 +64,12 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   const bool replaced =
       late_stamp || (known != nullptr && known->uncertain != 0 && !origin.uncertain);
   if (known != nullptr && !replaced) {
-    count_up(known->story.copies);
-    count_up(known->story.course.heard);
+    count_up(known->delivery.copies);
+    count_up(known->delivery.progress.heard);
     return Verdict::duplicate;
   }
   const Bytes parts = origin.parts.size() > event_parts_bytes_max ? Bytes{} : origin.parts;
-  if (!make_room(time, name.size() + payload.size() + parts.size())) return Verdict::no_space;
+  if (!make_space(time, name.size() + payload.size() + parts.size())) return Verdict::no_space;
   if (replaced) {
     known = find(time, id, event, stamp);  // it may have moved
     if (known != nullptr) remove(static_cast<std::uint32_t>(known - records_.data()));
@@ -114,7 +114,7 @@ EventBuffer::Held EventBuffer::held(Record& record) {
           .parts = parts,
           .coalesce = record.coalesce != 0,
           .repeated = record.repeated != 0,
-          .story = &record.story};
+          .delivery = &record.delivery};
 }
 
 std::optional<EventBuffer::Held> EventBuffer::find(EventId id) {
@@ -123,9 +123,9 @@ std::optional<EventBuffer::Held> EventBuffer::find(EventId id) {
   return held(*record);
 }
 
-EventStory* EventBuffer::story_of(EventId id) {
+DeliveryRecord* EventBuffer::delivery_record_of(EventId id) {
   Record* const record = record_of(id);
-  return record != nullptr ? &record->story : nullptr;
+  return record != nullptr ? &record->delivery : nullptr;
 }
 
 EventId EventBuffer::shortest(EventId id) {
@@ -256,7 +256,7 @@ bool EventBuffer::crowded(std::size_t bytes) const {
          events_ >= records_.size() - records_.size() / 8;
 }
 
-bool EventBuffer::make_room(LamportTime time, std::size_t bytes) {
+bool EventBuffer::make_space(LamportTime time, std::size_t bytes) {
   if (fits(bytes)) return true;
   if (bytes > storage_.size()) return false;
   while (crowded(bytes)) {
@@ -385,7 +385,7 @@ EventBuffer::Record& EventBuffer::append(LamportTime time, std::uint64_t hash, c
                              .repeated = 0,
                              .next = nothing,
                              .parts_bytes = static_cast<std::uint16_t>(parts.size()),
-                             .story = {.copies = 1}};
+                             .delivery = {.copies = 1}};
   const std::uint32_t bytes = at - storage_used_;
   storage_used_ = at;
 

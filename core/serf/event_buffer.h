@@ -8,7 +8,7 @@
 // Names and payloads live in one byte buffer, appended in order of arrival; what slots no longer
 // hold is squeezed out when the buffer is full. If that does not make enough room, the slots with
 // the lowest times are evicted and times up to theirs count as too old from then on: a smaller
-// ring, never a duplicate. Owned by one shard, called on its lane.
+// ring, never a duplicate. Owned by one shard, called on its shard.
 //
 // Members of our kind talk about events by their ids, so an event is found by its id, too, and has
 // a story: by which rule it travels, and what has happened to it here. Ids have no key, so whoever
@@ -34,7 +34,7 @@
 #include "core/serf/lamport.h"
 #include "core/serf/stop_rule.h"
 #include "wire/base/types.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 
 namespace starling {
 
@@ -45,10 +45,10 @@ struct EventBufferLimits {
 };
 
 // What an event has been through at this node. Counts stop at 255.
-struct EventStory {
+struct DeliveryRecord {
   Instant came{};
   StopRule rule;
-  Course course;
+  GossipProgress progress;
   EventSource source = EventSource::gossip;
   std::uint8_t copies = 0;   // times that the event itself came
   std::uint8_t ids = 0;      // times that its id came
@@ -77,7 +77,7 @@ class EventBuffer {
 
   // The clock starts at 1, as Serf's does.
   // `key`: where events go; nobody who sends them can tell.
-  EventBuffer(Arena& arena, EventBufferLimits limits, PlaceKey key);
+  EventBuffer(Arena& arena, EventBufferLimits limits, HashKey key);
   static std::size_t footprint(EventBufferLimits limits);
 
   // An event received or sent: witnesses its time, then judges and stores it. A fresh one is
@@ -103,7 +103,7 @@ class EventBuffer {
     Bytes parts;
     bool coalesce;
     bool repeated;  // the owner was told of it before it had its stamp
-    EventStory* story;
+    DeliveryRecord* delivery;
   };
   // Equal events with different stamps are different events. Nothing else of `parts` counts.
   static EventId id_of(LamportTime time, const Event& event, Bytes parts = {});
@@ -114,7 +114,7 @@ class EventBuffer {
   // By a whole id or a short one.
   std::optional<Held> find(EventId id);
   // The same for who wants nothing else; nullptr: not held.
-  EventStory* story_of(EventId id);
+  DeliveryRecord* delivery_record_of(EventId id);
   // The short id if that means this event here, and else the whole one.
   EventId shortest(EventId id);
   // Calls on_event(Held) for the events before the time `before`, newest time first, until it says
@@ -196,7 +196,7 @@ class EventBuffer {
     std::uint32_t repeated : 1;  // its words were told before, without the stamp
     std::uint32_t next;          // of the same slot
     std::uint16_t parts_bytes;
-    EventStory story;
+    DeliveryRecord delivery;
   };
 
   RingSlot& slot_of(LamportTime time);
@@ -209,7 +209,7 @@ class EventBuffer {
   Record* noted_as(EventId id);
   Record* record_of(EventId id);
   std::uint32_t* place_of_words(std::uint32_t place, LamportTime time, const Event& event);
-  bool make_room(LamportTime time, std::size_t bytes);
+  bool make_space(LamportTime time, std::size_t bytes);
   bool crowded(std::size_t bytes) const;
   bool fits(std::size_t bytes) const;
   RingSlot* lowest_before(LamportTime time);
@@ -223,7 +223,7 @@ class EventBuffer {
   std::uint32_t place_of(LamportTime time, const Event& event) const;
   std::uint32_t place_of_stamp(std::uint32_t place_of_words, Bytes stamp) const;
 
-  PlaceKey key_;
+  HashKey key_;
   std::span<RingSlot> slots_;
   std::span<Record> records_;
   // Open addressing, record number + 1. Thousands may have the same words and time, and differ in

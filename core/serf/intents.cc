@@ -21,7 +21,7 @@ std::size_t RecentIntents::footprint(std::uint32_t intents_max) {
   return footprint.total();
 }
 
-RecentIntents::RecentIntents(Arena& arena, std::uint32_t intents_max, PlaceKey key) : key_(key) {
+RecentIntents::RecentIntents(Arena& arena, std::uint32_t intents_max, HashKey key) : key_(key) {
   CHECK(intents_max > 0 && intents_max < (1u << 30));
   entries_ = arena.make_zeroed<Entry>(intents_max);
   index_ = arena.make<std::uint32_t>(index_entries(intents_max));

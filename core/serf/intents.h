@@ -2,7 +2,7 @@
 //
 // protocol/serf section 6 (recent_intents). Gossip does not keep order: an intent may overtake the
 // alive message of its member. One entry per name, the newest by Lamport time; using an entry does
-// not remove it, it expires. Owned by the shard that owns the name's bucket, called on its lane.
+// not remove it, it expires. Owned by the shard that owns the name's bucket, called on its shard.
 //
 // Bound: `intents_max` entries, from options; when full, the entry heard longest ago goes
 // (counted). Cost: O(1) per call, `expire` per expired entry.
@@ -28,7 +28,7 @@ struct RecentIntent {
 class RecentIntents {
  public:
   // `key`: where names go; nobody who sends intents can tell.
-  RecentIntents(Arena& arena, std::uint32_t intents_max, PlaceKey key);
+  RecentIntents(Arena& arena, std::uint32_t intents_max, HashKey key);
   static std::size_t footprint(std::uint32_t intents_max);
 
   // True iff it was stored: nothing was known of the name, or only something older. `now` must not
@@ -61,7 +61,7 @@ class RecentIntents {
   void link_newest(std::uint32_t entry);
   void remove(std::uint32_t entry);
 
-  PlaceKey key_;
+  HashKey key_;
   std::span<Entry> entries_;
   std::span<std::uint32_t> index_;  // open addressing, at most half full; entry number + 1
   std::uint32_t mask_ = 0;

@@ -51,7 +51,7 @@ class LamportClock {
     if (to_number(remote) > 0) witness(LamportTime{to_number(remote) - 1});
   }
 
-  // The clock of a cluster that we join, or of another lane of this node.
+  // The clock of a cluster that we join, or of another shard of this node.
   constexpr void join_clock(LamportTime remote) {
     if (remote <= joined_max) now_ = std::max(now_, remote);
   }

@@ -6,11 +6,11 @@ core_sources += files(
   'event_buffer.cc',
   'event_limits.cc',
   'intents.cc',
-  'members.cc',
+  'serf_members.cc',
   'open_queries.cc',
   'query_buffer.cc',
   'query_filter.cc',
   'stop_rule.cc',
   'tags.cc',
-  'wanted_events.cc',
+  'want_list.cc',
 )

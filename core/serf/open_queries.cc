@@ -28,7 +28,7 @@ std::size_t OpenQueries::footprint(OpenQueryLimits limits) {
   return footprint.total();
 }
 
-OpenQueries::OpenQueries(Arena& arena, OpenQueryLimits limits, PlaceKey key) : key_(key) {
+OpenQueries::OpenQueries(Arena& arena, OpenQueryLimits limits, HashKey key) : key_(key) {
   CHECK(limits.queries_max > 0 && limits.answers_max > 0);
   queries_ = arena.make_zeroed<OpenQuery>(limits.queries_max);
   answers_ = arena.make<Answer>(limits.answers_max);
@@ -58,9 +58,9 @@ OpenQuery* OpenQueries::find(LamportTime time) {
   return nullptr;
 }
 
-OpenQuery* OpenQueries::asked_by(std::uint64_t token) {
+OpenQuery* OpenQueries::asked_by(std::uint64_t request_id) {
   for (OpenQuery& query : queries_.first(end_)) {
-    if (query.used && query.token == token) return &query;
+    if (query.used && query.request_id == request_id) return &query;
   }
   return nullptr;
 }

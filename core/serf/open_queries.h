@@ -3,7 +3,7 @@
 // protocol/serf section 10: acks and responses are each taken once from a member. Serf keeps two
 // maps for each query; here all answers share one table of chained entries, keyed by query, kind
 // and name, so that memory is bounded however the answers spread. Two names of one hash, one in
-// 2^64, count as one member. Owned by one shard, called on its lane.
+// 2^64, count as one member. Owned by one shard, called on its shard.
 //
 // Bounds: `queries_max` queries, `answers_max` answers to all of them. Cost: find() looks at the
 // open queries, note() is O(1), close() is O(answers of the query).
@@ -32,7 +32,7 @@ struct OpenQuery {
   std::uint32_t place = 0;    // in the table; names its timer
   std::uint32_t answers = 0;  // first of its entries + 1
   LamportTime time{};
-  std::uint64_t token = 0;  // the command that asked
+  std::uint64_t request_id = 0;  // the command that asked
   Instant deadline{};
 };
 
@@ -41,7 +41,7 @@ enum class AnswerKind : std::uint8_t { ack, response };
 class OpenQueries {
  public:
   // `key`: where answers go; nobody who answers can tell.
-  OpenQueries(Arena& arena, OpenQueryLimits limits, PlaceKey key);
+  OpenQueries(Arena& arena, OpenQueryLimits limits, HashKey key);
   static std::size_t footprint(OpenQueryLimits limits);
 
   // `used`, `place` and `answers` are filled in. nullptr: as many are open as may be. One that has
@@ -49,7 +49,7 @@ class OpenQueries {
   OpenQuery* open(const OpenQuery& query);
   // The open query of this time; a node asks at most one at a time of its clock.
   OpenQuery* find(LamportTime time);
-  OpenQuery* asked_by(std::uint64_t token);
+  OpenQuery* asked_by(std::uint64_t request_id);
   OpenQuery& at(std::uint32_t place) { return queries_[place]; }
   void close(OpenQuery& query);
   std::uint32_t size() const { return size_; }
@@ -71,7 +71,7 @@ class OpenQueries {
   void unlink(std::uint32_t entry);
   bool close_ended();
 
-  PlaceKey key_;
+  HashKey key_;
   std::span<OpenQuery> queries_;
   std::span<Answer> answers_;
   std::span<std::uint32_t> buckets_;  // first entry + 1

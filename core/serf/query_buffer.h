@@ -1,7 +1,7 @@
 // The ring of recent queries: refuses duplicates by Lamport time and id.
 //
 // protocol/serf section 10. A slot holds the ids of one time; a newer time that maps to the slot
-// replaces it. Owned by one shard, called on its lane.
+// replaces it. Owned by one shard, called on its shard.
 //
 // Bounds: `slots` times `ids_per_slot_max` numbers from the arena. A time with more different ids
 // than that has its further queries refused (`full`): a query lost, never a query repeated without

@@ -19,20 +19,20 @@ enum class IntentKind : std::uint8_t { join, leave };
 enum class ListMove : std::uint8_t { none, to_failed, to_left, out };
 
 // What a transition does to the instant since which a member has been gone.
-enum class GoneMark : std::uint8_t { keep, set, clear };
+enum class LeftTerm : std::uint8_t { keep, set, clear };
 
 struct Transition {
   MemberStatus status = MemberStatus::none;  // the status afterwards
   std::optional<MemberEventKind> event;
   ListMove move = ListMove::none;
-  GoneMark gone = GoneMark::keep;
+  LeftTerm gone = LeftTerm::keep;
   bool applies = true;  // false: an input that makes no sense in this status, to be ignored
 
   friend constexpr bool operator==(const Transition&, const Transition&) = default;
 };
 
 // An intent counts only if it is newer than the last one applied to the member.
-constexpr bool is_news(LamportTime intent, LamportTime status_time) {
+constexpr bool is_new(LamportTime intent, LamportTime status_time) {
   return status_time < intent;
 }
 
@@ -41,15 +41,15 @@ constexpr bool is_news(LamportTime intent, LamportTime status_time) {
 constexpr Transition on_joined(MemberStatus status, std::optional<IntentKind> recent) {
   if (status == MemberStatus::none && recent == IntentKind::leave) {
     return {
-        .status = MemberStatus::leaving, .event = MemberEventKind::join, .gone = GoneMark::clear};
+        .status = MemberStatus::leaving, .event = MemberEventKind::join, .gone = LeftTerm::clear};
   }
   if (status == MemberStatus::failed || status == MemberStatus::left) {
     return {.status = MemberStatus::alive,
             .event = MemberEventKind::join,
             .move = ListMove::out,
-            .gone = GoneMark::clear};
+            .gone = LeftTerm::clear};
   }
-  return {.status = MemberStatus::alive, .event = MemberEventKind::join, .gone = GoneMark::clear};
+  return {.status = MemberStatus::alive, .event = MemberEventKind::join, .gone = LeftTerm::clear};
 }
 
 // memberlist reports the member dead or left; Serf treats both alike.
@@ -58,13 +58,13 @@ constexpr Transition on_gone(MemberStatus status) {
     return {.status = MemberStatus::left,
             .event = MemberEventKind::leave,
             .move = ListMove::to_left,
-            .gone = GoneMark::set};
+            .gone = LeftTerm::set};
   }
   if (status == MemberStatus::alive) {
     return {.status = MemberStatus::failed,
             .event = MemberEventKind::failed,
             .move = ListMove::to_failed,
-            .gone = GoneMark::set};
+            .gone = LeftTerm::set};
   }
   return {.status = status, .event = std::nullopt, .applies = false};
 }

@@ -15,7 +15,7 @@ constexpr std::uint32_t usual_fanout = 3;
 constexpr std::uint32_t usual_limit = 3;
 constexpr std::uint32_t usual_chance = 90;
 constexpr std::uint32_t chance_max = 93;     // above it an event would outlast stop_rounds_max
-constexpr double chance_in_vain = 0.01;      // a chance that small ends `decay`
+constexpr double duplicate_chance = 0.01;    // a chance that small ends `decay`
 constexpr std::uint32_t count_multiple = 4;  // memberlist's RetransmitMult
 
 struct Form {
@@ -92,7 +92,7 @@ StopRule clamped(StopRule rule) {
   return rule;
 }
 
-std::uint32_t rumour_fanout(std::uint32_t members) {
+std::uint32_t event_fanout(std::uint32_t members) {
   const std::uint32_t others = std::max(members, 2u) - 1;
   return std::min(rounded_up(natural_log(members)) + 3, others);
 }
@@ -107,7 +107,7 @@ std::uint32_t stop_rounds(std::uint32_t fanout, std::uint32_t members) {
 StopRule completed(StopRule rule, std::uint32_t members) {
   rule = clamped(rule);
   const bool once = rule.kind == StopKind::automatic || rule.kind == StopKind::hops;
-  if (rule.fanout == 0) rule.fanout = small(once ? rumour_fanout(members) : usual_fanout);
+  if (rule.fanout == 0) rule.fanout = small(once ? event_fanout(members) : usual_fanout);
   if (rule.limit != 0) return rule;
   if (rule.kind == StopKind::hops) {
     const double fanout = std::max<std::uint32_t>(rule.fanout, 2);
@@ -119,38 +119,40 @@ StopRule completed(StopRule rule, std::uint32_t members) {
   return rule;
 }
 
-Step next_step(StopRule rule, const Course& course, std::uint32_t members, std::uint32_t draw) {
+Step next_step(StopRule rule, const GossipProgress& progress, std::uint32_t members,
+               std::uint32_t draw) {
   constexpr Step ended{.over = true};
   rule = completed(rule, members);
-  const auto say = [&](Say what) { return Step{.say = what, .peers = rule.fanout}; };
-  if (course.rounds >= stop_rounds_max || course.sent >= messages_max(members)) return ended;
-  const bool too_long = course.rounds >= stop_rounds(rule.fanout, members);
+  const auto say = [&](GossipAction what) { return Step{.say = what, .peers = rule.fanout}; };
+  if (progress.rounds >= stop_rounds_max || progress.sent >= messages_max(members)) return ended;
+  const bool too_long = progress.rounds >= stop_rounds(rule.fanout, members);
   switch (rule.kind) {
     case StopKind::automatic:
-      if (course.rounds >= 1) return ended;
-      return say(course.hop == 0 ? Say::event : Say::id);
+      if (progress.rounds >= 1) return ended;
+      return say(progress.hop == 0 ? GossipAction::event : GossipAction::id);
     case StopKind::count: {
       const std::uint32_t limit = retransmit_limit(count_multiple, members);
-      if (course.sent >= limit) return ended;
-      return {.say = Say::event, .peers = small(std::min(usual_fanout, limit - course.sent))};
+      if (progress.sent >= limit) return ended;
+      return {.say = GossipAction::event,
+              .peers = small(std::min(usual_fanout, limit - progress.sent))};
     }
     case StopKind::saturate:
-      if (course.heard >= rule.limit || too_long) return ended;
-      return say(Say::event);
+      if (progress.heard >= rule.limit || too_long) return ended;
+      return say(GossipAction::event);
     case StopKind::hops:
-      if (course.hop >= rule.limit || course.rounds >= 1) return ended;
-      return say(Say::event);
+      if (progress.hop >= rule.limit || progress.rounds >= 1) return ended;
+      return say(GossipAction::event);
     case StopKind::decay: {
-      const double chance = chance_after(rule.limit, course.rounds);
-      if (chance < chance_in_vain) return ended;
-      return draw / 4294967296.0 < chance ? say(Say::event) : Step{};
+      const double chance = chance_after(rule.limit, progress.rounds);
+      if (chance < duplicate_chance) return ended;
+      return draw / 4294967296.0 < chance ? say(GossipAction::event) : Step{};
     }
     case StopKind::compare:
-      if (course.idle >= rule.limit || too_long) return ended;
-      return say(Say::id);
+      if (progress.idle >= rule.limit || too_long) return ended;
+      return say(GossipAction::id);
     case StopKind::digest:
-      if (course.idle >= rule.limit || too_long) return ended;
-      return say(Say::checksum);
+      if (progress.idle >= rule.limit || too_long) return ended;
+      return say(GossipAction::checksum);
   }
   return ended;
 }

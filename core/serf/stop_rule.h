@@ -3,7 +3,7 @@
 // A rule decides how fast an event is and what it costs, never who gets it: what a rule misses is
 // found by the probes that run anyway. The sender chooses the rule, and it travels in the event, so
 // all members follow the same one. `next_step` is asked at the beginning of each round of events,
-// by members that run (core/rounds/rumours.h) and by the model of the laboratory alike.
+// by members that run (core/rounds/event_gossip.h) and by the model of the laboratory alike.
 //
 // Whatever the rule, the share of members that gossip misses is e^(-m(1-p)), where m is how many
 // messages about the event each member sends and p is the loss (Demers and others, 1987). What can
@@ -47,7 +47,7 @@ inline constexpr std::uint32_t stop_rounds_max = 64;
 inline constexpr std::uint32_t stop_messages_max = 255;
 
 // What has happened to one event at this member since it learned of it. Counts stop at 255.
-struct Course {
+struct GossipProgress {
   std::uint8_t rounds = 0;  // in which it was told or could have been
   std::uint8_t sent = 0;    // messages about it
   std::uint8_t heard = 0;   // times that others told us again, by event or id
@@ -55,9 +55,9 @@ struct Course {
   std::uint8_t hop = 0;     // hops that it had behind it when it came; 0: we are its sender
 };
 
-enum class Say : std::uint8_t { nothing, id, checksum, event };
+enum class GossipAction : std::uint8_t { nothing, id, checksum, event };
 struct Step {
-  Say say = Say::nothing;
+  GossipAction say = GossipAction::nothing;
   std::uint8_t peers = 0;  // to so many members
   bool over = false;       // nothing more is ever said unasked
   friend bool operator==(const Step&, const Step&) = default;
@@ -68,12 +68,13 @@ StopRule clamped(StopRule rule);
 // The rule with its defaults for a cluster of `members` filled in.
 StopRule completed(StopRule rule, std::uint32_t members);
 // ceil(ln n) + 3, and not more than there are others.
-std::uint32_t rumour_fanout(std::uint32_t members);
+std::uint32_t event_fanout(std::uint32_t members);
 // After so many rounds every rule has ended: the last member that talks is told nothing any more.
 std::uint32_t stop_rounds(std::uint32_t fanout, std::uint32_t members);
 
 // What to do in the round that begins. `draw`: uniform, for `decay`.
-Step next_step(StopRule rule, const Course& course, std::uint32_t members, std::uint32_t draw);
+Step next_step(StopRule rule, const GossipProgress& progress, std::uint32_t members,
+               std::uint32_t draw);
 
 // "auto", "count", "saturate:3", "hops:7,10", "decay:0.9", "compare:3", "digest:3"; the numbers may
 // be left out. Of all but `auto` and `count` the second is the fanout.

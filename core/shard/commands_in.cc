@@ -2,19 +2,19 @@
 
 #include <charconv>
 
-#include "core/exchange/event_ids.h"
+#include "core/exchange/digest_sync.h"
+#include "core/exchange/direct_messages.h"
+#include "core/exchange/event_fetch.h"
 #include "core/exchange/event_trace.h"
-#include "core/exchange/notes.h"
-#include "core/exchange/sync.h"
 #include "core/members/alive.h"
 #include "core/members/status.h"
 #include "core/members/user_events.h"
 #include "core/node/broadcast.h"
-#include "core/node/coordinates.h"
-#include "core/node/requests.h"
+#include "core/node/coordinate_update.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
-#include "core/rounds/rumours.h"
+#include "core/node/shard_requests.h"
+#include "core/rounds/event_gossip.h"
 #include "core/serf/event_limits.h"
 #include "core/shard/explain.h"
 #include "core/shard/hosting.h"
@@ -28,146 +28,153 @@ namespace starling {
 
 namespace {
 
-void join(Node& node, Instant now, std::uint64_t token, const commands::Join& command) {
-  if (!node.any_alive_itself()) {
-    return node.report.done(now, token, CommandResult::not_alive);
+void join(ShardState& shard, Instant now, std::uint64_t request_id, const commands::Join& command) {
+  if (!shard.any_alive_itself()) {
+    return shard.report.done(now, request_id, CommandResult::not_alive);
   }
-  note_join(node, command.ignore_old);
-  dial_join(node, now, command.at,
+  note_join(shard, command.ignore_old);
+  dial_join(shard, now, command.at,
             {.join = true,
              .announce = command.announce,
              .ignore_old = command.ignore_old,
              .enter_time = true,
-             .token = token});
+             .request_id = request_id});
 }
 
-void announce(Node& node, Instant now, std::uint64_t token) {
-  if (!node.any_alive_itself()) {
-    return node.report.done(now, token, CommandResult::not_alive);
+void announce(ShardState& shard, Instant now, std::uint64_t request_id) {
+  if (!shard.any_alive_itself()) {
+    return shard.report.done(now, request_id, CommandResult::not_alive);
   }
-  announce_joins(node, now);
-  node.report.done(now, token, CommandResult::ok);
+  announce_joins(shard, now);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void force_leave(Node& node, Instant now, std::uint64_t token,
+void force_leave(ShardState& shard, Instant now, std::uint64_t request_id,
                  const commands::ForceLeave& command) {
-  if (command.name.size() > node.options.capacity.name_bytes_max) {
-    return node.report.done(now, token, CommandResult::too_large,
-                            node.options.capacity.name_bytes_max, "node name is too long");
+  if (command.name.size() > shard.options.capacity.name_bytes_max) {
+    return shard.report.done(now, request_id, CommandResult::too_large,
+                             shard.options.capacity.name_bytes_max, "node name is too long");
   }
   const LeaveIntent intent{
-      .time = node.member_time(), .node = command.name, .prune = command.prune};
-  node.member_clock.increment();
-  apply_leave_intent(node, now, intent);
-  if (!node.anybody_else()) return node.report.done(now, token, CommandResult::ok);
-  const Ticket ticket = node.waiters.add(Waiters::Kind::force_leave, token);
+      .time = shard.member_time(), .node = command.name, .prune = command.prune};
+  shard.member_clock.increment();
+  apply_leave_intent(shard, now, intent);
+  if (!shard.anybody_else()) return shard.report.done(now, request_id, CommandResult::ok);
+  const Ticket ticket = shard.waiters.add(Waiters::Kind::force_leave, request_id);
   if (ticket == 0) {
-    return node.report.done(now, token, CommandResult::no_capacity, 0,
-                            "too many commands wait for their broadcast");
+    return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
+                             "too many commands wait for their broadcast");
   }
-  std::array<std::byte, 1536> room;
-  Writer out(room);
+  std::array<std::byte, 1536> buffer;
+  Writer out(buffer);
   encode(intent, out);
   CHECK(out.ok());
-  broadcast_serf(node, SerfQueue::intents, out.written(), ticket);
-  arm_wait(node, now, ticket);
+  broadcast_serf(shard, SerfQueue::intents, out.written(), ticket);
+  arm_wait(shard, now, ticket);
 }
 
 // Whom a command with a name is about; without a name the engine's first member.
-Hosted* hosted_for(Node& node, std::string_view name) {
-  if (!name.empty()) return node.hosted.find(name);
-  return node.hosted.end() > 0 && node.hosted.at(0).used ? &node.hosted.at(0)
-                                                         : node.hosted.speaker();
+Hosted* hosted_for(ShardState& shard, std::string_view name) {
+  if (!name.empty()) return shard.hosted.find(name);
+  return shard.hosted.end() > 0 && shard.hosted.at(0).used ? &shard.hosted.at(0)
+                                                           : shard.hosted.speaker();
 }
 
-void set_meta(Node& node, Instant now, std::uint64_t token, const commands::SetMeta& command) {
-  Hosted* const member = hosted_for(node, command.name);
-  if (member == nullptr) return node.report.done(now, token, CommandResult::not_hosted);
+void set_meta(ShardState& shard, Instant now, std::uint64_t request_id,
+              const commands::SetMeta& command) {
+  Hosted* const member = hosted_for(shard, command.name);
+  if (member == nullptr) return shard.report.done(now, request_id, CommandResult::not_hosted);
   if (command.meta.size() > meta_bytes_max) {
-    return node.report.done(now, token, CommandResult::too_large, meta_bytes_max,
-                            "Encoded length of tags exceeds limit of 512 bytes");
+    return shard.report.done(now, request_id, CommandResult::too_large, meta_bytes_max,
+                             "Encoded length of tags exceeds limit of 512 bytes");
   }
-  const bool wait = node.anybody_else();
-  const Ticket ticket = wait ? node.waiters.add(Waiters::Kind::set_meta, token) : 0;
+  const bool wait = shard.anybody_else();
+  const Ticket ticket = wait ? shard.waiters.add(Waiters::Kind::set_meta, request_id) : 0;
   if (wait && ticket == 0) {
-    return node.report.done(now, token, CommandResult::no_capacity, 0,
-                            "too many commands wait for their broadcast");
+    return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
+                             "too many commands wait for their broadcast");
   }
   member->incarnation = raised(member->incarnation);
   VersionNumbers versions;
-  Alive alive = own_alive(node, *member, versions);
+  Alive alive = own_alive(shard, *member, versions);
   alive.meta = command.meta;
   // Armed first: if the broadcast cannot be queued, the ticket comes back at once.
-  if (ticket != 0) arm_wait(node, now, ticket);
-  apply_alive(node, now, alive, {.bootstrap = member, .ticket = ticket});
-  if (ticket == 0) node.report.done(now, token, CommandResult::ok);
+  if (ticket != 0) arm_wait(shard, now, ticket);
+  apply_alive(shard, now, alive, {.bootstrap = member, .ticket = ticket});
+  if (ticket == 0) shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void take_in(Node& node, Instant now, std::uint64_t token, const commands::Host& command) {
+void take_in(ShardState& shard, Instant now, std::uint64_t request_id,
+             const commands::Host& command) {
   const HostedView member{command.name, command.advertise, command.meta};
-  const std::string_view wrong = problem_with(member, node.options.capacity);
+  const std::string_view wrong = validate(member, shard.options.capacity);
   if (!wrong.empty()) {
-    return node.report.done(now, token, CommandResult::too_large, 0, wrong);
+    return shard.report.done(now, request_id, CommandResult::too_large, 0, wrong);
   }
-  const HostProblem problem = host(node, now, member);
-  Hosted* const hosted = problem == HostProblem::none ? node.hosted.find(command.name) : nullptr;
-  if (hosted == nullptr || node.alone()) return answer_host(node, now, token, problem);
-  hosted->generation = ++node.commands.hosted_generation;
-  const ShardId home = node.home(*hosted);
-  mails::Host note{.id = hosted->id,
-                   .generation = hosted->generation,
-                   .token = token,
-                   .advertise = command.advertise,
-                   .name = command.name,
-                   .meta = command.meta};
-  for_each_lane(other_lanes(node), [&](ShardId lane) {
-    note.home = lane == home;
-    if (post(node, lane, note) && note.home) ++node.commands.sent[static_cast<std::size_t>(lane)];
+  const HostProblem problem = host(shard, now, member);
+  Hosted* const hosted = problem == HostProblem::none ? shard.hosted.find(command.name) : nullptr;
+  if (hosted == nullptr || shard.alone()) return answer_host(shard, now, request_id, problem);
+  hosted->generation = ++shard.commands.hosted_generation;
+  const ShardId home = shard.home(*hosted);
+  shard_messages::Host note{.id = hosted->id,
+                            .generation = hosted->generation,
+                            .request_id = request_id,
+                            .advertise = command.advertise,
+                            .name = command.name,
+                            .meta = command.meta};
+  for_each_shard(other_shards(shard), [&](ShardId shard_id) {
+    note.home = shard_id == home;
+    if (post(shard, shard_id, note) && note.home)
+      ++shard.commands.sent[static_cast<std::size_t>(shard_id)];
   });
-  if (home == node.id) answer_host(node, now, token, problem);
+  if (home == shard.id) answer_host(shard, now, request_id, problem);
 }
 
-void let_go(Node& node, Instant now, std::uint64_t token, const commands::Unhost& command) {
-  Hosted* const member = node.hosted.find(command.name);
-  if (member == nullptr) return node.report.done(now, token, CommandResult::not_hosted);
+void let_go(ShardState& shard, Instant now, std::uint64_t request_id,
+            const commands::Unhost& command) {
+  Hosted* const member = shard.hosted.find(command.name);
+  if (member == nullptr) return shard.report.done(now, request_id, CommandResult::not_hosted);
   member->remove_when_left = true;
-  begin_leave(node, now, *member, token);
+  begin_leave(shard, now, *member, request_id);
 }
 
-void drop(Node& node, Instant now, std::uint64_t token, const commands::Abandon& command) {
-  Hosted* const member = node.hosted.find(command.name);
-  if (member == nullptr) return node.report.done(now, token, CommandResult::not_hosted);
-  abandon(node, *member);
-  node.report.done(now, token, CommandResult::ok);
+void drop(ShardState& shard, Instant now, std::uint64_t request_id,
+          const commands::Abandon& command) {
+  Hosted* const member = shard.hosted.find(command.name);
+  if (member == nullptr) return shard.report.done(now, request_id, CommandResult::not_hosted);
+  abandon(shard, *member);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void declare_failed(Node& node, Instant now, std::uint64_t token, const commands::Fail& command) {
-  Hosted* const member = node.hosted.find(command.name);
-  if (member == nullptr) return node.report.done(now, token, CommandResult::not_hosted);
+void declare_failed(ShardState& shard, Instant now, std::uint64_t request_id,
+                    const commands::Fail& command) {
+  Hosted* const member = shard.hosted.find(command.name);
+  if (member == nullptr) return shard.report.done(now, request_id, CommandResult::not_hosted);
   if (member->leave != LeaveStage::none) {
-    return node.report.done(now, token, CommandResult::leave_in_progress);
+    return shard.report.done(now, request_id, CommandResult::leave_in_progress);
   }
-  declare_dead(node, now, *member);
-  node.report.done(now, token, CommandResult::ok);
+  declare_dead(shard, now, *member);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
 // Ordered events that follow each other fast share a Lamport time, all but equal ones: members
 // remember the events of so many times, however many events those are.
-LamportTime time_for(Node& node, Instant now, const commands::UserEvent& command) {
-  const LamportTime next = node.events.time();
+LamportTime time_for(ShardState& shard, Instant now, const commands::UserEvent& command) {
+  const LamportTime next = shard.events.time();
   if (command.stamp.empty()) return next;
-  OrderedEvents& ordered = node.ordered;
+  OrderedEvents& ordered = shard.ordered;
   const bool newest = to_number(ordered.shared) + 1 == to_number(next);
-  const bool equal = node.events.has_words(ordered.shared, {command.name, command.payload});
+  const bool equal = shard.events.has_words(ordered.shared, {command.name, command.payload});
   if (newest && now < ordered.shared_until && !equal) return ordered.shared;
   ordered.shared = next;
-  ordered.shared_until = now + node.options.swim.gossip_interval / 2;
+  ordered.shared_until = now + shard.options.swim.gossip_interval / 2;
   return next;
 }
 
-void user_event(Node& node, Instant now, std::uint64_t token, const commands::UserEvent& command) {
-  const LamportTime time = time_for(node, now, command);
-  const std::size_t limit = node.options.serf.user_event_bytes_max;
+void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
+                const commands::UserEvent& command) {
+  const LamportTime time = time_for(shard, now, command);
+  const std::size_t limit = shard.options.serf.user_event_bytes_max;
   const auto problem = check_size(
       {.name_bytes = command.name.size(), .payload_bytes = command.payload.size(), .time = time},
       limit);
@@ -183,84 +190,100 @@ void user_event(Node& node, Instant now, std::uint64_t token, const commands::Us
         std::to_chars(sentence.data() + at, sentence.data() + sentence.size(), text.limit);
     at = static_cast<std::size_t>(number.ptr - sentence.data());
     append(text.after);
-    return node.report.done(now, token, CommandResult::too_large, text.limit,
-                            std::string_view(sentence.data(), at));
+    return shard.report.done(now, request_id, CommandResult::too_large, text.limit,
+                             std::string_view(sentence.data(), at));
   }
-  GossipPartRoom gossip;
-  std::array<std::byte, event_parts_bytes_max> room;
-  Writer parts(room);
+  GossipPartBuffer gossip;
+  std::array<std::byte, event_parts_bytes_max> buffer;
+  Writer parts(buffer);
   parts.put(gossip_part(command.gossip, gossip));
   if (!command.stamp.empty()) put_event_part(EventPart::stamp, command.stamp, parts);
   // A push/pull through a Serf member would lose the stamp.
   const std::size_t bytes = command.name.size() + command.payload.size() + parts.size();
-  if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(node, bytes))) {
-    return node.report.done(now, token, CommandResult::too_large, packet_room(node),
-                            "an ordered event must fit into a packet");
+  if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(shard, bytes))) {
+    return shard.report.done(now, request_id, CommandResult::too_large, tx_buffer_size(shard),
+                             "an ordered event must fit into a packet");
   }
   const UserEvent event{.time = time,
                         .name = command.name,
                         .payload = command.payload,
                         .coalesce = command.coalesce,
                         .parts = parts.written()};
-  Writer out(node.packet_scratch);
+  Writer out(shard.packet_scratch);
   encode(event, out);
   CHECK(out.ok());  // check_size has bounded it
-  apply_user_event(node, now, event, EventSource::here);
-  spread_event(node, now, event, out.written(), true);
-  node.report.done(now, token, CommandResult::ok);
+  apply_user_event(shard, now, event, EventSource::here);
+  spread_event(shard, now, event, out.written(), true);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
 // One for each command.
 struct CommandIn {
-  Node& node;
+  ShardState& shard;
   Instant now;
-  std::uint64_t token;
+  std::uint64_t request_id;
 
-  void operator()(const commands::Join& command) { join(node, now, token, command); }
-  void operator()(const commands::Announce&) { announce(node, now, token); }
-  void operator()(const commands::Leave&) { leave_all(node, now, token); }
-  void operator()(const commands::ForceLeave& command) { force_leave(node, now, token, command); }
-  void operator()(const commands::SetMeta& command) { set_meta(node, now, token, command); }
-  void operator()(const commands::UserEvent& command) { user_event(node, now, token, command); }
-  void operator()(const commands::Host& command) { take_in(node, now, token, command); }
-  void operator()(const commands::Unhost& command) { let_go(node, now, token, command); }
-  void operator()(const commands::Abandon& command) { drop(node, now, token, command); }
-  void operator()(const commands::Fail& command) { declare_failed(node, now, token, command); }
-  void operator()(const commands::Stats&) { want_stats(node, now, token); }
+  void operator()(const commands::Join& command) { join(shard, now, request_id, command); }
+  void operator()(const commands::Announce&) { announce(shard, now, request_id); }
+  void operator()(const commands::Leave&) { leave_all(shard, now, request_id); }
+  void operator()(const commands::ForceLeave& command) {
+    force_leave(shard, now, request_id, command);
+  }
+  void operator()(const commands::SetMeta& command) { set_meta(shard, now, request_id, command); }
+  void operator()(const commands::UserEvent& command) {
+    user_event(shard, now, request_id, command);
+  }
+  void operator()(const commands::Host& command) { take_in(shard, now, request_id, command); }
+  void operator()(const commands::Unhost& command) { let_go(shard, now, request_id, command); }
+  void operator()(const commands::Abandon& command) { drop(shard, now, request_id, command); }
+  void operator()(const commands::Fail& command) {
+    declare_failed(shard, now, request_id, command);
+  }
+  void operator()(const commands::Stats&) { want_stats(shard, now, request_id); }
   void operator()(const commands::Coordinate& command) {
-    answer_coordinate(node, now, token, command);
+    answer_coordinate(shard, now, request_id, command);
   }
-  void operator()(const commands::Explain& command) { answer_explain(node, now, token, command); }
-  void operator()(const commands::ChangeKeys& command) { change_keys(node, now, token, command); }
-  void operator()(const commands::Query& command) { ask_query(node, now, token, command); }
-  void operator()(const commands::Respond& command) { answer_query(node, now, token, command); }
+  void operator()(const commands::Explain& command) {
+    answer_explain(shard, now, request_id, command);
+  }
+  void operator()(const commands::ChangeKeys& command) {
+    change_keys(shard, now, request_id, command);
+  }
+  void operator()(const commands::Query& command) { ask_query(shard, now, request_id, command); }
+  void operator()(const commands::Respond& command) {
+    answer_query(shard, now, request_id, command);
+  }
   void operator()(const commands::Acknowledge& command) {
-    acknowledge_query(node, now, token, command);
+    acknowledge_query(shard, now, request_id, command);
   }
-  void operator()(const commands::EndQuery& command) { end_query(node, now, token, command); }
-  void operator()(const commands::TraceEvent& command) { trace_event(node, now, token, command); }
-  void operator()(const commands::Note& command) { send_note(node, now, token, command); }
+  void operator()(const commands::EndQuery& command) { end_query(shard, now, request_id, command); }
+  void operator()(const commands::TraceEvent& command) {
+    trace_event(shard, now, request_id, command);
+  }
+  void operator()(const commands::DirectMessage& command) {
+    send_direct_message(shard, now, request_id, command);
+  }
 };
 
 }  // namespace
 
-void answer_host(Node& node, Instant now, std::uint64_t token, HostProblem problem) {
+void answer_host(ShardState& shard, Instant now, std::uint64_t request_id, HostProblem problem) {
   switch (problem) {
     case HostProblem::none:
-      return node.report.done(now, token, CommandResult::ok);
+      return shard.report.done(now, request_id, CommandResult::ok);
     case HostProblem::already_hosted:
     case HostProblem::name_taken:
-      return node.report.done(now, token, CommandResult::name_taken, 0, to_text(problem));
+      return shard.report.done(now, request_id, CommandResult::name_taken, 0, to_text(problem));
     case HostProblem::no_place:
-      return node.report.done(now, token, CommandResult::hosting_full, 0, to_text(problem));
+      return shard.report.done(now, request_id, CommandResult::hosting_full, 0, to_text(problem));
     case HostProblem::table_full:
-      return node.report.done(now, token, CommandResult::no_capacity, 0, to_text(problem));
+      return shard.report.done(now, request_id, CommandResult::no_capacity, 0, to_text(problem));
   }
 }
 
-void apply_command(Node& node, Instant now, const Command& command) {
-  ++node.counters.commands;
-  std::visit(CommandIn{node, now, command.token}, command.what);
+void apply_command(ShardState& shard, Instant now, const Command& command) {
+  ++shard.counters.commands;
+  std::visit(CommandIn{shard, now, command.request_id}, command.what);
 }
 
 }  // namespace starling

@@ -5,7 +5,7 @@
 // says so itself.
 #pragma once
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 
 namespace starling {
 
@@ -18,15 +18,15 @@ enum class HostProblem : std::uint8_t {
 };
 std::string_view to_text(HostProblem problem);
 
-// Starts a member; its alive message is queued. The member is as `problem_with` wants it. On a lane
+// Starts a member; its alive message is queued. The member is as `validate` wants it. On a shard
 // that is not its home only the name is noted.
-HostProblem host(Node& node, Instant now, const HostedView& member);
-// The same for a member whose place was chosen by another lane.
-HostProblem host_at(Node& node, Instant now, HostedId id, const HostedView& member);
+HostProblem host(ShardState& shard, Instant now, const HostedView& member);
+// The same for a member whose place was chosen by another shard.
+HostProblem host_at(ShardState& shard, Instant now, HostedId id, const HostedView& member);
 
-// The member ends without a word. Called at its home, which tells the other lanes.
-void abandon(Node& node, Hosted& member);
+// The member ends without a word. Called at its home, which tells the other shards.
+void abandon(ShardState& shard, Hosted& member);
 // The same, and another hosted member declares it dead.
-void declare_dead(Node& node, Instant now, Hosted& member);
+void declare_dead(ShardState& shard, Instant now, Hosted& member);
 
 }  // namespace starling

@@ -3,11 +3,11 @@ core_sources += files(
   'explain.cc',
   'hosting.cc',
   'leave.cc',
-  'mail_in.cc',
+  'shard_messages_in.cc',
   'packets_in.cc',
   'queries.cc',
   'rekey.cc',
-  'shard.cc',
+  'shard_impl.cc',
   'stats.cc',
   'user_messages.cc',
 )

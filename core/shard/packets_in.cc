@@ -4,8 +4,8 @@
 #include <bit>
 #include <utility>
 
-#include "core/exchange/event_ids.h"
-#include "core/exchange/sync.h"
+#include "core/exchange/digest_sync.h"
+#include "core/exchange/event_fetch.h"
 #include "core/members/alive.h"
 #include "core/members/dead.h"
 #include "core/members/suspect.h"
@@ -36,80 +36,84 @@ constexpr std::size_t queries_max = 8, bytes_a_query = 16, queries_packed_max = 
 // An answer to pass on comes alone.
 constexpr std::size_t relays_at_once = 2;
 
-void report_fault(Node& node, Instant now, TraceKind kind, const Endpoint& from,
+void report_fault(ShardState& shard, Instant now, TraceKind kind, const Endpoint& from,
                   const WireError& error) {
-  node.report.trace(now, kind, {.endpoint = from, .error = error}, node.counters);
+  shard.report.trace(now, kind, {.endpoint = from, .error = error}, shard.counters);
 }
 
 template <class Message, class Apply>
-void apply_decoded(Node& node, Instant now, const Endpoint& from, const Decoded<Message>& message,
-                   Apply&& apply) {
+void apply_decoded(ShardState& shard, Instant now, const Endpoint& from,
+                   const Decoded<Message>& message, Apply&& apply) {
   if (message) {
     apply(*message);
     return;
   }
-  ++node.counters.messages_dropped;
-  report_fault(node, now, TraceKind::message_dropped, from, message.error());
+  ++shard.counters.messages_dropped;
+  report_fault(shard, now, TraceKind::message_dropped, from, message.error());
 }
 
 // Most of gossip comes through here.
-void apply_alive_message(Node& node, Instant now, const Parcel& parcel, const Endpoint& from) {
-  const Bytes body = parcel.message.subspan(1);
+void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& routed,
+                         const Endpoint& from) {
+  const Bytes body = routed.message.subspan(1);
   Alive usual;
   const AliveOrigin origin{.sender = &from,
                            .canonical = read_canonical_alive(body, usual),
-                           .message = parcel.message,
-                           .sum = parcel.sum,
-                           .subject = parcel.subject};
-  if (origin.canonical) return apply_alive(node, now, usual, origin);
-  apply_decoded(node, now, from, decode_alive(body, node.decode_scratch), [&](const Alive& alive) {
-    // It may have named two members: the first chose the lane, and the last counts.
-    if (!node.owns(hash_name(alive.node))) {
-      ++node.counters.messages_dropped;
-      return;
-    }
-    apply_alive(node, now, alive, {.sender = &from, .message = parcel.message, .sum = parcel.sum});
-  });
+                           .message = routed.message,
+                           .sum = routed.sum,
+                           .subject = routed.subject};
+  if (origin.canonical) return apply_alive(shard, now, usual, origin);
+  apply_decoded(shard, now, from, decode_alive(body, shard.decode_scratch),
+                [&](const Alive& alive) {
+                  // It may have named two members: the first chose the shard, and the last counts.
+                  if (!shard.owns(hash_name(alive.node))) {
+                    ++shard.counters.messages_dropped;
+                    return;
+                  }
+                  apply_alive(shard, now, alive,
+                              {.sender = &from, .message = routed.message, .sum = routed.sum});
+                });
 }
 
 }  // namespace
 
-void apply_message(Node& node, Instant now, const Parcel& parcel, const Endpoint& from) {
-  const Bytes message = parcel.message;
+void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
+                   const Endpoint& from) {
+  const Bytes message = routed.message;
   if (message.empty()) return;
-  if (message.front() == std::byte{sync_message_type}) return apply_sync(node, now, message, from);
-  if (message.front() == std::byte{rumour_message_type}) {
-    return apply_rumour(node, now, message, from);
+  if (message.front() == std::byte{sync_message_type}) return apply_sync(shard, now, message, from);
+  if (message.front() == std::byte{extension_message_type}) {
+    return apply_extension(shard, now, message, from);
   }
   const Bytes body = message.subspan(1);
-  Scratch& scratch = node.decode_scratch;
+  Scratch& scratch = shard.decode_scratch;
   scratch.reset();
   switch (static_cast<MessageType>(message.front())) {
     case MessageType::ping:
-      return apply_decoded(node, now, from, decode_ping(body, scratch), [&](const Ping& ping) {
-        apply_ping(node, now, ping, {from, message.size()});
+      return apply_decoded(shard, now, from, decode_ping(body, scratch), [&](const Ping& ping) {
+        apply_ping(shard, now, ping, {from, message.size()});
       });
     case MessageType::indirect_ping:
-      return apply_decoded(node, now, from, decode_indirect_ping(body, scratch),
+      return apply_decoded(shard, now, from, decode_indirect_ping(body, scratch),
                            [&](const IndirectPing& ping) {
-                             apply_indirect_ping(node, now, ping, {from, message.size()});
+                             apply_indirect_ping(shard, now, ping, {from, message.size()});
                            });
     case MessageType::ack:
-      return apply_decoded(node, now, from, decode_ack(body, scratch),
-                           [&](const Ack& ack) { apply_ack(node, now, ack); });
+      return apply_decoded(shard, now, from, decode_ack(body, scratch),
+                           [&](const Ack& ack) { apply_ack(shard, now, ack); });
     case MessageType::nack:
-      return apply_decoded(node, now, from, decode_nack(body),
-                           [&](const Nack& nack) { apply_nack(node, nack); });
+      return apply_decoded(shard, now, from, decode_nack(body),
+                           [&](const Nack& nack) { apply_nack(shard, nack); });
     case MessageType::suspect:
-      return apply_decoded(node, now, from, decode_suspect(body, scratch),
-                           [&](const Suspect& suspect) { apply_suspect(node, now, suspect); });
+      return apply_decoded(shard, now, from, decode_suspect(body, scratch),
+                           [&](const Suspect& suspect) { apply_suspect(shard, now, suspect); });
     case MessageType::alive:
-      return apply_alive_message(node, now, parcel, from);
+      return apply_alive_message(shard, now, routed, from);
     case MessageType::dead:
-      return apply_decoded(node, now, from, decode_dead(body, scratch),
-                           [&](const Dead& dead) { apply_dead(node, now, dead, 0); });
+      return apply_decoded(shard, now, from, decode_dead(body, scratch),
+                           [&](const Dead& dead) { apply_dead(shard, now, dead, 0); });
     case MessageType::user:
-      return apply_user_message(node, now, body, from);
+      return apply_user_message(shard, now, body, from);
     case MessageType::push_pull:
     case MessageType::compound:
     case MessageType::compress:
@@ -118,15 +122,15 @@ void apply_message(Node& node, Instant now, const Parcel& parcel, const Endpoint
     case MessageType::error:
       break;
   }
-  ++node.counters.messages_dropped;
-  report_fault(node, now, TraceKind::message_dropped, from,
+  ++shard.counters.messages_dropped;
+  report_fault(shard, now, TraceKind::message_dropped, from,
                {.layer = "datagram", .field = "type", .fault = WireFault::unsupported});
 }
 
 namespace {
 
 // Messages whose members' rows are fetched from memory together, before the first is applied.
-constexpr std::size_t messages_ahead = bundle_messages_max;
+constexpr std::size_t messages_ahead = batch_messages_max;
 
 bool is_serf(Bytes message, SerfType type) {
   return message.size() > 2 &&
@@ -138,36 +142,36 @@ bool is_query(Bytes message) {
 }
 
 // Senders put the newest first. What they asked one after another is taken in that order.
-void order_queries(Node& node, std::span<Parcel> parcels) {
-  if (std::ranges::count_if(parcels, is_query, &Parcel::message) < 2) return;
+void order_queries(ShardState& shard, std::span<RoutedMessage> routed_messages) {
+  if (std::ranges::count_if(routed_messages, is_query, &RoutedMessage::message) < 2) return;
   std::array<std::pair<LamportTime, Bytes>, messages_ahead> queries;
   std::size_t count = 0;
-  for (const Parcel& parcel : parcels) {
-    if (!is_query(parcel.message)) continue;
-    node.decode_scratch.reset();
-    const auto query = decode_query(parcel.message.subspan(2), node.decode_scratch);
-    queries[count++] = {query ? query->time : LamportTime{}, parcel.message};
+  for (const RoutedMessage& routed : routed_messages) {
+    if (!is_query(routed.message)) continue;
+    shard.decode_scratch.reset();
+    const auto query = decode_query(routed.message.subspan(2), shard.decode_scratch);
+    queries[count++] = {query ? query->time : LamportTime{}, routed.message};
   }
   std::ranges::sort(std::span(queries).first(count), {}, &std::pair<LamportTime, Bytes>::first);
   const std::pair<LamportTime, Bytes>* next = queries.data();
-  for (Parcel& parcel : parcels) {
-    if (is_query(parcel.message)) parcel.message = (next++)->second;
+  for (RoutedMessage& routed : routed_messages) {
+    if (is_query(routed.message)) routed.message = (next++)->second;
   }
 }
 
-void fetch_rows(const Node& node, std::span<const Parcel> parcels) {
-  if (parcels.size() < 2) return;
-  const bool shared = !node.alone();  // what is known; alone, keep_news has just read it
-  for (const Parcel& parcel : parcels) {
-    if (parcel.subject != NameHash{}) node.members.prefetch(parcel.subject);
+void fetch_rows(const ShardState& shard, std::span<const RoutedMessage> routed_messages) {
+  if (routed_messages.size() < 2) return;
+  const bool shared = !shard.alone();  // what is known; alone, drop_known_alives has just read it
+  for (const RoutedMessage& routed : routed_messages) {
+    if (routed.subject != NameHash{}) shard.members.prefetch(routed.subject);
   }
-  for (const Parcel& parcel : parcels) {
-    if (parcel.subject == NameHash{}) continue;
-    const Slot row = node.members.prefetch_row(parcel.subject);
-    if (row != no_slot) node.broadcasts.prefetch(subject_of(row));
-    if (node.sync) node.sync->digest.prefetch(parcel.subject);
-    if (shared && parcel.sum != KnownAlives::Sum::none) {
-      node.view->known->prefetch_to_note(parcel.subject);
+  for (const RoutedMessage& routed : routed_messages) {
+    if (routed.subject == NameHash{}) continue;
+    const Slot row = shard.members.prefetch_row(routed.subject);
+    if (row != no_slot) shard.broadcasts.prefetch(subject_of(row));
+    if (shard.sync) shard.sync->digest.prefetch(routed.subject);
+    if (shared && routed.sum != KnownAlives::Sum::none) {
+      shard.view->known->prefetch_to_note(routed.subject);
     }
   }
 }
@@ -178,81 +182,85 @@ bool is(Bytes message, MessageType type) {
 
 // Several messages of one datagram with the names they are about, without the alives that say
 // nothing new; how many. `news_likely`: their places in the table are fetched meanwhile.
-std::size_t keep_news(const Node& node, std::span<const Bytes> messages,
-                      std::span<Parcel, messages_ahead> parcels, bool news_likely) {
+std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> messages,
+                              std::span<RoutedMessage, messages_ahead> routed_messages,
+                              bool news_likely) {
   // The sender matters where there is a list of those that may send.
-  const bool asks = node.view->known && node.admission.empty();
-  const KnownAlives* const known = asks ? &*node.view->known : nullptr;
+  const bool asks = shard.view->known && shard.admission.empty();
+  const KnownAlives* const known = asks ? &*shard.view->known : nullptr;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const std::string_view name = peek_node(messages[i]);
-    parcels[i] = {name.empty() ? NameHash{} : hash_name(name), messages[i]};
+    routed_messages[i] = {name.empty() ? NameHash{} : hash_name(name), messages[i]};
     if (known == nullptr || name.empty() || !is(messages[i], MessageType::alive)) continue;
-    known->prefetch(parcels[i].subject);
-    if (news_likely) node.members.prefetch(parcels[i].subject);
-    parcels[i].sum = known->sum_of(messages[i]);
+    known->prefetch(routed_messages[i].subject);
+    if (news_likely) shard.members.prefetch(routed_messages[i].subject);
+    routed_messages[i].sum = known->sum_of(messages[i]);
   }
   if (known == nullptr) return messages.size();
-  const auto old = [&](const Parcel& parcel) {
-    return parcel.sum != KnownAlives::Sum::none && known->contains(parcel.subject, parcel.sum);
+  const auto old = [&](const RoutedMessage& routed) {
+    return routed.sum != KnownAlives::Sum::none && known->contains(routed.subject, routed.sum);
   };
-  const std::span<Parcel> all = std::span(parcels).first(messages.size());
+  const std::span<RoutedMessage> all = std::span(routed_messages).first(messages.size());
   return messages.size() - std::ranges::remove_if(all, old).size();
 }
 
 // Whoever accuses a member of ours pings it as well. The ack takes the refutation along only if the
-// member's lane answers: it may be the one way back, since who was cut off gossips to nobody.
-void keep_together(Node& node, std::span<const Parcel> messages, std::span<Route> routes) {
+// member's shard answers: it may be the one way back, since who was cut off gossips to nobody.
+void keep_together(ShardState& shard, std::span<const RoutedMessage> messages,
+                   std::span<Route> routes) {
   if (messages.size() != 2) return;
   for (const std::size_t i : {0, 1}) {
     const Bytes accusation = messages[i].message;
     const bool accuses = is(accusation, MessageType::dead) || is(accusation, MessageType::suspect);
     if (!accuses || !is(messages[1 - i].message, MessageType::ping)) continue;
-    if (node.hosted.find(peek_node(accusation)) != nullptr) routes[1 - i].owner = routes[i].owner;
+    if (shard.hosted.find(peek_node(accusation)) != nullptr) routes[1 - i].owner = routes[i].owner;
   }
 }
 
-// Each message to the owner of what it is about: here, or in a bundle for another lane. In order
-// for each of them; between lanes there is none.
-void deal_out(Node& node, Instant now, std::span<const Parcel> messages, const Endpoint& from) {
+// Each message to the owner of what it is about: here, or in a bundle for another shard. In order
+// for each of them; between shards there is none.
+void deal_out(ShardState& shard, Instant now, std::span<const RoutedMessage> messages,
+              const Endpoint& from) {
   std::array<Route, messages_ahead> routes;
   std::uint32_t owners = 0;
   for (std::size_t i = 0; i < messages.size(); ++i) {
-    routes[i] = route_of(node, messages[i].message);
+    routes[i] = route_of(shard, messages[i].message);
   }
-  keep_together(node, messages, routes);
+  keep_together(shard, messages, routes);
   for (const Route& route : std::span(routes).first(messages.size())) {
     owners |= 1u << static_cast<unsigned>(route.owner);
   }
   for (; owners != 0; owners &= owners - 1) {
     const ShardId owner{static_cast<std::uint8_t>(std::countr_zero(owners))};
-    std::array<Parcel, messages_ahead> parcels;
+    std::array<RoutedMessage, messages_ahead> routed_messages;
     std::size_t count = 0;
     for (std::size_t i = 0; i < messages.size(); ++i) {
       if (routes[i].owner != owner) continue;
-      parcels[count++] = {routes[i].subject, messages[i].message, messages[i].sum};
+      routed_messages[count++] = {routes[i].subject, messages[i].message, messages[i].sum};
     }
-    const std::span<Parcel> share = std::span(parcels).first(count);
-    if (owner == node.id) {
-      apply_parcels(node, now, from, share);
+    const std::span<RoutedMessage> share = std::span(routed_messages).first(count);
+    if (owner == shard.id) {
+      apply_routed_messages(shard, now, from, share);
     } else {
-      post_bundle(node, owner, from, share);
+      post_batch(shard, owner, from, share);
     }
   }
 }
 
-void hand_on(Node& node, Instant now, std::span<Parcel> messages, const Endpoint& from) {
-  if (node.alone()) return apply_parcels(node, now, from, messages);
-  deal_out(node, now, messages, from);
+void hand_on(ShardState& shard, Instant now, std::span<RoutedMessage> messages,
+             const Endpoint& from) {
+  if (shard.alone()) return apply_routed_messages(shard, now, from, messages);
+  deal_out(shard, now, messages, from);
 }
 
 // Questions in notes are filled up with zeros to the length of an answer, and may well be packed.
-bool is_note(Bytes message) {
-  constexpr std::size_t kind = RumourBody(RumourNote{}).index();
+bool is_direct_message(Bytes message) {
+  constexpr std::size_t kind = ExtensionBody(DirectMessageFrame{}).index();
   return message.size() > 1 && std::to_integer<std::size_t>(message[1]) == kind;
 }
 
 // The messages of a datagram of `bytes`, without what it asks for beyond that; how many.
-std::size_t keep_modest(std::span<Bytes> messages, std::size_t bytes) {
+std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
   std::size_t pings = 0, exchanges = 0, id_bytes = 0, queries = 0, relays = 0, kept = 0;
   for (const Bytes message : messages) {
     const auto type = std::to_integer<std::uint8_t>(message.front());
@@ -260,8 +268,8 @@ std::size_t keep_modest(std::span<Bytes> messages, std::size_t bytes) {
     if (type == static_cast<std::uint8_t>(MessageType::ping) ||
         type == static_cast<std::uint8_t>(MessageType::indirect_ping)) {
       surplus = ++pings > pings_max || message.size() > pings_packed_max * bytes;
-    } else if (type == sync_message_type || type == rumour_message_type) {
-      if (type == rumour_message_type && !is_note(message)) id_bytes += message.size();
+    } else if (type == sync_message_type || type == extension_message_type) {
+      if (type == extension_message_type && !is_direct_message(message)) id_bytes += message.size();
       surplus = ++exchanges > exchanges_max + bytes / bytes_an_exchange ||
                 id_bytes > ids_packed_max * bytes + ids_short;
     } else if (is_serf(message, SerfType::query)) {
@@ -283,33 +291,35 @@ void fetch_datagram(Bytes datagram) {
   }
 }
 
-void apply_packet(Node& node, Instant now, const RxPacket& packet, bool news_likely) {
-  ++node.counters.packets_in;
-  node.counters.bytes_in += packet.bytes.size();
-  node.peeler.reset();
-  const Peeler::Result result =
-      node.peeler.peel(packet.bytes, node.policy, node.cipher, node.parts);
+void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool news_likely) {
+  ++shard.counters.packets_in;
+  shard.counters.bytes_in += packet.bytes.size();
+  shard.envelope_decoder.reset();
+  const EnvelopeDecoder::Result result =
+      shard.envelope_decoder.decode_envelope(packet.bytes, shard.policy, shard.cipher, shard.parts);
   if (result.faulty) {
-    ++node.counters.packets_dropped;
-    node.counters.packets_unopened += std::string_view(result.fault.layer) == "encryption";
+    ++shard.counters.packets_dropped;
+    shard.counters.packets_decrypt_failed += std::string_view(result.fault.layer) == "encryption";
     // A strange label is named, so that whoever reads the log knows whose packets these are.
-    node.report.trace(
+    shard.report.trace(
         now, TraceKind::packet_dropped,
         {.name = label_of(packet.bytes), .endpoint = packet.from, .error = result.fault},
-        node.counters);
+        shard.counters);
   }
-  const std::size_t modest = keep_modest(node.parts.first(result.parts), packet.bytes.size());
-  node.counters.messages_dropped += result.parts - modest;
-  std::span<const Bytes> parts = node.parts.first(modest);
+  const std::size_t modest =
+      limit_amplification(shard.parts.first(result.parts), packet.bytes.size());
+  shard.counters.messages_dropped += result.parts - modest;
+  std::span<const Bytes> parts = shard.parts.first(modest);
   if (parts.size() == 1) {
-    Parcel parcel{.message = parts.front()};
-    return hand_on(node, now, std::span(&parcel, 1), packet.from);
+    RoutedMessage routed{.message = parts.front()};
+    return hand_on(shard, now, std::span(&routed, 1), packet.from);
   }
   while (!parts.empty()) {
     const std::size_t count = std::min(parts.size(), messages_ahead);
-    std::array<Parcel, messages_ahead> parcels;
-    hand_on(node, now,
-            std::span(parcels).first(keep_news(node, parts.first(count), parcels, news_likely)),
+    std::array<RoutedMessage, messages_ahead> routed_messages;
+    hand_on(shard, now,
+            std::span(routed_messages)
+                .first(drop_known_alives(shard, parts.first(count), routed_messages, news_likely)),
             packet.from);
     parts = parts.subspan(count);
   }
@@ -317,22 +327,23 @@ void apply_packet(Node& node, Instant now, const RxPacket& packet, bool news_lik
 
 }  // namespace
 
-void apply_parcels(Node& node, Instant now, const Endpoint& from, std::span<Parcel> parcels) {
-  fetch_rows(node, parcels);
-  order_queries(node, parcels);
-  for (const Parcel& parcel : parcels) apply_message(node, now, parcel, from);
+void apply_routed_messages(ShardState& shard, Instant now, const Endpoint& from,
+                           std::span<RoutedMessage> routed_messages) {
+  fetch_rows(shard, routed_messages);
+  order_queries(shard, routed_messages);
+  for (const RoutedMessage& routed : routed_messages) apply_message(shard, now, routed, from);
 }
 
-std::size_t apply_packets(Node& node, Instant now, std::span<const RxPacket> packets,
+std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPacket> packets,
                           const Budget& budget) {
   std::size_t taken = 0;
-  std::uint64_t applied = node.counters.alives_applied;
+  std::uint64_t applied = shard.counters.alive_messages_applied;
   for (const RxPacket& packet : packets) {
-    if (node.out.packets_left() < node.out.packets_reserved() + replies_usual) break;
+    if (shard.out.packets_left() < shard.out.packets_reserved() + replies_usual) break;
     if (++taken < packets.size()) fetch_datagram(packets[taken].bytes);
     // News comes in waves.
-    const std::uint64_t before = std::exchange(applied, node.counters.alives_applied);
-    apply_packet(node, now, packet, node.alone() && applied > before);
+    const std::uint64_t before = std::exchange(applied, shard.counters.alive_messages_applied);
+    apply_packet(shard, now, packet, shard.alone() && applied > before);
     if (budget.spent()) break;
   }
   return taken;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 #include "core/node/broadcast.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
@@ -47,9 +47,9 @@ class LimitSentence {
 };
 
 // The member that answers for the engine; nullptr when none is left.
-Hosted* first_member(Node& node) {
-  if (node.hosted.end() > 0 && node.hosted.at(0).used) return &node.hosted.at(0);
-  return node.hosted.speaker();
+Hosted* first_member(ShardState& shard) {
+  if (shard.hosted.end() > 0 && shard.hosted.at(0).used) return &shard.hosted.at(0);
+  return shard.hosted.speaker();
 }
 
 bool has_answered(const Hosted& member, std::uint64_t query) {
@@ -64,16 +64,16 @@ void note_answered(Hosted& member, std::uint64_t query) {
 // ---- relays -------------------------------------------------------------------------------------
 
 // Up to `wanted` different members that may relay, drawn at random.
-std::size_t draw_relays(Node& node, std::span<Slot> chosen, std::size_t wanted) {
-  const std::uint32_t peers = node.peers.size();
+std::size_t draw_relays(ShardState& shard, std::span<Slot> chosen, std::size_t wanted) {
+  const std::uint32_t peers = shard.peers.size();
   const std::uint64_t draws = std::min<std::uint64_t>(std::uint64_t{3} * peers, relay_draws_max);
   wanted = std::min(wanted, chosen.size());
   std::size_t found = 0;
   for (std::uint64_t draw = 0; draw < draws && found < wanted; ++draw) {
-    const Slot slot = node.peers.at(node.rng.below(peers));
+    const Slot slot = shard.peers.at(shard.rng.below(peers));
     const std::span<const Slot> before = chosen.first(found);
-    if (node.serf.status(slot) != MemberStatus::alive || node.is_self(slot) ||
-        node.members.versions(slot).protocol_max < relay_protocol_min ||
+    if (shard.serf.status(slot) != MemberStatus::alive || shard.is_self(slot) ||
+        shard.members.versions(slot).protocol_max < relay_protocol_min ||
         std::find(before.begin(), before.end(), slot) != before.end()) {
       continue;
     }
@@ -82,24 +82,24 @@ std::size_t draw_relays(Node& node, std::span<Slot> chosen, std::size_t wanted) 
   return found;
 }
 
-void send_to_relays(Node& node, Bytes message, std::size_t wanted) {
-  if (node.out.full()) return;
+void send_to_relays(ShardState& shard, Bytes message, std::size_t wanted) {
+  if (shard.out.full()) return;
   std::array<Slot, relays_max> chosen;
-  const std::size_t count = draw_relays(node, chosen, wanted);
+  const std::size_t count = draw_relays(shard, chosen, wanted);
   for (const Slot slot : std::span(chosen).first(count)) {
-    send_user_message(node, node.members.endpoint(slot), message);
+    send_user_message(shard, shard.members.endpoint(slot), message);
   }
 }
 
-void relay_over_all_lanes(Node& node, Bytes message, std::size_t wanted) {
-  const auto share = node.view->deal(&LaneView::live_others, node.rng, wanted);
-  for (std::uint32_t i = 0; i < node.lanes; ++i) {
-    const ShardId lane{static_cast<std::uint8_t>(i)};
+void relay_over_all_shards(ShardState& shard, Bytes message, std::size_t wanted) {
+  const auto share = shard.view->deal(&ShardView::live_others, shard.rng, wanted);
+  for (std::uint32_t i = 0; i < shard.shards; ++i) {
+    const ShardId shard_id{static_cast<std::uint8_t>(i)};
     if (share[i] == 0) continue;
-    if (lane == node.id) {
-      send_to_relays(node, message, share[i]);
+    if (shard_id == shard.id) {
+      send_to_relays(shard, message, share[i]);
     } else {
-      post(node, lane, mails::AnswerRelays{.members = share[i], .message = message});
+      post(shard, shard_id, shard_messages::AnswerRelays{.members = share[i], .message = message});
     }
   }
 }
@@ -112,10 +112,10 @@ struct Asker {
 };
 
 // False: the message around the answer is too long, so that nothing was relayed.
-bool relay_answer(Node& node, const Asker& asker, Bytes answer) {
+bool relay_answer(ShardState& shard, const Asker& asker, Bytes answer) {
   if (asker.relay_factor == 0) return true;
-  if (node.serf_total() < std::uint32_t{asker.relay_factor} + 1) return true;  // not worth it
-  Writer out(node.packet_scratch);
+  if (shard.serf_total() < std::uint32_t{asker.relay_factor} + 1) return true;  // not worth it
+  Writer out(shard.packet_scratch);
   encode_relay_header({.address = asker.endpoint.address.bytes(),
                        .port = asker.endpoint.port,
                        .zone = {},
@@ -123,11 +123,11 @@ bool relay_answer(Node& node, const Asker& asker, Bytes answer) {
                        .inner = {}},
                       out, SignedStyle::unsigned_form);
   out.put(answer);
-  if (!out.ok() || out.size() > node.options.serf.query_response_bytes_max) return false;
-  if (node.alone()) {
-    send_to_relays(node, out.written(), asker.relay_factor);
+  if (!out.ok() || out.size() > shard.options.serf.query_response_bytes_max) return false;
+  if (shard.alone()) {
+    send_to_relays(shard, out.written(), asker.relay_factor);
   } else {
-    relay_over_all_lanes(node, out.written(), asker.relay_factor);
+    relay_over_all_shards(shard, out.written(), asker.relay_factor);
   }
   return true;
 }
@@ -135,13 +135,14 @@ bool relay_answer(Node& node, const Asker& asker, Bytes answer) {
 // ---- answers ------------------------------------------------------------------------------------
 
 // An answer to ourselves needs no packet. False: it is for somebody else.
-bool answer_at_home(Node& node, Instant now, const Asker& asker, const QueryResponse& answer) {
-  ++node.counters.query_answers_sent;
-  const Hosted* const self = first_member(node);
+bool answer_at_home(ShardState& shard, Instant now, const Asker& asker,
+                    const QueryResponse& answer) {
+  ++shard.counters.query_answers_sent;
+  const Hosted* const self = first_member(shard);
   if (self == nullptr || !same_place(self->advertise, asker.endpoint)) return false;
-  const OpenQuery* const own = node.open_queries.find(answer.time);
+  const OpenQuery* const own = shard.open_queries.find(answer.time);
   if (own == nullptr || own->id != answer.id) return false;
-  apply_query_response(node, now, answer);
+  apply_query_response(shard, now, answer);
   return true;
 }
 
@@ -174,33 +175,33 @@ struct Addressees {
   bool by_tags = false;  // somebody, if their tags fit
 };
 
-Addressees acknowledge_all(Node& node, Instant now, const Query& query, const Asker& asker) {
+Addressees acknowledge_all(ShardState& shard, Instant now, const Query& query, const Asker& asker) {
   Addressees to;
-  const Hosted* const first = first_member(node);
+  const Hosted* const first = first_member(shard);
   const bool acks = (query.flags & Query::flag_ack) != 0 && !asker.endpoint.address.empty();
   // A turn has a bounded number of packets, and what does not fit is lost. So acks share them, some
   // dozens in each, and the copies for relays come last.
-  Bundles direct(node, asker.endpoint);
-  node.hosted.for_each([&](Hosted& member) {
-    const std::string_view name = node.hosted.name(member);
+  PacketBatcher direct(shard, asker.endpoint);
+  shard.hosted.for_each([&](Hosted& member) {
+    const std::string_view name = shard.hosted.name(member);
     const FilterMatch match = judge_filters(query.filters, name);
     to.by_tags |= match == FilterMatch::by_tags;
     to.first |= match != FilterMatch::no && &member == first;
     if (!acks || match != FilterMatch::yes) return;
     const AckMessage ack(query.time, query.id, name);
-    if (!answer_at_home(node, now, asker, ack.response)) direct.add(ack.message());
+    if (!answer_at_home(shard, now, asker, ack.response)) direct.add(ack.message());
   });
   direct.send();
   if (!acks || asker.relay_factor == 0) return to;
-  node.hosted.for_each([&](Hosted& member) {
-    const std::string_view name = node.hosted.name(member);
+  shard.hosted.for_each([&](Hosted& member) {
+    const std::string_view name = shard.hosted.name(member);
     if (judge_filters(query.filters, name) != FilterMatch::yes) return;
-    relay_answer(node, asker, AckMessage(query.time, query.id, name).serf_message());
+    relay_answer(shard, asker, AckMessage(query.time, query.id, name).serf_message());
   });
   return to;
 }
 
-void report_query(Node& node, Instant now, const Query& query, const AnswerableQuery& noted,
+void report_query(ShardState& shard, Instant now, const Query& query, const AnswerableQuery& noted,
                   bool by_tags) {
   events::Query event{.number = noted.number,
                       .time = query.time,
@@ -215,61 +216,62 @@ void report_query(Node& node, Instant now, const Query& query, const AnswerableQ
     event.filters = query.filters.raw();
     event.filter_count = static_cast<std::uint32_t>(query.filters.size());
   }
-  if (!node.report.send(now, event)) ++node.counters.queries_lost;
+  if (!shard.report.send(now, event)) ++shard.counters.queries_lost;
 }
 
 }  // namespace
 
-bool apply_query(Node& node, Instant now, const Query& query) {
-  if (node.queries.accept(query.time, query.id) != QueryBuffer::Verdict::fresh) return false;
-  ++node.counters.queries_seen;
-  node.report.trace(now, TraceKind::query_seen, {.name = query.name, .from = query.source_node},
-                    node.counters);
+bool apply_query(ShardState& shard, Instant now, const Query& query) {
+  if (shard.queries.accept(query.time, query.id) != QueryBuffer::Verdict::fresh) return false;
+  ++shard.counters.queries_seen;
+  shard.report.trace(now, TraceKind::query_seen, {.name = query.name, .from = query.source_node},
+                     shard.counters);
   const Asker asker{.endpoint = {IpAddress(query.address), query.port},
                     .name = query.source_node,
                     .relay_factor = query.relay_factor};
-  const Addressees to = acknowledge_all(node, now, query, asker);
+  const Addressees to = acknowledge_all(shard, now, query, asker);
   // With filters by tags the owner has to know even if only another hosted member may ack.
   if (to.first || to.by_tags) {
     const AnswerableQuery& noted =
-        node.answerable.add({.time = query.time,
-                             .id = query.id,
-                             .origin = asker.endpoint,
-                             .deadline = now + timeout_of(query.timeout_ns),
-                             .relay_factor = query.relay_factor,
-                             .filtered = query.filters.size() > 0},
-                            query.source_node);
-    report_query(node, now, query, noted, to.by_tags);
+        shard.answerable.add({.time = query.time,
+                              .id = query.id,
+                              .origin = asker.endpoint,
+                              .deadline = now + timeout_of(query.timeout_ns),
+                              .relay_factor = query.relay_factor,
+                              .filtered = query.filters.size() > 0},
+                             query.source_node);
+    report_query(shard, now, query, noted, to.by_tags);
   } else {
-    node.report.trace(now, TraceKind::query_for_others, {.name = query.name}, node.counters);
+    shard.report.trace(now, TraceKind::query_for_others, {.name = query.name}, shard.counters);
   }
   return (query.flags & Query::flag_no_broadcast) == 0;
 }
 
-void answer_query(Node& node, Instant now, std::uint64_t token, const commands::Respond& command) {
+void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
+                  const commands::Respond& command) {
   const auto refuse = [&](CommandResult result, std::string_view text = {}) {
-    node.report.done(now, token, result, node.options.serf.query_response_bytes_max,
-                     text.empty() ? to_text(result) : text);
+    shard.report.done(now, request_id, result, shard.options.serf.query_response_bytes_max,
+                      text.empty() ? to_text(result) : text);
   };
-  AnswerableQuery* const query = node.answerable.find(command.query);
-  Hosted* const self = command.name.empty() ? first_member(node) : node.hosted.find(command.name);
+  AnswerableQuery* const query = shard.answerable.find(command.query);
+  Hosted* const self = command.name.empty() ? first_member(shard) : shard.hosted.find(command.name);
   if (query == nullptr) return refuse(CommandResult::too_late);
   if (self == nullptr) return refuse(CommandResult::not_hosted);
   // Which of the others a filter lets through is not remembered.
-  const bool first = self == first_member(node);
+  const bool first = self == first_member(shard);
   if (!first && query->filtered) {
     return refuse(CommandResult::refused, "the query is not for everybody");
   }
-  const std::size_t limit = node.options.serf.query_response_bytes_max;
+  const std::size_t limit = shard.options.serf.query_response_bytes_max;
   const LimitSentence too_long("response", limit);
   if (command.payload.size() > limit) return refuse(CommandResult::too_large, too_long.text());
   const QueryResponse response{.time = query->time,
                                .id = query->id,
-                               .from = node.hosted.name(*self),
+                               .from = shard.hosted.name(*self),
                                .flags = 0,
                                .payload = command.payload};
-  std::array<std::byte, 36'864> room;  // the largest limit, and a name
-  Writer out(room);
+  std::array<std::byte, 36'864> buffer;  // the largest limit, and a name
+  Writer out(buffer);
   encode(response, out);
   if (!out.ok() || out.size() > limit) {
     return refuse(CommandResult::too_large, too_long.text());
@@ -284,125 +286,128 @@ void answer_query(Node& node, Instant now, std::uint64_t token, const commands::
     note_answered(*self, query->number);
   }
   const Asker asker{.endpoint = query->origin,
-                    .name = node.answerable.source(*query),
+                    .name = shard.answerable.source(*query),
                     .relay_factor = query->relay_factor};
   if (asker.endpoint.address.empty()) {
     return refuse(CommandResult::refused, "the query names no address to answer to");
   }
-  if (!answer_at_home(node, now, asker, response)) {
-    send_user_message(node, asker.endpoint, out.written());
+  if (!answer_at_home(shard, now, asker, response)) {
+    send_user_message(shard, asker.endpoint, out.written());
   }
-  if (!relay_answer(node, asker, out.written())) {
+  if (!relay_answer(shard, asker, out.written())) {
     return refuse(CommandResult::too_large, LimitSentence("relayed response", limit).text());
   }
-  node.report.done(now, token, CommandResult::ok);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void acknowledge_query(Node& node, Instant now, std::uint64_t token,
+void acknowledge_query(ShardState& shard, Instant now, std::uint64_t request_id,
                        const commands::Acknowledge& command) {
-  const AnswerableQuery* const query = node.answerable.find(command.query);
-  if (query == nullptr) return node.report.done(now, token, CommandResult::too_late);
-  if (node.hosted.find(command.name) == nullptr) {
-    return node.report.done(now, token, CommandResult::not_hosted);
+  const AnswerableQuery* const query = shard.answerable.find(command.query);
+  if (query == nullptr) return shard.report.done(now, request_id, CommandResult::too_late);
+  if (shard.hosted.find(command.name) == nullptr) {
+    return shard.report.done(now, request_id, CommandResult::not_hosted);
   }
   const Asker asker{.endpoint = query->origin,
-                    .name = node.answerable.source(*query),
+                    .name = shard.answerable.source(*query),
                     .relay_factor = query->relay_factor};
   if (!asker.endpoint.address.empty()) {
     const AckMessage ack(query->time, query->id, command.name);
-    if (!answer_at_home(node, now, asker, ack.response)) {
-      send_user_message(node, asker.endpoint, ack.serf_message());
+    if (!answer_at_home(shard, now, asker, ack.response)) {
+      send_user_message(shard, asker.endpoint, ack.serf_message());
     }
-    relay_answer(node, asker, ack.serf_message());
+    relay_answer(shard, asker, ack.serf_message());
   }
-  node.report.done(now, token, CommandResult::ok);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
 // ---- our own queries ----------------------------------------------------------------------------
 
-Duration default_query_timeout(const Node& node) {
-  const std::uint32_t others = node.alone() ? node.live_others : node.view->live_others();
-  return node.options.swim.gossip_interval *
-         retransmit_limit(node.options.serf.query_timeout_mult, others + node.hosted.size());
+Duration default_query_timeout(const ShardState& shard) {
+  const std::uint32_t others = shard.alone() ? shard.live_others : shard.view->live_others();
+  return shard.options.swim.gossip_interval *
+         retransmit_limit(shard.options.serf.query_timeout_mult, others + shard.hosted.size());
 }
 
-void ask_query(Node& node, Instant now, std::uint64_t token, const commands::Query& command) {
-  const Hosted* const self = first_member(node);
-  if (self == nullptr) return node.report.done(now, token, CommandResult::not_alive);
-  const std::size_t limit = node.options.serf.query_bytes_max;
+void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
+               const commands::Query& command) {
+  const Hosted* const self = first_member(shard);
+  if (self == nullptr) return shard.report.done(now, request_id, CommandResult::not_alive);
+  const std::size_t limit = shard.options.serf.query_bytes_max;
   const Duration timeout = command.timeout.count() > 0 ? std::min(command.timeout, timeout_max)
-                                                       : default_query_timeout(node);
-  const Query query{.time = node.queries.time(),
-                    .id = node.rng.below(1u << 31),
+                                                       : default_query_timeout(shard);
+  const Query query{.time = shard.queries.time(),
+                    .id = shard.rng.below(1u << 31),
                     .address = self->advertise.address.bytes(),
                     .port = self->advertise.port,
-                    .source_node = node.hosted.name(*self),
+                    .source_node = shard.hosted.name(*self),
                     .filters = BytesList(command.filters, command.filter_count),
                     .flags = command.flags | (command.want_acks ? Query::flag_ack : 0),
                     .relay_factor = command.relay_factor,
                     .timeout_ns = timeout.count(),
                     .name = command.name,
                     .payload = command.payload};
-  Writer out(node.packet_scratch);
+  Writer out(shard.packet_scratch);
   encode(query, out, SignedStyle::unsigned_form);
   if (!out.ok() || out.size() > limit) {
-    return node.report.done(now, token, CommandResult::too_large, limit,
-                            LimitSentence("query", limit).text());
+    return shard.report.done(now, request_id, CommandResult::too_large, limit,
+                             LimitSentence("query", limit).text());
   }
-  const OpenQuery* const open = node.open_queries.open({.want_acks = command.want_acks,
-                                                        .id = query.id,
-                                                        .time = query.time,
-                                                        .token = token,
-                                                        .deadline = now + timeout});
+  const OpenQuery* const open = shard.open_queries.open({.want_acks = command.want_acks,
+                                                         .id = query.id,
+                                                         .time = query.time,
+                                                         .request_id = request_id,
+                                                         .deadline = now + timeout});
   if (open == nullptr) {
-    return node.report.done(now, token, CommandResult::no_capacity,
-                            node.options.capacity.open_queries_max, "too many queries are open");
+    return shard.report.done(now, request_id, CommandResult::no_capacity,
+                             shard.options.capacity.open_queries_max, "too many queries are open");
   }
-  ++node.counters.queries_asked;
-  node.wheel.arm(node.query_timer(open->place), open->deadline);
-  broadcast_serf(node, SerfQueue::queries, out.written());
+  ++shard.counters.queries_asked;
+  shard.wheel.arm(shard.query_timer(open->place), open->deadline);
+  broadcast_serf(shard, SerfQueue::queries, out.written());
   // Before the first answer, which may be our own.
-  node.report.done(now, token, CommandResult::ok);
-  apply_query(node, now, query);
+  shard.report.done(now, request_id, CommandResult::ok);
+  apply_query(shard, now, query);
 }
 
 namespace {
 
-void report_stray(Node& node, Instant now, const QueryResponse& response, std::string_view why) {
-  ++node.counters.query_answers_stray;
-  node.report.trace(now, TraceKind::answer_stray,
-                    {.from = response.from, .number = to_number(response.time), .text = why},
-                    node.counters);
+void report_stray(ShardState& shard, Instant now, const QueryResponse& response,
+                  std::string_view why) {
+  ++shard.counters.query_answers_unmatched;
+  shard.report.trace(now, TraceKind::answer_stray,
+                     {.from = response.from, .number = to_number(response.time), .text = why},
+                     shard.counters);
 }
 
 }  // namespace
 
-void apply_query_response(Node& node, Instant now, const QueryResponse& response) {
-  node.report.trace(now, TraceKind::answer_seen, {.from = response.from}, node.counters);
-  OpenQuery* const query = node.open_queries.find(response.time);
-  if (query == nullptr) return report_stray(node, now, response, "reply for non-running query");
-  if (query->id != response.id) return report_stray(node, now, response, "query reply ID mismatch");
+void apply_query_response(ShardState& shard, Instant now, const QueryResponse& response) {
+  shard.report.trace(now, TraceKind::answer_seen, {.from = response.from}, shard.counters);
+  OpenQuery* const query = shard.open_queries.find(response.time);
+  if (query == nullptr) return report_stray(shard, now, response, "reply for non-running query");
+  if (query->id != response.id)
+    return report_stray(shard, now, response, "query reply ID mismatch");
   if (now > query->deadline) return;
   const bool is_ack = (response.flags & QueryResponse::flag_ack) != 0;
   if (is_ack && !query->want_acks) return;
   const AnswerKind kind = is_ack ? AnswerKind::ack : AnswerKind::response;
-  switch (node.open_queries.note(*query, kind, hash_name(response.from))) {
+  switch (shard.open_queries.note(*query, kind, hash_name(response.from))) {
     case OpenQueries::Verdict::duplicate:
-      ++(is_ack ? node.counters.query_acks_duplicate : node.counters.query_responses_duplicate);
+      ++(is_ack ? shard.counters.query_acks_duplicate : shard.counters.query_responses_duplicate);
       return;
     case OpenQueries::Verdict::no_space:
-      ++node.counters.query_answers_lost;
+      ++shard.counters.query_answers_lost;
       return;
     case OpenQueries::Verdict::fresh:
       break;
   }
   if (query->ended) return;
-  ++(is_ack ? node.counters.query_acks : node.counters.query_responses);
+  ++(is_ack ? shard.counters.query_acks : shard.counters.query_responses);
   const bool kept =
-      is_ack ? node.report.offer(now, events::QueryAck{query->token, response.from})
-             : node.report.offer(
-                   now, events::QueryResponse{query->token, response.from, response.payload});
-  if (!kept) ++node.counters.query_answers_lost;
+      is_ack ? shard.report.offer(now, events::QueryAck{query->request_id, response.from})
+             : shard.report.offer(
+                   now, events::QueryResponse{query->request_id, response.from, response.payload});
+  if (!kept) ++shard.counters.query_answers_lost;
 }
 
 namespace {
@@ -412,42 +417,43 @@ constexpr Duration last_words = std::chrono::milliseconds(200);
 
 }  // namespace
 
-void query_due(Node& node, Instant now, std::uint32_t place) {
-  OpenQuery& query = node.open_queries.at(place);
+void query_due(ShardState& shard, Instant now, std::uint32_t place) {
+  OpenQuery& query = shard.open_queries.at(place);
   if (!query.used) return;
-  if (!query.ended) node.report.answer(now, events::QueryDone{query.token});
-  if (now >= query.deadline) return node.open_queries.close(query);
+  if (!query.ended) shard.report.answer(now, events::QueryDone{query.request_id});
+  if (now >= query.deadline) return shard.open_queries.close(query);
   query.ended = true;
-  node.wheel.arm(node.query_timer(place), query.deadline);
+  shard.wheel.arm(shard.query_timer(place), query.deadline);
 }
 
-void end_query(Node& node, Instant now, std::uint64_t token, const commands::EndQuery& command) {
-  const OpenQuery* const query = node.open_queries.asked_by(command.asked_by);
+void end_query(ShardState& shard, Instant now, std::uint64_t request_id,
+               const commands::EndQuery& command) {
+  const OpenQuery* const query = shard.open_queries.asked_by(command.asked_by);
   if (query != nullptr && !query->ended) {
-    node.wheel.arm(node.query_timer(query->place), std::min(query->deadline, now + last_words));
+    shard.wheel.arm(shard.query_timer(query->place), std::min(query->deadline, now + last_words));
   }
-  node.report.done(now, token, CommandResult::ok);
+  shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void apply_relay(Node& node, Instant now, const Relay& relay) {
+void apply_relay(ShardState& shard, Instant now, const Relay& relay) {
   const Endpoint to{IpAddress(relay.address), static_cast<std::uint16_t>(relay.port)};
   const bool sendable = relay.port > 0 && relay.port <= 65535 && !relay.inner.empty() &&
-                        relay.inner.size() <= node.options.swim.udp_buffer_bytes;
+                        relay.inner.size() <= shard.options.swim.udp_buffer_bytes;
   if (to.address.empty() || !sendable) {
-    ++node.counters.messages_dropped;
-    return node.report.trace(
+    ++shard.counters.messages_dropped;
+    return shard.report.trace(
         now, TraceKind::message_dropped,
         {.endpoint = to,
          .error = {.layer = "relay", .field = "DestAddr", .fault = WireFault::malformed}},
-        node.counters);
+        shard.counters);
   }
-  ++node.counters.query_answers_relayed;
-  node.report.trace(now, TraceKind::answer_relayed, {.endpoint = to}, node.counters);
-  send_user_message(node, to, relay.inner);
+  ++shard.counters.query_answers_relayed;
+  shard.report.trace(now, TraceKind::answer_relayed, {.endpoint = to}, shard.counters);
+  send_user_message(shard, to, relay.inner);
 }
 
-void relay_answer_for(Node& node, const mails::AnswerRelays& mail) {
-  send_to_relays(node, mail.message, mail.members);
+void relay_answer_for(ShardState& shard, const shard_messages::AnswerRelays& mail) {
+  send_to_relays(shard, mail.message, mail.members);
 }
 
 }  // namespace starling

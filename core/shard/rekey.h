@@ -1,8 +1,8 @@
 // Changes of the keyring while the engine runs.
 //
-// protocol/serf section 11, protocol/memberlist section 18. The front lane decides and hands its
+// protocol/serf section 11, protocol/memberlist section 18. shard 0 decides and hands its
 // whole keyring on, so that a record that is lost costs nothing but another try; the command ends
-// when every lane works with the new keys. A packet is opened with the keys of the moment it is
+// when every shard works with the new keys. A packet is opened with the keys of the moment it is
 // taken, a stream frame with those of the moment it is complete, so a change loses neither. Key
 // schedules have their room since the start; nothing is allocated.
 //
@@ -13,19 +13,21 @@
 #pragma once
 
 #include "core/api/commands.h"
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 
 namespace starling {
 
 // Refused with Serf's words; one change at a time.
-void change_keys(Node& node, Instant now, std::uint64_t token, const commands::ChangeKeys& command);
-// Another lane: takes the front lane's keyring and says so.
-void take_keys(Node& node, Instant now, ShardId from, const mails::Keys& mail);
-// The front lane: `from` works with it.
-void keys_taken(Node& node, Instant now, ShardId from, const mails::KeysTaken& mail);
+void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
+                 const commands::ChangeKeys& command);
+// Another shard: takes shard 0's keyring and says so.
+void take_keys(ShardState& shard, Instant now, ShardId from, const shard_messages::Keys& mail);
+// shard 0: `from` works with it.
+void keys_taken(ShardState& shard, Instant now, ShardId from,
+                const shard_messages::KeysTaken& mail);
 
 // Takes a portion of the rows into the digest of the new key; arms its own timer while more are
 // left.
-void rekey_digest_more(Node& node, Instant now);
+void rekey_digest_more(ShardState& shard, Instant now);
 
 }  // namespace starling

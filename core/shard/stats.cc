@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "core/node/requests.h"
 #include "core/node/route.h"
+#include "core/node/shard_requests.h"
 
 namespace starling {
 
@@ -13,96 +13,97 @@ std::uint32_t age_ms(const Dissemination& queue) {
   return static_cast<std::uint32_t>(queue.oldest_age() / std::chrono::milliseconds(1));
 }
 
-void answer_stats(Node& node, Instant now, std::uint64_t token, const Stats& stats) {
-  node.report.answer(now, events::Stats{.token = token, .stats = stats});
+void answer_stats(ShardState& shard, Instant now, std::uint64_t request_id, const Stats& stats) {
+  shard.report.answer(now, events::Stats{.request_id = request_id, .stats = stats});
 }
 
-void begin_gathering(Node& node, Instant now) {
-  StatsGathering& gathering = node.stats;
+void begin_gathering(ShardState& shard, Instant now) {
+  StatsGathering& gathering = shard.stats;
   gathering.asked = std::exchange(gathering.next, {});
   gathering.complete = false;
-  gathering.sum = stats_of(node);
-  ask_lanes(node, now, Purpose::stats, other_lanes(node),
-            [](Node& asker, ShardId lane, std::uint64_t number) {
-              post(asker, lane, mails::StatsWanted{.request = number});
-            });
+  gathering.sum = stats_of(shard);
+  ask_shards(shard, now, Purpose::stats, other_shards(shard),
+             [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
+               post(asker, shard_id, shard_messages::StatsWanted{.request = number});
+             });
 }
 
 }  // namespace
 
-void want_stats(Node& node, Instant now, std::uint64_t token) {
-  if (token == 0) return;
-  if (node.alone()) return answer_stats(node, now, token, stats_of(node));
-  StatsGathering& gathering = node.stats;
-  CHECK(takes_stats(node));
-  gathering.next.all[gathering.next.count++] = token;
-  if (gathering.asked.count == 0) begin_gathering(node, now);
+void want_stats(ShardState& shard, Instant now, std::uint64_t request_id) {
+  if (request_id == 0) return;
+  if (shard.alone()) return answer_stats(shard, now, request_id, stats_of(shard));
+  StatsGathering& gathering = shard.stats;
+  CHECK(takes_stats(shard));
+  gathering.next.all[gathering.next.count++] = request_id;
+  if (gathering.asked.count == 0) begin_gathering(shard, now);
 }
 
-void send_stats(Node& node, ShardId to, const mails::StatsWanted& mail) {
-  post(node, to, mails::StatsPart{.request = mail.request, .stats = stats_of(node)});
+void send_stats(ShardState& shard, ShardId to, const shard_messages::StatsWanted& mail) {
+  post(shard, to, shard_messages::StatsPart{.request = mail.request, .stats = stats_of(shard)});
 }
 
-void add_stats(Node& node, Instant now, ShardId from, const mails::StatsPart& mail) {
-  if (!awaits(node, Purpose::stats, from, mail.request)) return;
-  node.stats.sum.add(mail.stats);
-  if (!take_answer(node, Purpose::stats, from, mail.request)) return;
-  node.stats.complete = true;
-  tell_stats(node, now);
+void add_stats(ShardState& shard, Instant now, ShardId from,
+               const shard_messages::StatsPart& mail) {
+  if (!awaits(shard, Purpose::stats, from, mail.request)) return;
+  shard.stats.sum.add(mail.stats);
+  if (!take_answer(shard, Purpose::stats, from, mail.request)) return;
+  shard.stats.complete = true;
+  tell_stats(shard, now);
 }
 
-void tell_stats(Node& node, Instant now) {
-  StatsGathering& gathering = node.stats;
-  while (gathering.complete && gathering.asked.count > 0 && !node.report.behind()) {
-    answer_stats(node, now, gathering.asked.all[--gathering.asked.count], gathering.sum);
+void tell_stats(ShardState& shard, Instant now) {
+  StatsGathering& gathering = shard.stats;
+  while (gathering.complete && gathering.asked.count > 0 && !shard.report.behind()) {
+    answer_stats(shard, now, gathering.asked.all[--gathering.asked.count], gathering.sum);
   }
-  if (gathering.asked.count == 0 && gathering.next.count > 0) begin_gathering(node, now);
+  if (gathering.asked.count == 0 && gathering.next.count > 0) begin_gathering(shard, now);
 }
 
-Stats stats_of(const Node& node) {
-  const SerfMembers::Counts counts = node.serf.counts();
+Stats stats_of(const ShardState& shard) {
+  const SerfMembers::Counts counts = shard.serf.counts();
   Stats stats;
-  stats.counters = node.counters;
+  stats.counters = shard.counters;
   stats.members = counts.total;
   stats.members_alive = counts.alive;
   stats.members_failed = counts.failed;
   stats.members_left = counts.left;
   stats.members_leaving = counts.leaving;
-  stats.nodes = node.peers.size();
-  if (node.hosted.end() > 0) {
-    const Hosted& first = node.hosted.at(0);
-    stats.health_score = static_cast<std::uint32_t>(node.health(first));
+  stats.nodes = shard.peers.size();
+  if (shard.hosted.end() > 0) {
+    const Hosted& first = shard.hosted.at(0);
+    stats.health_score = static_cast<std::uint32_t>(shard.health(first));
     stats.incarnation = to_number(first.incarnation);
   }
-  for (std::uint32_t place = 0; place < node.hosted.end(); ++place) {
-    const Hosted& member = node.hosted.at(place);
+  for (std::uint32_t place = 0; place < shard.hosted.end(); ++place) {
+    const Hosted& member = shard.hosted.at(place);
     if (!member.used) continue;
     stats.incarnation_max = std::max(stats.incarnation_max, to_number(member.incarnation));
     if (member.slot == no_slot) continue;
-    const MemberStatus status = node.serf.status(member.slot);
+    const MemberStatus status = shard.serf.status(member.slot);
     const bool alive = status == MemberStatus::alive || status == MemberStatus::leaving;
     stats.hosted_alive += alive ? 1 : 0;
   }
-  stats.hosted = node.hosted.size();
-  stats.member_time = to_number(node.member_clock.time());
-  stats.event_time = to_number(node.events.time());
-  stats.query_time = to_number(node.queries.time());
-  stats.membership_queue = node.broadcasts.size();
-  stats.intent_queue = node.intent_queue.size();
-  stats.event_queue = node.event_queue.size();
-  stats.query_queue = node.query_queue.size();
-  stats.membership_age_ms = age_ms(node.broadcasts);
-  stats.intent_age_ms = age_ms(node.intent_queue);
-  stats.event_age_ms = age_ms(node.event_queue);
-  stats.query_age_ms = age_ms(node.query_queue);
-  stats.broadcasts_dropped = node.broadcasts.dropped() + node.intent_queue.dropped() +
-                             node.event_queue.dropped() + node.query_queue.dropped();
-  stats.suspicions = node.suspicions.size();
-  stats.streams = node.sessions.used();
-  stats.encrypted = node.cipher.enabled();
-  if (node.sync) {
-    stats.digest_root = node.sync->digest.root().sum;
-    stats.digest_count = node.sync->digest.root().count;
+  stats.hosted = shard.hosted.size();
+  stats.member_time = to_number(shard.member_clock.time());
+  stats.event_time = to_number(shard.events.time());
+  stats.query_time = to_number(shard.queries.time());
+  stats.membership_queue = shard.broadcasts.size();
+  stats.intent_queue = shard.intent_queue.size();
+  stats.event_queue = shard.event_queue.size();
+  stats.query_queue = shard.query_queue.size();
+  stats.membership_age_ms = age_ms(shard.broadcasts);
+  stats.intent_age_ms = age_ms(shard.intent_queue);
+  stats.event_age_ms = age_ms(shard.event_queue);
+  stats.query_age_ms = age_ms(shard.query_queue);
+  stats.broadcasts_dropped = shard.broadcasts.dropped() + shard.intent_queue.dropped() +
+                             shard.event_queue.dropped() + shard.query_queue.dropped();
+  stats.suspicions = shard.suspicions.size();
+  stats.streams = shard.sessions.used();
+  stats.encrypted = shard.cipher.enabled();
+  if (shard.sync) {
+    stats.digest_root = shard.sync->digest.root().sum;
+    stats.digest_count = shard.sync->digest.root().count;
   }
   return stats;
 }

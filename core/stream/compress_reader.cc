@@ -7,12 +7,15 @@ namespace starling {
 
 CompressReader::CompressReader(std::size_t inflated_bytes_max, MutableBytes carry,
                                MutableBytes window)
-    : inflated_bytes_max_(inflated_bytes_max), carry_room_(carry), window_(window), carry_(carry) {
+    : inflated_bytes_max_(inflated_bytes_max),
+      carry_buffer_(carry),
+      window_(window),
+      carry_(carry) {
   CHECK(!window.empty());
 }
 
 void CompressReader::reset() {
-  carry_ = ValueCarry(carry_room_);
+  carry_ = ValueCarry(carry_buffer_);
   scanner_.reset();
   decoder_.reset();
   header_bytes_ = 0;
@@ -155,13 +158,13 @@ bool CompressReader::read_buffer(Bytes& chunk, MessageReader& message, InboundSi
 
 // False when the stage became final.
 bool CompressReader::inflate(Bytes data, MessageReader& message, InboundSink& sink) {
-  while (!inflated_all_ && (!data.empty() || decoder_.needs_room())) {
+  while (!inflated_all_ && (!data.empty() || decoder_.needs_space())) {
     // At the cap there is room for the one byte that proves it is exceeded.
-    const std::size_t room = inflated_bytes_max_ - inflated_;
+    const std::size_t space = inflated_bytes_max_ - inflated_;
     const auto step =
-        decoder_.decode(data, window_.first(std::clamp<std::size_t>(room, 1, window_.size())));
+        decoder_.decode(data, window_.first(std::clamp<std::size_t>(space, 1, window_.size())));
     if (!step) return fail(step.error().fault, "Buf");
-    if (step->produced > room) return fail(WireFault::too_large, "Buf");
+    if (step->produced > space) return fail(WireFault::too_large, "Buf");
     data = data.subspan(step->consumed);
     inflated_all_ = step->done;
     inflated_ += step->produced;

@@ -3,8 +3,8 @@
 // protocol/memberlist sections 4.2 and 5.3. The problem: a push/pull of 40 MiB stands inside one
 // msgpack byte string. The idea: walk the map around it by hand, and pass the string's bytes
 // through the LZW machine and a small window into the MessageReader. One level only: compress
-// inside compress is an unsupported type on streams. Owned by one InboundStream, used by its lane's
-// thread; no allocation.
+// inside compress is an unsupported type on streams. Owned by one InboundStream, used by its
+// shard's thread; no allocation.
 #pragma once
 
 #include "core/stream/message_reader.h"
@@ -55,7 +55,7 @@ class CompressReader {
   bool fail(WireFault fault, const char* field);
 
   std::size_t inflated_bytes_max_;
-  MutableBytes carry_room_;
+  MutableBytes carry_buffer_;
   MutableBytes window_;
   ValueCarry carry_;
   ValueScanner scanner_;

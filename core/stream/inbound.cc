@@ -25,7 +25,7 @@ InboundStream::InboundStream(const InboundLimits& limits, const EnvelopePolicy& 
       frame_(memory.frame),
       message_({limits.push_pull, limits.user_message_bytes_max}, memory.carry),
       compress_(limits.inflated_bytes_max, memory.carry, memory.window) {
-  CHECK(frame_.size() >= frame_room_bytes(limits));
+  CHECK(frame_.size() >= frame_buffer_bytes(limits));
   CHECK(limits.plain_bytes_max > 0);
 }
 
@@ -158,8 +158,9 @@ void InboundStream::read_plain(Bytes plain, InboundSink& sink) {
   const bool compressed = stage_ == Stage::compressed;
   const bool at_start = plain_bytes_ == 0;
   // Frames have their own limit.
-  const std::size_t room = frame_bytes_ > 0 ? plain.size() : limits_.plain_bytes_max - plain_bytes_;
-  Bytes permitted = plain.first(std::min(plain.size(), room));
+  const std::size_t space =
+      frame_bytes_ > 0 ? plain.size() : limits_.plain_bytes_max - plain_bytes_;
+  Bytes permitted = plain.first(std::min(plain.size(), space));
   plain_bytes_ += permitted.size();
   if (compressed && at_start) permitted = permitted.subspan(1);
   const auto progress =
@@ -167,7 +168,7 @@ void InboundStream::read_plain(Bytes plain, InboundSink& sink) {
   if (!progress) return fail(progress.error(), compressed && !compress_.failed_in_message());
   if (*progress == Progress::done) stage_ = Stage::done;
   if (*progress == Progress::refused) stage_ = Stage::refused;
-  if (*progress == Progress::more && plain.size() > room) {
+  if (*progress == Progress::more && plain.size() > space) {
     fail({"stream", "", WireFault::too_large, 0}, compressed);
   }
 }

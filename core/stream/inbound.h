@@ -3,7 +3,7 @@
 //
 // Pieces of any size go in, items go to a sink; nothing is held but what a piece's end has split
 // and an encrypted frame, which must be authenticated whole before a byte of it is believed. No
-// input and output of its own, no allocation. Owned by a stream's session, used by its lane's
+// input and output of its own, no allocation. Owned by a stream's session, used by its shard's
 // thread, used again for the next stream.
 #pragma once
 
@@ -23,7 +23,7 @@ struct InboundLimits {
 
 // Work memory; must outlive the stream. Never cleared, so untouched pages cost nothing.
 struct InboundMemory {
-  MutableBytes frame;   // InboundStream::frame_room_bytes(limits)
+  MutableBytes frame;   // InboundStream::frame_buffer_bytes(limits)
   MutableBytes carry;   // an item that a chunk boundary splits: 64 KiB
   MutableBytes window;  // decompressed bytes on their way: 64 KiB
 };
@@ -32,7 +32,7 @@ class InboundStream {
  public:
   using Progress = StreamProgress;
 
-  static std::size_t frame_room_bytes(const InboundLimits& limits) {
+  static std::size_t frame_buffer_bytes(const InboundLimits& limits) {
     return limits.frame_bytes_max;
   }
   // `policy` and `cipher` must outlive the stream and are asked anew for each message.

@@ -17,12 +17,12 @@ struct PushPullTo {
 }  // namespace
 
 MessageReader::MessageReader(const Limits& limits, MutableBytes carry)
-    : limits_(limits), carry_room_(carry), carry_(carry) {}
+    : limits_(limits), carry_buffer_(carry), carry_(carry) {}
 
 void MessageReader::reset() {
-  carry_ = ValueCarry(carry_room_);
+  carry_ = ValueCarry(carry_buffer_);
   push_pull_.reset();
-  tether_bytes_ = 0;
+  liveness_bytes_ = 0;
   stage_ = Stage::type;
 }
 
@@ -35,7 +35,7 @@ Decoded<StreamProgress> MessageReader::feed(Bytes chunk, InboundSink& sink) {
   if (stage_ == Stage::user_header) read_user_header(chunk, sink);
   if (stage_ == Stage::user_body) read_user_body(chunk, sink);
   if (stage_ == Stage::small_message) read_small_message(chunk, sink);
-  if (stage_ == Stage::tether) read_tether(chunk, sink);
+  if (stage_ == Stage::liveness) read_liveness_hello(chunk, sink);
   switch (stage_) {
     case Stage::done:
       return StreamProgress::done;
@@ -50,13 +50,13 @@ Decoded<StreamProgress> MessageReader::feed(Bytes chunk, InboundSink& sink) {
 
 void MessageReader::begin(MessageType type) {
   type_ = type;
-  if (type == MessageType{tether_message_type}) {
-    stage_ = Stage::tether;
+  if (type == MessageType{liveness_message_type}) {
+    stage_ = Stage::liveness;
     return;
   }
   switch (type) {
     case MessageType::push_pull:
-      push_pull_.emplace(limits_.push_pull, carry_room_);
+      push_pull_.emplace(limits_.push_pull, carry_buffer_);
       stage_ = Stage::push_pull;
       return;
     case MessageType::user:
@@ -125,14 +125,14 @@ void MessageReader::read_small_message(Bytes& chunk, InboundSink& sink) {
   }
 }
 
-void MessageReader::read_tether(Bytes& chunk, InboundSink& sink) {
-  const Bytes part = chunk.first(std::min(chunk.size(), tether_.size() - tether_bytes_));
-  std::ranges::copy(part, tether_.begin() + static_cast<std::ptrdiff_t>(tether_bytes_));
-  tether_bytes_ += part.size();
-  if (tether_bytes_ < tether_.size()) return;
-  const auto message = decode_tether(tether_);
+void MessageReader::read_liveness_hello(Bytes& chunk, InboundSink& sink) {
+  const Bytes part = chunk.first(std::min(chunk.size(), liveness_.size() - liveness_bytes_));
+  std::ranges::copy(part, liveness_.begin() + static_cast<std::ptrdiff_t>(liveness_bytes_));
+  liveness_bytes_ += part.size();
+  if (liveness_bytes_ < liveness_.size()) return;
+  const auto message = decode_liveness_hello(liveness_);
   if (!message) return fail(message.error());
-  settle(sink.on_tether(*message));
+  settle(sink.on_liveness_hello(*message));
 }
 
 void MessageReader::settle(bool accepted) {

@@ -2,14 +2,14 @@
 //
 // protocol/memberlist sections 5.3, 6.10 and 6.11. A push/pull passes through item by item, a user
 // message byte by byte; ping, ack, error and tether are small and decoded whole. Owned by one
-// InboundStream, used by its lane's thread; no allocation.
+// InboundStream, used by its shard's thread; no allocation.
 #pragma once
 
 #include <array>
 #include <optional>
 
+#include "wire/liveness.h"
 #include "wire/push_pull.h"
-#include "wire/tether.h"
 
 namespace starling {
 
@@ -26,7 +26,7 @@ class InboundSink {
   virtual bool on_ping(const Ping& ping) = 0;
   virtual bool on_ack(const Ack& ack) = 0;
   virtual bool on_error_message(const ErrorMessage& message) = 0;
-  virtual bool on_tether(const Tether& message) = 0;
+  virtual bool on_liveness_hello(const LivenessHello& message) = 0;
   // Nodes that on_node will be called with next; a chance to fetch what they need from memory.
   virtual void expect_nodes(std::span<const NodeState>) {}
 };
@@ -56,7 +56,7 @@ class MessageReader {
     user_header,
     user_body,
     small_message,
-    tether,
+    liveness,
     done,
     refused,
     failed,
@@ -67,17 +67,17 @@ class MessageReader {
   void read_user_header(Bytes& chunk, InboundSink& sink);
   void read_user_body(Bytes& chunk, InboundSink& sink);
   void read_small_message(Bytes& chunk, InboundSink& sink);
-  void read_tether(Bytes& chunk, InboundSink& sink);
+  void read_liveness_hello(Bytes& chunk, InboundSink& sink);
   void settle(bool accepted);
   void fail(const WireError& error);
 
   Limits limits_;
-  MutableBytes carry_room_;
+  MutableBytes carry_buffer_;
   ValueCarry carry_;
   std::optional<PushPullReader> push_pull_;
   std::uint64_t user_bytes_left_ = 0;
-  std::array<std::byte, tether_body_bytes> tether_{};
-  std::size_t tether_bytes_ = 0;  // that have come
+  std::array<std::byte, liveness_hello_bytes> liveness_{};
+  std::size_t liveness_bytes_ = 0;  // that have come
   WireError error_;
   MessageType type_{};
   Stage stage_ = Stage::type;

@@ -4,7 +4,7 @@
 
 #include <charconv>
 
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 
 namespace starling {
 namespace {

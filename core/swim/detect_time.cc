@@ -45,10 +45,10 @@ double take_number(std::string_view& text) {
 
 std::optional<DetectTime> detect_time_from(std::string_view text) {
   DetectTime time;
-  constexpr std::string_view trial = ",trial";
-  if (text.ends_with(trial)) {
-    time.trial = true;
-    text.remove_suffix(trial.size());
+  constexpr std::string_view dry_run = ",trial";
+  if (text.ends_with(dry_run)) {
+    time.dry_run = true;
+    text.remove_suffix(dry_run.size());
   }
   double total = 0;
   if (text.empty()) return std::nullopt;

@@ -2,7 +2,7 @@
 //
 // A member says so itself, by its tag `detect`: "1s", "500ms", and "1s,trial" where verdicts are to
 // be counted and told of, and nothing else. Without the tag memberlist's probes alone find out, as
-// ever. Values and pure functions; what is done with them is in rounds/watch.h.
+// ever. Values and pure functions; what is done with them is in rounds/heartbeat.h.
 #pragma once
 
 #include <optional>
@@ -21,11 +21,11 @@ struct DetectTime {
   static constexpr Duration most = std::chrono::minutes(1);
 
   Duration within{};  // zero: none
-  bool trial = false;
+  bool dry_run = false;
 
   explicit operator bool() const { return within > Duration::zero(); }
   // Whether anything may follow from it.
-  bool binds() const { return within > Duration::zero() && !trial; }
+  bool binds() const { return within > Duration::zero() && !dry_run; }
   friend bool operator==(const DetectTime&, const DetectTime&) = default;
 };
 

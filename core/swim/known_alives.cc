@@ -12,7 +12,7 @@ std::size_t KnownAlives::footprint(std::uint32_t members_max) {
   return sum.total();
 }
 
-KnownAlives::KnownAlives(Arena& arena, std::uint32_t members_max, PlaceKey key)
+KnownAlives::KnownAlives(Arena& arena, std::uint32_t members_max, HashKey key)
     : key_(key), lines_(arena.make_zeroed<Line>(lines_for(members_max))) {}
 
 bool KnownAlives::contains(NameHash subject, Sum message) const {

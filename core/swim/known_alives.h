@@ -1,15 +1,15 @@
 // KnownAlives: alive messages that say nothing new, told by their bytes.
 //
 // The problem: most gossip repeats what a node has heard, and to find that out from the member's
-// row costs several cache misses, and mail where another lane owns the row. The idea: of each
+// row costs several cache misses, and mail where another shard owns the row. The idea: of each
 // member a fingerprint of the alive message that its row agrees with, 8 bytes in a table of their
-// own, read by every lane. The same bytes again change nothing, so nobody has to decode them. What
+// own, read by every shard. The same bytes again change nothing, so nobody has to decode them. What
 // is not found here is judged as ever, so a forgotten fingerprint costs time and nothing else.
 //
 // Eight fingerprints share a cache line that the member's name picks, by a secret; a line that is
 // full gives up one of them. Two messages look the same with probability 2^-45 at most, and nobody
-// who does not know the secret can bring that about. Shared by the lanes of a node: each writes the
-// fingerprints of its own members, any thread reads.
+// who does not know the secret can bring that about. Shared by the shards of a node: each writes
+// the fingerprints of its own members, any thread reads.
 #pragma once
 
 #include <array>
@@ -25,7 +25,7 @@ namespace starling {
 
 class KnownAlives {
  public:
-  KnownAlives(Arena& arena, std::uint32_t members_max, PlaceKey key);
+  KnownAlives(Arena& arena, std::uint32_t members_max, HashKey key);
   static std::size_t footprint(std::uint32_t members_max);
 
   // What one member takes.
@@ -36,12 +36,12 @@ class KnownAlives {
   Sum sum_of(Bytes message) const { return Sum{key_.of(as_text(message)) | (owner_bits + 1)}; }
 
   void prefetch(NameHash subject) const { __builtin_prefetch(&line_of(key_.of(subject))); }
-  // Before note: other lanes may have read the line meanwhile, and it is waited for then.
+  // Before note: other shards may have read the line meanwhile, and it is waited for then.
   void prefetch_to_note(NameHash subject) const { prefetch_to_write(&line_of(key_.of(subject))); }
   // Whether this message about the member was noted last.
   bool contains(NameHash subject, Sum message) const;
 
-  // The lane that owns the member. From now on these bytes say nothing new.
+  // The shard that owns the member. From now on these bytes say nothing new.
   void note(NameHash subject, Sum message);
   // The row has gone, or another judgement may be due: the next message is looked at.
   void forget(NameHash subject);
@@ -71,7 +71,7 @@ class KnownAlives {
     return (static_cast<std::uint64_t>(message) & ~owner_bits) | (place & owner_bits);
   }
 
-  PlaceKey key_;
+  HashKey key_;
   std::span<Line> lines_;
 };
 

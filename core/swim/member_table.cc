@@ -15,7 +15,7 @@ constexpr std::size_t name_slab(std::size_t slab_bytes) {
 }  // namespace
 
 MemberTable::MemberTable(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes,
-                         PlaceKey key)
+                         HashKey key)
     : names_(arena, name_slab(slab_bytes)),
       metas_(arena, members_max, slab_bytes - name_slab(slab_bytes)),
       index_(arena, members_max, key),

@@ -33,7 +33,7 @@ class MemberTable {
  public:
   // `slab_bytes`: room for all names and metas together. Two fifths are for names, so that
   // metadata, however long, keeps no member out. `key`: where names go, see name_index.h.
-  MemberTable(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes, PlaceKey key);
+  MemberTable(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes, HashKey key);
   static std::size_t footprint(std::uint32_t members_max, std::size_t slab_bytes);
 
   std::optional<Slot> find(NameHash hash, std::string_view name) const {

@@ -13,7 +13,7 @@ std::uint32_t groups_for(std::uint32_t entries_max) {
 
 }  // namespace
 
-NameIndex::NameIndex(Arena& arena, std::uint32_t entries_max, PlaceKey key)
+NameIndex::NameIndex(Arena& arena, std::uint32_t entries_max, HashKey key)
     : key_(key), groups_(groups_for(entries_max)), group_(arena.make_zeroed<Group>(groups_)) {}
 
 std::size_t NameIndex::footprint(std::uint32_t entries_max) {

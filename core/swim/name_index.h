@@ -52,7 +52,7 @@ class NameIndex {
   static_assert(sizeof(Group) == 2 * cache_line_bytes);
   static constexpr std::size_t entry_bytes_average = sizeof(Group) / entries_per_group + 1;
 
-  NameIndex(Arena& arena, std::uint32_t entries_max, PlaceKey key);
+  NameIndex(Arena& arena, std::uint32_t entries_max, HashKey key);
   static std::size_t footprint(std::uint32_t entries_max);
 
   // The first entry with this tag for which same(Entry) holds; no_slot when there is none.
@@ -155,7 +155,7 @@ class NameIndex {
     return group.entries[static_cast<std::size_t>(std::countr_zero(hits))];
   }
 
-  PlaceKey key_;
+  HashKey key_;
   std::uint64_t groups_;
   std::span<Group> group_;
 };

@@ -3,10 +3,10 @@
 // protocol/memberlist sections 9, 11.1 and 11.3. A dense array of slots. A round of probes gives
 // each member its turn once, in an order that is drawn anew each round; new members enter at a
 // random place. memberlist shuffles the list and drops the dead from it whenever a round ends,
-// which would stop a lane for as long as it takes to walk a million members. The idea: a shuffle is
-// a sequence of draws, and each turn makes its own (a step of Fisher and Yates), so the orders are
-// as likely as after a shuffle; and dropping goes over the list in portions. The front of the array
-// holds those who had their turn in this round. Owned by one shard, used by its thread.
+// which would stop a shard for as long as it takes to walk a million members. The idea: a shuffle
+// is a sequence of draws, and each turn makes its own (a step of Fisher and Yates), so the orders
+// are as likely as after a shuffle; and dropping goes over the list in portions. The front of the
+// array holds those who had their turn in this round. Owned by one shard, used by its thread.
 #pragma once
 
 #include <algorithm>

@@ -57,7 +57,7 @@ struct AliveFacts {
   Incarnation stored{};
   MemberState state = MemberState::dead;
   bool reclaim_due = false;      // dead for longer than the option says, or than it is remembered
-  bool address_differs = false;  // another host or port, however written (core/base/place.h)
+  bool address_differs = false;  // another host or port, however written (core/base/endpoint.h)
   Incarnation claimed{};
   bool address_allowed = true;  // by the allow list
   bool same_content = false;    // about us: meta, versions and each byte of the address are ours

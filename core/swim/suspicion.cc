@@ -37,7 +37,7 @@ Instant Suspicions::start(Slot slot, Instant now, SuspicionTiming timing, NameHa
   suspicion.confirmations = 0;
   suspicion.confirmations_needed = std::min(timing.confirmations_needed, confirmers_max);
   suspicion.heard[0] = accuser;
-  suspicion.trial = {};
+  suspicion.dry_run = {};
   return now + (suspicion.confirmations_needed == 0 ? timing.min : timing.max);
 }
 

@@ -22,7 +22,7 @@ struct Trial {
   bool waited = false;       // for the word of those who accused first
   bool asked = false;        // the accused alone, because no jury was free
   bool lives = false;        // so the last jury found, and the suspicion began anew
-  std::uint8_t unclear = 0;  // juries that found nothing out
+  std::uint8_t unclear = 0;  // quorum_probes that found nothing out
 };
 
 struct SuspicionTiming {
@@ -56,7 +56,7 @@ class Suspicions {
   std::uint32_t confirmations_needed(Slot slot) const { return record(slot).confirmations_needed; }
   // When it ends unless somebody else accuses, too; may have passed.
   Instant ends(Slot slot) const;
-  Trial& trial(Slot slot) { return record(slot).trial; }
+  Trial& dry_run(Slot slot) { return record(slot).dry_run; }
   // The members that have accused, in order. Valid until the suspicions change.
   std::span<const NameHash> accusers(Slot slot) const;
 
@@ -69,7 +69,7 @@ class Suspicions {
     std::uint32_t confirmations, confirmations_needed;
     std::array<NameHash, 1 + confirmers_max> heard;  // the first started it
     std::uint32_t next_free;
-    Trial trial;
+    Trial dry_run;
   };
   const Record& record(Slot slot) const;
   Record& record(Slot slot);

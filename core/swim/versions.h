@@ -19,10 +19,11 @@ constexpr std::size_t versions_bytes = 6;
 // Versions::abilities, bit by bit. Go reads six numbers and passes on in gossip what it received;
 // only its push/pull cuts the seventh off. Such a member is taken for one of Go's until it is heard
 // of otherwise.
-inline constexpr std::uint8_t ability_rumours = 1;  // understands wire/rumours.h
-inline constexpr std::uint8_t ability_watches = 2;  // looks after others, see rounds/followers.h
-constexpr bool speaks_rumours(const Versions& versions) {
-  return (versions.abilities & ability_rumours) != 0;
+inline constexpr std::uint8_t ability_extensions = 1;  // understands wire/extension.h
+inline constexpr std::uint8_t ability_heartbeats =
+    2;  // looks after others, see rounds/successors.h
+constexpr bool speaks_extensions(const Versions& versions) {
+  return (versions.abilities & ability_extensions) != 0;
 }
 // Whether they are the same to Go.
 inline bool same_protocols(const Versions& one, const Versions& other) {

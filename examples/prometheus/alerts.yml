@@ -40,7 +40,7 @@ groups:
           action: It answers too slowly, or packets to it get lost. starling explain NAME says who accuses it.
 
       - alert: StarlingKeysDiffer
-        expr: rate(starling_packets_unopened_total[5m]) > 0
+        expr: rate(starling_packets_decrypt_failed_total[5m]) > 0
         for: 5m
         annotations:
           summary: "{{ $labels.instance }} gets packets that none of its keys opens"

@@ -13,7 +13,7 @@ tests:
       - {series: 'starling_queue_age_seconds{job="starling", instance="a", queue="event"}', values: "0.2x60"}
       - {series: 'starling_health_score{job="starling", instance="a"}', values: "0 1 0 1 0 1 0x54"}
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0 0 1 1 1x56"}
-      - {series: 'starling_packets_unopened_total{job="starling", instance="a"}', values: "7x60"}
+      - {series: 'starling_packets_decrypt_failed_total{job="starling", instance="a"}', values: "7x60"}
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0 1 2 3x57"}
       - {series: 'starling_members_refused_total{job="starling", instance="a"}', values: "0x60"}
     alert_rule_test:
@@ -37,7 +37,7 @@ tests:
       - {series: 'starling_queue_age_seconds{job="starling", instance="a", queue="intent"}', values: "0x60"}
       - {series: 'starling_health_score{job="starling", instance="a"}', values: "0x10 3x50"}
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0+1x60"}
-      - {series: 'starling_packets_unopened_total{job="starling", instance="a"}', values: "0+5x60"}
+      - {series: 'starling_packets_decrypt_failed_total{job="starling", instance="a"}', values: "0+5x60"}
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0+2x60"}
     alert_rule_test:
       - eval_time: 20m

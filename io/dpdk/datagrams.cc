@@ -17,25 +17,25 @@ constexpr int bursts_max = 8;
 
 }  // namespace
 
-Device::Options DpdkDatagrams::device_options(const PortOptions& options) {
+Device::Options DpdkDatagrams::device_options(const TransportOptions& options) {
   return {
-      .packet_room_bytes = options.packet_room_bytes,
+      .tx_buffer_bytes = options.tx_buffer_bytes,
       // Received, lent, waiting for a neighbour, and a burst on its way each way.
       .packets_held_max = options.receive_slots + 2 * options.send_slots + 2 * Device::burst_max,
-      .lanes = options.lanes};
+      .shards = options.shards};
 }
 
 std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create(
-    const PortOptions& options, const Endpoint& bound, DeviceNumber device,
-    std::optional<DeviceNumber> tap, PortCounters& counters) {
+    const TransportOptions& options, const Endpoint& bound, DeviceNumber device,
+    std::optional<DeviceNumber> tap, TransportCounters& counters) {
   auto shared = SharedDevice::open(device, tap, device_options(options));
   if (!shared) return std::unexpected(std::move(shared.error()));
   return create(options, bound, std::move(*shared), counters);
 }
 
 std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create(
-    const PortOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
-    PortCounters& counters) {
+    const TransportOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
+    TransportCounters& counters) {
   std::unique_ptr<DpdkDatagrams> datagrams(
       new DpdkDatagrams(options, bound, std::move(shared), counters));
   const auto& path = datagrams->shared_->exception_path();
@@ -51,21 +51,21 @@ std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create
   return datagrams;
 }
 
-DpdkDatagrams::DpdkDatagrams(const PortOptions& options, const Endpoint& bound,
-                             std::shared_ptr<SharedDevice> shared, PortCounters& counters)
+DpdkDatagrams::DpdkDatagrams(const TransportOptions& options, const Endpoint& bound,
+                             std::shared_ptr<SharedDevice> shared, TransportCounters& counters)
     : counters_(&counters),
       receive_slots_(options.receive_slots),
       send_slots_(options.send_slots),
       datagram_bytes_max_(options.datagram_bytes_max),
       bound_(bound),
       shared_(std::move(shared)),
-      lane_(options.lane),
+      shard_(options.shard),
       local_(LocalAddress::from(device().mac(), bound)),
       waiting_(options.send_slots) {}
 
 DpdkDatagrams::~DpdkDatagrams() {
   for (std::size_t i = arrived_taken_; i < arrived_packets_; ++i) {
-    rte_pktmbuf_free(mbuf_of(arrived_[i].cookie));
+    rte_pktmbuf_free(mbuf_of(arrived_[i].user_data));
   }
   for (const Waiting& waiting : std::span(waiting_).first(waiting_packets_)) {
     rte_pktmbuf_free(waiting.mbuf);
@@ -86,12 +86,12 @@ bool DpdkDatagrams::gather() {
   bool came = arrived_taken_ < arrived_packets_;
   if (!came) {
     std::array<rte_mbuf*, Device::burst_max> packets;
-    const std::size_t got = shared_->receive(lane_, packets);
+    const std::size_t got = shared_->receive(shard_, packets);
     more_ = got == packets.size();
     take(std::span(packets).first(got));
     came = got > 0;
   }
-  if (lane_ == 0 && shared_->pump() > 0) came = true;
+  if (shard_ == 0 && shared_->pump() > 0) came = true;
   hear_discoveries();
   if (waiting_packets_ > 0) {
     const Instant now = MonotonicClock::now();
@@ -120,7 +120,7 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
         packet.from.address = frame.from.address;
         packet.from.port = frame.from.port;
         packet.bytes = frame.payload;
-        packet.cookie = cookie_of(mbuf);
+        packet.user_data = cookie_of(mbuf);
         continue;
       }
     } else if (frame.kind == FrameKind::fragment) {
@@ -134,18 +134,18 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
     }
     rte_pktmbuf_free(mbuf);
   }
-  if (other_packets > 0) shared_->to_kernel(lane_, std::span(others).first(other_packets));
+  if (other_packets > 0) shared_->to_kernel(shard_, std::span(others).first(other_packets));
 }
 
 void DpdkDatagrams::send_raw(std::size_t bytes, rte_mbuf* mbuf) {
   rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes));
-  shared_->send(lane_, std::span(&mbuf, 1));
+  shared_->send(shard_, std::span(&mbuf, 1));
 }
 
 void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
   std::array<std::byte, discovery_bytes_max> answer;
   const std::size_t bytes = neighbours_->on_discovery(now, frame_of(mbuf), answer);
-  shared_->tell(lane_, mbuf);
+  shared_->tell(shard_, mbuf);
   // Somebody we were waiting for may have spoken.
   waiting_look_ = now;
   rte_mbuf* const reply = bytes > 0 ? rte_pktmbuf_alloc(device().pool()) : nullptr;
@@ -154,9 +154,9 @@ void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
   send_raw(bytes, reply);
 }
 
-// Another lane has received them, and has answered.
+// Another shard has received them, and has answered.
 void DpdkDatagrams::hear_discoveries() {
-  while (rte_mbuf* const mbuf = shared_->heard(lane_)) {
+  while (rte_mbuf* const mbuf = shared_->heard(shard_)) {
     const Instant now = MonotonicClock::now();
     std::array<std::byte, discovery_bytes_max> answer;
     neighbours_->on_discovery(now, frame_of(mbuf), answer);
@@ -166,11 +166,11 @@ void DpdkDatagrams::hear_discoveries() {
 }
 
 void DpdkDatagrams::send_requests() {
-  std::array<std::byte, discovery_bytes_max> room;
-  while (const std::size_t bytes = neighbours_->take_request(room)) {
+  std::array<std::byte, discovery_bytes_max> buffer;
+  while (const std::size_t bytes = neighbours_->take_request(buffer)) {
     rte_mbuf* const mbuf = rte_pktmbuf_alloc(device().pool());
     if (mbuf == nullptr) return;
-    std::memcpy(rte_pktmbuf_mtod(mbuf, std::byte*), room.data(), bytes);
+    std::memcpy(rte_pktmbuf_mtod(mbuf, std::byte*), buffer.data(), bytes);
     send_raw(bytes, mbuf);
   }
 }
@@ -198,13 +198,13 @@ std::size_t DpdkDatagrams::receive(std::span<RxPacket> burst) {
 
 void DpdkDatagrams::release(std::span<const RxPacket> burst) {
   CHECK(held_ >= burst.size());
-  for (const RxPacket& packet : burst) rte_pktmbuf_free(mbuf_of(packet.cookie));
+  for (const RxPacket& packet : burst) rte_pktmbuf_free(mbuf_of(packet.user_data));
   held_ -= burst.size();
 }
 
-std::size_t DpdkDatagrams::borrow(std::span<TxPacket> blanks) {
-  const std::size_t wanted = std::min(blanks.size(), send_slots_ - lent_);
-  const std::size_t lent = lend_mbufs(device().pool(), blanks.first(wanted));
+std::size_t DpdkDatagrams::borrow(std::span<TxPacket> tx_buffers) {
+  const std::size_t wanted = std::min(tx_buffers.size(), send_slots_ - lent_);
+  const std::size_t lent = lend_mbufs(device().pool(), tx_buffers.first(wanted));
   lent_ += lent;
   return lent;
 }
@@ -213,12 +213,12 @@ void DpdkDatagrams::send(std::span<const TxPacket> filled) {
   if (filled.empty()) return;
   const Instant now = MonotonicClock::now();
   for (const TxPacket& packet : filled) {
-    rte_mbuf* const mbuf = mbuf_of(packet.cookie);
+    rte_mbuf* const mbuf = mbuf_of(packet.user_data);
     if (packet.bytes == 0) {
       rte_pktmbuf_free(mbuf);
       continue;
     }
-    CHECK(packet.bytes <= packet.room.size());
+    CHECK(packet.bytes <= packet.buffer.size());
     send_or_wait(now, mbuf, packet.bytes, {unmapped(packet.to.address), packet.to.port});
   }
   flush();
@@ -275,7 +275,7 @@ void DpdkDatagrams::stage(rte_mbuf* mbuf, std::size_t bytes, const Endpoint& to,
 
 void DpdkDatagrams::flush() {
   if (outgoing_packets_ == 0) return;
-  const std::size_t sent = shared_->send(lane_, std::span(outgoing_).first(outgoing_packets_));
+  const std::size_t sent = shared_->send(shard_, std::span(outgoing_).first(outgoing_packets_));
   count(counters_->datagrams_sent, sent);
   count(counters_->datagrams_send_failed, outgoing_packets_ - sent);
   outgoing_packets_ = 0;

@@ -1,10 +1,10 @@
-// DpdkDatagrams: UDP by a DPDK device, a lane's part of it, in bursts.
+// DpdkDatagrams: UDP by a DPDK device, a shard's part of it, in bursts.
 //
 // Received datagrams are views into mbufs; blanks are mbufs with room for the headers in front,
 // which are written once, when a packet is sent. Packets whose next hop is not yet known wait, as
 // many as blanks may be lent. Frames of others go the exception path, or are dropped where the
 // kernel sees them anyway.
-// Owned by DpdkPorts; the lane's thread calls it. Never blocks.
+// Owned by DpdkTransport; the shard's thread calls it. Never blocks.
 #pragma once
 
 #include <memory>
@@ -12,29 +12,29 @@
 
 #include "io/dpdk/neighbours.h"
 #include "io/dpdk/shared_device.h"
-#include "io/port_options.h"
-#include "io/ports.h"
+#include "io/transport.h"
+#include "io/transport_options.h"
 
 namespace starling::io {
 
-class DpdkDatagrams final : public DatagramPort {
+class DpdkDatagrams final : public DatagramTransport {
  public:
-  // What all lanes of these options together want of a device.
-  static Device::Options device_options(const PortOptions& options);
-  // `bound` is where the kernel's streams are bound: datagrams go from and to there. For lane
-  // options.lane.
+  // What all shards of these options together want of a device.
+  static Device::Options device_options(const TransportOptions& options);
+  // `bound` is where the kernel's streams are bound: datagrams go from and to there. For shard
+  // options.shard.
   static std::expected<std::unique_ptr<DpdkDatagrams>, std::string> create(
-      const PortOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
-      PortCounters& counters);
-  // The only lane, on a device of its own.
+      const TransportOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
+      TransportCounters& counters);
+  // The only shard, on a device of its own.
   static std::expected<std::unique_ptr<DpdkDatagrams>, std::string> create(
-      const PortOptions& options, const Endpoint& bound, DeviceNumber device,
-      std::optional<DeviceNumber> tap, PortCounters& counters);
+      const TransportOptions& options, const Endpoint& bound, DeviceNumber device,
+      std::optional<DeviceNumber> tap, TransportCounters& counters);
   ~DpdkDatagrams() override;
 
   std::size_t receive(std::span<RxPacket> burst) override;
   void release(std::span<const RxPacket> burst) override;
-  std::size_t borrow(std::span<TxPacket> blanks) override;
+  std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
   // Asks the device and the exception path once; true when anything came, or waits for receive().
@@ -52,8 +52,8 @@ class DpdkDatagrams final : public DatagramPort {
     std::size_t bytes;
   };
 
-  DpdkDatagrams(const PortOptions& options, const Endpoint& bound,
-                std::shared_ptr<SharedDevice> shared, PortCounters& counters);
+  DpdkDatagrams(const TransportOptions& options, const Endpoint& bound,
+                std::shared_ptr<SharedDevice> shared, TransportCounters& counters);
   void take(std::span<rte_mbuf*> packets);
   void on_discovery(Instant now, rte_mbuf* mbuf);
   void hear_discoveries();
@@ -68,11 +68,11 @@ class DpdkDatagrams final : public DatagramPort {
   bool reachable(const IpAddress& to) const;
   void send_raw(std::size_t bytes, rte_mbuf* mbuf);
 
-  PortCounters* counters_;
+  TransportCounters* counters_;
   std::size_t receive_slots_, send_slots_, datagram_bytes_max_;
   Endpoint bound_;
   std::shared_ptr<SharedDevice> shared_;
-  std::uint32_t lane_;
+  std::uint32_t shard_;
   LocalAddress local_;
   std::optional<Neighbours> neighbours_;
 

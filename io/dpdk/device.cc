@@ -25,17 +25,17 @@ bool is_tap(std::uint16_t number) {
 // Pools are never freed: packets of ours may lie in the rings of others, who give them back later.
 // A device that is taken again finds its pool by name.
 rte_mempool* pool_of(std::uint16_t device, const Device::Options& options, std::size_t queues,
-                     std::size_t room_bytes) {
-  // All of the device's rings full, as many at each lane, and a cache each and one more: DPDK likes
-  // 2^n - 1.
-  const std::size_t wanted = queues * ring_packets + options.lanes * options.packets_held_max +
-                             (options.lanes + 1) * cache_packets + Device::burst_max;
+                     std::size_t buffer_bytes) {
+  // All of the device's rings full, as many at each shard, and a cache each and one more: DPDK
+  // likes 2^n - 1.
+  const std::size_t wanted = queues * ring_packets + options.shards * options.packets_held_max +
+                             (options.shards + 1) * cache_packets + Device::burst_max;
   const auto packets = static_cast<unsigned>(std::bit_ceil(wanted) - 1);
-  const std::string name = "starling_" + std::to_string(device) + "_" + std::to_string(room_bytes) +
-                           "_" + std::to_string(packets);
+  const std::string name = "starling_" + std::to_string(device) + "_" +
+                           std::to_string(buffer_bytes) + "_" + std::to_string(packets);
   if (rte_mempool* const known = rte_mempool_lookup(name.c_str())) return known;
   return rte_pktmbuf_pool_create(name.c_str(), packets, cache_packets, 0,
-                                 static_cast<std::uint16_t>(room_bytes), SOCKET_ID_ANY);
+                                 static_cast<std::uint16_t>(buffer_bytes), SOCKET_ID_ANY);
 }
 
 }  // namespace
@@ -74,11 +74,11 @@ std::string Device::configure(const Options& options) {
   }
   owner_ = owner.id;
   // Drivers want to fill a frame of their own choice, 2 KiB by default.
-  const std::size_t room_bytes =
+  const std::size_t buffer_bytes =
       RTE_PKTMBUF_HEADROOM +
-      std::max<std::size_t>((options.packet_room_bytes + 63) / 64 * 64, RTE_MBUF_DEFAULT_DATAROOM);
-  if (room_bytes > UINT16_MAX) {
-    return "packets of " + std::to_string(options.packet_room_bytes) + " bytes do not fit into its";
+      std::max<std::size_t>((options.tx_buffer_bytes + 63) / 64 * 64, RTE_MBUF_DEFAULT_DATAROOM);
+  if (buffer_bytes > UINT16_MAX) {
+    return "packets of " + std::to_string(options.tx_buffer_bytes) + " bytes do not fit into its";
   }
   rte_eth_conf conf{};
   constexpr std::uint64_t tx_wanted = RTE_ETH_TX_OFFLOAD_IPV4_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM;
@@ -88,10 +88,10 @@ std::string Device::configure(const Options& options) {
   verifies_ = info_.if_index == 0 && (info_.rx_offload_capa & rx_wanted) == rx_wanted;
   if (offload_) conf.txmode.offloads = tx_wanted;
   if (verifies_) conf.rxmode.offloads = rx_wanted;
-  if (const int result = configure_queues(options.lanes, conf); result < 0) {
+  if (const int result = configure_queues(options.shards, conf); result < 0) {
     return failed("configure it", result);
   }
-  pool_ = pool_of(number_, options, std::size_t{receive_queues_} + send_queues_, room_bytes);
+  pool_ = pool_of(number_, options, std::size_t{receive_queues_} + send_queues_, buffer_bytes);
   if (pool_ == nullptr) return failed("allocate its packets", 0);
   std::uint16_t rx_ring = ring_packets, tx_ring = ring_packets;
   rte_eth_dev_adjust_nb_rx_tx_desc(number_, &rx_ring, &tx_ring);
@@ -119,7 +119,7 @@ std::string Device::configure(const Options& options) {
   return "";
 }
 
-int Device::configure_queues(std::uint32_t lanes, rte_eth_conf& conf) {
+int Device::configure_queues(std::uint32_t shards, rte_eth_conf& conf) {
   constexpr std::uint64_t fields = RTE_ETH_RSS_IP | RTE_ETH_RSS_UDP;
   const std::uint64_t spread_by = info_.flow_type_rss_offloads & fields;
   const auto most = [](std::uint32_t wanted, std::uint16_t there) {
@@ -128,8 +128,8 @@ int Device::configure_queues(std::uint32_t lanes, rte_eth_conf& conf) {
   };
   // A driver that spreads by rules of its own, over the queues it was made with, fills all of them.
   const bool fixed = spread_by == 0 && info_.max_rx_queues <= queues_fixed_max;
-  receive_queues_ = most(fixed ? info_.max_rx_queues : lanes, info_.max_rx_queues);
-  send_queues_ = info_.max_tx_queues >= lanes ? static_cast<std::uint16_t>(lanes) : 1;
+  receive_queues_ = most(fixed ? info_.max_rx_queues : shards, info_.max_rx_queues);
+  send_queues_ = info_.max_tx_queues >= shards ? static_cast<std::uint16_t>(shards) : 1;
   spreads_ = spread_by != 0 && receive_queues_ > 1;
   if (spreads_) {
     conf.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;

@@ -1,4 +1,4 @@
-// Device: one Ethernet device of DPDK, taken, configured with queues for the lanes and started.
+// Device: one Ethernet device of DPDK, taken, configured with queues for the shards and started.
 //
 // Owns the device, not its driver: when it goes the device is stopped and may be taken again.
 // Opened by any thread; each queue is used by one thread. See shared_device.h for who uses which.
@@ -28,9 +28,9 @@ class Device {
   static constexpr std::size_t burst_max = 32;
 
   struct Options {
-    std::size_t packet_room_bytes = 2048;  // behind the room for headers
-    std::size_t packets_held_max = 1024;   // by each lane, at a time
-    std::uint32_t lanes = 1;               // how many threads want queues of their own
+    std::size_t tx_buffer_bytes = 2048;   // behind the room for headers
+    std::size_t packets_held_max = 1024;  // by each shard, at a time
+    std::uint32_t shards = 1;             // how many threads want queues of their own
   };
 
   // The first that nobody has taken. TAP devices are only looked at when `tap` says so.
@@ -61,9 +61,9 @@ class Device {
   // Sends and frees all; how many the device took.
   std::size_t send(std::span<rte_mbuf*> packets, std::uint16_t queue = 0);
 
-  // May be fewer than there are lanes, or more: what a driver puts into a queue must be fetched.
+  // May be fewer than there are shards, or more: what a driver puts into a queue must be fetched.
   std::uint32_t receive_queues() const { return receive_queues_; }
-  // As many as there are lanes, or one.
+  // As many as there are shards, or one.
   std::uint32_t send_queues() const { return send_queues_; }
   // Whether the device was told to spread what it receives over its queues, by RSS.
   bool spreads() const { return spreads_; }
@@ -87,7 +87,7 @@ class Device {
   explicit Device(DeviceNumber number) : number_(static_cast<std::uint16_t>(number)) {}
   std::string configure(const Options& options);
   // The result of DPDK.
-  int configure_queues(std::uint32_t lanes, rte_eth_conf& conf);
+  int configure_queues(std::uint32_t shards, rte_eth_conf& conf);
 
   std::uint16_t number_;
   std::uint64_t owner_ = no_owner;

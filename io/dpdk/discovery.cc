@@ -13,9 +13,9 @@ constexpr std::size_t option = target + 16;
 constexpr std::size_t with_option_bytes = 32;  // of ICMPv6: 8, the target, and 8 of the option
 constexpr unsigned source_link = 1, target_link = 2;
 
-std::size_t write_arp(MutableBytes room, std::uint16_t operation, const Neighbour& own,
+std::size_t write_arp(MutableBytes buffer, std::uint16_t operation, const Neighbour& own,
                       const Neighbour& other, const MacAddress& to) {
-  const MutableBytes frame = room.first(ethernet_bytes + arp_bytes);
+  const MutableBytes frame = buffer.first(ethernet_bytes + arp_bytes);
   put_bytes(frame, 0, to.octets);
   put_bytes(frame, 6, own.mac.octets);
   put_big16(frame, 12, ethertype_arp);
@@ -39,8 +39,8 @@ struct Neighbourly {
   IpAddress about;
 };
 
-std::size_t write_icmp(MutableBytes room, const Neighbour& own, const Neighbourly& what) {
-  const MutableBytes frame = room.first(icmp + with_option_bytes);
+std::size_t write_icmp(MutableBytes buffer, const Neighbour& own, const Neighbourly& what) {
+  const MutableBytes frame = buffer.first(icmp + with_option_bytes);
   constexpr std::size_t ip = ethernet_bytes;
   put_bytes(frame, 0, what.to_mac.octets);
   put_bytes(frame, 6, own.mac.octets);
@@ -115,10 +115,10 @@ std::optional<Discovered> read_icmp(Bytes frame, const Neighbour& own) {
 
 }  // namespace
 
-std::size_t write_request(MutableBytes room, const Neighbour& own, const IpAddress& wanted) {
+std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAddress& wanted) {
   CHECK(own.address.bytes().size() == wanted.bytes().size());
   if (wanted.bytes().size() == 4) {
-    return write_arp(room, arp_request, own, {wanted, MacAddress{}}, mac_broadcast);
+    return write_arp(buffer, arp_request, own, {wanted, MacAddress{}}, mac_broadcast);
   }
   // The solicited-node address, ff02::1:ffXX:XXXX, and the group MAC that belongs to it.
   std::array<std::byte, 16> group{};
@@ -128,7 +128,7 @@ std::size_t write_request(MutableBytes room, const Neighbour& own, const IpAddre
   group[12] = std::byte{0xff};
   MacAddress mac{{std::byte{0x33}, std::byte{0x33}, std::byte{0xff}}};
   for (std::size_t i = 13; i < 16; ++i) group[i] = mac.octets[i - 10] = wanted.bytes()[i];
-  return write_icmp(room, own,
+  return write_icmp(buffer, own,
                     {.type = solicitation,
                      .flags = std::byte{0},
                      .option_kind = source_link,
@@ -144,9 +144,9 @@ std::optional<Discovered> read_discovery(Bytes frame, const Neighbour& own) {
   return read_icmp(frame, own);
 }
 
-std::size_t write_answer(MutableBytes room, const Neighbour& own, const Neighbour& asker) {
-  if (own.address.bytes().size() == 4) return write_arp(room, arp_reply, own, asker, asker.mac);
-  return write_icmp(room, own,
+std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& asker) {
+  if (own.address.bytes().size() == 4) return write_arp(buffer, arp_reply, own, asker, asker.mac);
+  return write_icmp(buffer, own,
                     {.type = advertisement,
                      .flags = std::byte{0x60},  // asked for, and overriding
                      .option_kind = target_link,

@@ -21,7 +21,7 @@ struct Neighbour {
 
 // Asks who has `wanted`, an IPv4 address (ARP) or an IPv6 address (solicitation). The bytes
 // written; `own` has the same family.
-std::size_t write_request(MutableBytes room, const Neighbour& own, const IpAddress& wanted);
+std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAddress& wanted);
 
 struct Discovered {
   // Its sender, when it says so.
@@ -33,6 +33,6 @@ struct Discovered {
 // (lengths, hop limit of 255, checksum).
 std::optional<Discovered> read_discovery(Bytes frame, const Neighbour& own);
 // The answer to the frame that asked. The bytes written.
-std::size_t write_answer(MutableBytes room, const Neighbour& own, const Neighbour& asker);
+std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& asker);
 
 }  // namespace starling::io

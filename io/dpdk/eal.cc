@@ -128,8 +128,8 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
   char quote = '\0';
   for (std::size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
-    const bool blank = c == ' ' || c == '\t' || c == '\n';
-    if (quote == '\0' && blank) {
+    const bool tx_buffer = c == ' ' || c == '\t' || c == '\n';
+    if (quote == '\0' && tx_buffer) {
       if (word) words.push_back(std::move(*word));
       word.reset();
       continue;

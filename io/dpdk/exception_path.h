@@ -4,7 +4,7 @@
 // kernel still runs TCP, ARP, neighbour discovery and ICMP there: every frame that is not a
 // datagram of ours is handed to the TAP, and every frame the kernel sends into the TAP goes out by
 // the device. The TAP takes the device's MAC, so that the kernel speaks as the device.
-// Owned by the port's datagrams; the lane's thread.
+// Owned by the port's datagrams; the shard's thread.
 #pragma once
 
 #include "io/dpdk/device.h"

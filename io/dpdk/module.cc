@@ -48,22 +48,22 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
 }
 
 // Weak: a program that is linked with the port itself has both, and uses the port's own.
-[[gnu::weak]] std::expected<void, std::string> start_dpdk(const PortOptions& options) {
+[[gnu::weak]] std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
   return (*module)->start(options);
 }
 
 [[gnu::weak]] std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
-    PortOptions options, std::vector<std::unique_ptr<Ports>> kernels) {
+    TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
   return (*module)->open(std::move(options), std::move(kernels));
 }
 
-[[gnu::weak]] std::expected<PortOpener, std::string> open_rings(std::uint32_t ports_max,
-                                                                const PortOptions& each,
-                                                                PortOpener streams) {
+[[gnu::weak]] std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
+                                                                      const TransportOptions& each,
+                                                                      TransportFactory streams) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
   return (*module)->rings(ports_max, each, std::move(streams));

@@ -3,8 +3,8 @@
 // The problem: DPDK brings fifteen libraries, and an agent on the kernel's sockets would pay about
 // a megabyte and some milliseconds of its start for them. So a program is linked either with the
 // port itself (its tests) or with this file, which answers the calls of open.h by loading
-// libstarling_dpdk.so from the program's own folder or from where it was installed. The library is
-// of the same build as the program and has its own copy of what it uses; it stays loaded.
+// libstarling_dpdk.so from the program's own directory or from where it was installed. The library
+// is of the same build as the program and has its own copy of what it uses; it stays loaded.
 #pragma once
 
 #include <expected>
@@ -18,8 +18,8 @@ namespace starling::io {
 struct DpdkModule {
   // Of both sides, to tell a library of another build.
   struct Build {
-    std::size_t port_options_bytes = sizeof(PortOptions);
-    std::size_t port_counters_bytes = sizeof(PortCounters);
+    std::size_t transport_options_bytes = sizeof(TransportOptions);
+    std::size_t transport_counters_bytes = sizeof(TransportCounters);
     std::size_t opened_bytes = sizeof(OpenedDpdk);
     bool operator==(const Build&) const = default;
   };

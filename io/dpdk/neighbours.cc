@@ -122,13 +122,13 @@ void Neighbours::request(const IpAddress& to) {
   if (requests_waiting_ < requests_.size()) requests_[requests_waiting_++] = to;
 }
 
-std::size_t Neighbours::take_request(MutableBytes room) {
+std::size_t Neighbours::take_request(MutableBytes buffer) {
   if (requests_waiting_ == 0) return 0;
   const IpAddress wanted = requests_[--requests_waiting_];
-  return write_request(room, {options_.local.address, options_.local.mac}, wanted);
+  return write_request(buffer, {options_.local.address, options_.local.mac}, wanted);
 }
 
-std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes room) {
+std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buffer) {
   if (rtnetlink_ || options_.local.any) return 0;
   const Neighbour own{options_.local.address, options_.local.mac};
   const bool arp = frame.size() >= ethernet_bytes && big16(frame, 12) == ethertype_arp;
@@ -139,7 +139,7 @@ std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes room
     // A neighbour that asks is about to send, and will be answered: as RFC 826 says, it gets an
     // entry.
     learn(now, *found->sender, &entry_of(found->sender->address));
-    return write_answer(room, own, *found->sender);
+    return write_answer(buffer, own, *found->sender);
   }
   learn(now, *found->sender, existing(found->sender->address));
   return 0;

@@ -4,7 +4,7 @@
 // asked for the route and the MAC, and provoked to find one it does not know. Where nobody but us
 // hears the wire, we ask by ARP and neighbour discovery ourselves; every destination is then taken
 // to be on the link. What is known is kept for a while in a table of fixed size, by destination.
-// Owned by the port's datagrams; the lane's thread.
+// Owned by the port's datagrams; the shard's thread.
 #pragma once
 
 #include <optional>
@@ -54,10 +54,10 @@ class Neighbours {
 
   // Requests of our own to be sent, after find() or at any time: writes one and returns its bytes,
   // 0 when there is none. Never any where the kernel asks.
-  std::size_t take_request(MutableBytes room);
+  std::size_t take_request(MutableBytes buffer);
   // A frame of ARP or neighbour discovery, where nobody else answers them. Learns from it, and
   // writes the answer it wants into `room`: its bytes, or 0.
-  std::size_t on_discovery(Instant now, Bytes frame, MutableBytes room);
+  std::size_t on_discovery(Instant now, Bytes frame, MutableBytes buffer);
 
   bool asks_kernel() const { return rtnetlink_.has_value(); }
 

@@ -2,12 +2,12 @@
 
 #include "io/dpdk/eal.h"
 #include "io/dpdk/module.h"
-#include "io/dpdk/ports.h"
 #include "io/dpdk/ring_network.h"
+#include "io/dpdk/transport.h"
 
 namespace starling::io {
 
-std::expected<void, std::string> start_dpdk(const PortOptions& options) {
+std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   auto started = start_eal(options.dpdk_arguments);
   if (!started) return std::unexpected(std::move(started.error()));
   if (Device::first_free(false) || Device::first_free(true)) return {};
@@ -19,7 +19,7 @@ std::expected<void, std::string> start_dpdk(const PortOptions& options) {
 }
 
 std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
-    PortOptions options, std::vector<std::unique_ptr<Ports>> kernels) {
+    TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels) {
   const auto started = start_eal(options.dpdk_arguments);
   if (!started) return std::unexpected(started.error());
   std::optional<DeviceNumber> main = Device::first_free(false);
@@ -29,13 +29,13 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
   auto shared = SharedDevice::open(*main, tap, DpdkDatagrams::device_options(options));
   if (!shared) return std::unexpected(std::move(shared.error()));
   std::vector<OpenedDpdk> all;
-  for (options.lane = 0; options.lane < kernels.size(); ++options.lane) {
-    auto ports = DpdkPorts::create(options, *shared, std::move(kernels[options.lane]));
-    if (!ports) return std::unexpected(std::move(ports.error()));
+  for (options.shard = 0; options.shard < kernels.size(); ++options.shard) {
+    auto transport = DpdkTransport::create(options, *shared, std::move(kernels[options.shard]));
+    if (!transport) return std::unexpected(std::move(transport.error()));
     std::string text =
-        (*ports)->text() + (started->huge_pages ? ", huge pages" : ", ordinary pages");
+        (*transport)->text() + (started->huge_pages ? ", huge pages" : ", ordinary pages");
     if (!started->complaints.empty()) text += " (" + started->complaints + ")";
-    all.push_back({std::move(*ports), std::move(text)});
+    all.push_back({std::move(*transport), std::move(text)});
   }
   return all;
 }
@@ -44,12 +44,13 @@ bool mute_datagrams(int udp_socket) {
   return mute(udp_socket);
 }
 
-std::expected<PortOpener, std::string> open_rings(std::uint32_t ports_max, const PortOptions& each,
-                                                  PortOpener streams) {
+std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
+                                                        const TransportOptions& each,
+                                                        TransportFactory streams) {
   auto made = RingNetwork::create({.ports_max = ports_max, .port = each}, std::move(streams));
   if (!made) return std::unexpected(std::move(made.error()));
   auto network = std::make_shared<RingNetwork>(std::move(*made));
-  return [network](const PortOptions& options) { return network->open(options); };
+  return [network](const TransportOptions& options) { return network->open(options); };
 }
 
 }  // namespace starling::io

@@ -37,7 +37,7 @@ void RingInbox::ring_up() {
   if (sleeper_ != nullptr) sleeper_->wake();
 }
 
-void RingInbox::belongs_to(Ports* sleeper) {
+void RingInbox::belongs_to(Transport* sleeper) {
   const std::lock_guard lock(mutex_);
   sleeper_ = sleeper;
   closed_.store(sleeper == nullptr, std::memory_order_relaxed);

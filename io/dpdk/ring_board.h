@@ -13,7 +13,7 @@
 #include <memory>
 #include <mutex>
 
-#include "io/ports.h"
+#include "io/transport.h"
 
 namespace starling::io {
 
@@ -33,7 +33,7 @@ class RingInbox {
   // After something was put in, by its sender.
   void ring_up();
   // Whom to wake; nullptr when the port is gone.
-  void belongs_to(Ports* sleeper);
+  void belongs_to(Transport* sleeper);
   // Nobody sends here any more.
   bool closed() const { return closed_.load(std::memory_order_relaxed); }
 
@@ -42,7 +42,7 @@ class RingInbox {
   std::atomic<bool> asleep_ = false;
   std::atomic<bool> closed_ = false;
   std::mutex mutex_;  // over sleeper_
-  Ports* sleeper_ = nullptr;
+  Transport* sleeper_ = nullptr;
 };
 
 class RingBoard {

@@ -7,18 +7,18 @@
 #include <atomic>
 
 #include "io/dpdk/eal.h"
-#include "io/dpdk/ring_ports.h"
+#include "io/dpdk/ring_transport.h"
 
 namespace starling::io {
 
 namespace {
 
-std::size_t room_bytes(const RingNetwork::Options& options) {
-  return std::max<std::size_t>(options.port.packet_room_bytes, RTE_MBUF_DEFAULT_DATAROOM) +
+std::size_t buffer_bytes(const RingNetwork::Options& options) {
+  return std::max<std::size_t>(options.port.tx_buffer_bytes, RTE_MBUF_DEFAULT_DATAROOM) +
          RTE_PKTMBUF_HEADROOM;
 }
 
-// What can lie in all rings and in the hands of all lanes.
+// What can lie in all rings and in the hands of all shards.
 std::size_t packets(const RingNetwork::Options& options) {
   return options.ports_max *
          (options.waiting_max + options.port.receive_slots + options.port.send_slots);
@@ -27,20 +27,21 @@ std::size_t packets(const RingNetwork::Options& options) {
 std::size_t pool_mib(const RingNetwork::Options& options) {
   constexpr std::size_t pool_keeps = 192;  // about each object: header, padding, place in the ring
   const std::size_t each =
-      room_bytes(options) + sizeof(rte_mbuf) + RingDatagrams::private_bytes() + pool_keeps;
+      buffer_bytes(options) + sizeof(rte_mbuf) + RingDatagrams::private_bytes() + pool_keeps;
   return (packets(options) * each >> 20) + 1;
 }
 
 // As rte_pktmbuf_pool_create() does, but no device ever reads these mbufs: they may lie across
 // pages, where ordinary pages would hold one each.
 rte_mempool* make_pool(const std::string& name, const RingNetwork::Options& options) {
-  const std::size_t each = sizeof(rte_mbuf) + RingDatagrams::private_bytes() + room_bytes(options);
+  const std::size_t each =
+      sizeof(rte_mbuf) + RingDatagrams::private_bytes() + buffer_bytes(options);
   rte_mempool* const pool = rte_mempool_create_empty(
       name.c_str(), static_cast<unsigned>(packets(options)), static_cast<unsigned>(each), 0,
       sizeof(rte_pktmbuf_pool_private), SOCKET_ID_ANY, RTE_MEMPOOL_F_NO_IOVA_CONTIG);
   if (pool == nullptr) return nullptr;
   rte_pktmbuf_pool_private about{};
-  about.mbuf_data_room_size = static_cast<std::uint16_t>(room_bytes(options));
+  about.mbuf_data_room_size = static_cast<std::uint16_t>(buffer_bytes(options));
   about.mbuf_priv_size = static_cast<std::uint16_t>(RingDatagrams::private_bytes());
   const bool chosen = rte_mempool_set_ops_byname(pool, "ring_mp_mc", nullptr) == 0;
   rte_pktmbuf_pool_init(pool, &about);
@@ -61,7 +62,7 @@ std::string RingNetwork::eal_arguments(const Options& options) {
 }
 
 std::expected<RingNetwork, std::string> RingNetwork::create(const Options& options,
-                                                            PortOpener streams) {
+                                                            TransportFactory streams) {
   if (!eal_started()) {
     auto started = start_eal(eal_arguments(options));
     if (!started) return std::unexpected(std::move(started.error()));
@@ -77,13 +78,14 @@ std::expected<RingNetwork, std::string> RingNetwork::create(const Options& optio
                            " ports: " + rte_strerror(rte_errno));
   }
   return RingNetwork(std::make_shared<RingBoard>(pool, options.ports_max, options.waiting_max),
-                     room_bytes(options) - RTE_PKTMBUF_HEADROOM, std::move(streams));
+                     buffer_bytes(options) - RTE_PKTMBUF_HEADROOM, std::move(streams));
 }
 
-std::expected<std::unique_ptr<Ports>, std::string> RingNetwork::open(const PortOptions& options) {
-  if (options.packet_room_bytes > room_bytes_) {
-    return std::unexpected("packets of this network hold " + std::to_string(room_bytes_) +
-                           " bytes, " + std::to_string(options.packet_room_bytes) + " are wanted");
+std::expected<std::unique_ptr<Transport>, std::string> RingNetwork::open(
+    const TransportOptions& options) {
+  if (options.tx_buffer_bytes > buffer_bytes_) {
+    return std::unexpected("packets of this network hold " + std::to_string(buffer_bytes_) +
+                           " bytes, " + std::to_string(options.tx_buffer_bytes) + " are wanted");
   }
   auto streams = streams_(options);
   if (!streams) return std::unexpected(std::move(streams.error()));
@@ -92,7 +94,7 @@ std::expected<std::unique_ptr<Ports>, std::string> RingNetwork::open(const PortO
     return std::unexpected("no ring for " + to_text((*streams)->bound()) +
                            ": too many ports, or DPDK has no memory left");
   }
-  return std::make_unique<RingPorts>(options, board_, std::move(inbox), std::move(*streams));
+  return std::make_unique<RingTransport>(options, board_, std::move(inbox), std::move(*streams));
 }
 
 }  // namespace starling::io

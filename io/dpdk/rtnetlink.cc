@@ -27,7 +27,7 @@ Part read_part(Bytes bytes, std::size_t at) {
 // A request: header, one fixed part, attributes.
 class Request {
  public:
-  Request(MutableBytes room, std::uint16_t type, std::uint32_t sequence) : room_(room) {
+  Request(MutableBytes buffer, std::uint16_t type, std::uint32_t sequence) : room_(buffer) {
     header_.nlmsg_type = type;
     header_.nlmsg_flags = NLM_F_REQUEST;
     header_.nlmsg_seq = sequence;
@@ -83,9 +83,9 @@ File datagram_socket(int family) {
 
 }  // namespace
 
-std::size_t write_route_request(MutableBytes room, std::uint32_t sequence,
+std::size_t write_route_request(MutableBytes buffer, std::uint32_t sequence,
                                 const IpAddress& destination) {
-  Request request(room, RTM_GETROUTE, sequence);
+  Request request(buffer, RTM_GETROUTE, sequence);
   rtmsg fixed{};
   fixed.rtm_family = static_cast<unsigned char>(family_of(destination));
   fixed.rtm_dst_len = static_cast<unsigned char>(destination.bytes().size() * 8);
@@ -94,9 +94,9 @@ std::size_t write_route_request(MutableBytes room, std::uint32_t sequence,
   return request.finish();
 }
 
-std::size_t write_neighbour_request(MutableBytes room, std::uint32_t sequence,
+std::size_t write_neighbour_request(MutableBytes buffer, std::uint32_t sequence,
                                     InterfaceIndex interface, const IpAddress& address) {
-  Request request(room, RTM_GETNEIGH, sequence);
+  Request request(buffer, RTM_GETNEIGH, sequence);
   ndmsg fixed{};
   fixed.ndm_family = static_cast<unsigned char>(family_of(address));
   fixed.ndm_ifindex = static_cast<int>(interface);
@@ -163,16 +163,16 @@ Bytes Rtnetlink::ask(Bytes request) {
 }
 
 std::optional<KernelRoute> Rtnetlink::route(const IpAddress& destination) {
-  std::array<std::byte, netlink_request_bytes_max> room{};
-  const std::size_t bytes = write_route_request(room, ++sequence_, destination);
-  return parse_route(ask(Bytes(room).first(bytes)), sequence_, destination);
+  std::array<std::byte, netlink_request_bytes_max> buffer{};
+  const std::size_t bytes = write_route_request(buffer, ++sequence_, destination);
+  return parse_route(ask(Bytes(buffer).first(bytes)), sequence_, destination);
 }
 
 std::optional<KernelNeighbour> Rtnetlink::neighbour(InterfaceIndex interface,
                                                     const IpAddress& address) {
-  std::array<std::byte, netlink_request_bytes_max> room{};
-  const std::size_t bytes = write_neighbour_request(room, ++sequence_, interface, address);
-  return parse_neighbour(ask(Bytes(room).first(bytes)), sequence_);
+  std::array<std::byte, netlink_request_bytes_max> buffer{};
+  const std::size_t bytes = write_neighbour_request(buffer, ++sequence_, interface, address);
+  return parse_neighbour(ask(Bytes(buffer).first(bytes)), sequence_);
 }
 
 void Rtnetlink::provoke(const IpAddress& address, InterfaceIndex interface) {

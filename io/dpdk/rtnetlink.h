@@ -2,7 +2,7 @@
 //
 // The kernel keeps routes and runs ARP and neighbour discovery where it owns the addresses; a port
 // that writes Ethernet headers itself reads both from there (rtnetlink(7)). The kernel answers
-// these two questions before sendmsg() returns, so asking does not block. Used by the lane's
+// these two questions before sendmsg() returns, so asking does not block. Used by the shard's
 // thread; the messages themselves are pure functions.
 #pragma once
 
@@ -33,9 +33,9 @@ struct KernelNeighbour {
 // The requests and their answers as bytes. An answer that does not parse, or is an error, is
 // nullopt.
 constexpr std::size_t netlink_request_bytes_max = 128;
-std::size_t write_route_request(MutableBytes room, std::uint32_t sequence,
+std::size_t write_route_request(MutableBytes buffer, std::uint32_t sequence,
                                 const IpAddress& destination);
-std::size_t write_neighbour_request(MutableBytes room, std::uint32_t sequence,
+std::size_t write_neighbour_request(MutableBytes buffer, std::uint32_t sequence,
                                     InterfaceIndex interface, const IpAddress& address);
 // nullopt also for routes that lead nowhere, or back to this machine.
 std::optional<KernelRoute> parse_route(Bytes answer, std::uint32_t sequence,

@@ -3,26 +3,25 @@
 #include <algorithm>
 #include <cstring>
 
-#include "io/memory/ports.h"
+#include "io/memory/transport.h"
 
 namespace starling::io {
 
 std::expected<std::unique_ptr<MemoryDatagrams>, std::string> MemoryDatagrams::create(
-    const PortOptions& options, Switchboard& switchboard, MemoryPorts& owner,
-    PortCounters& counters) {
+    const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
+    TransportCounters& counters) {
   auto rx = SlotPool::create(
       {.slots = options.receive_slots + waiting_max, .slot_bytes = options.datagram_bytes_max});
   if (!rx) return std::unexpected(std::move(rx.error()));
-  auto tx =
-      SlotPool::create({.slots = options.send_slots, .slot_bytes = options.packet_room_bytes});
+  auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));
   return std::unique_ptr<MemoryDatagrams>(
       new MemoryDatagrams(options, switchboard, owner, std::move(*rx), std::move(*tx), counters));
 }
 
-MemoryDatagrams::MemoryDatagrams(const PortOptions& options, Switchboard& switchboard,
-                                 MemoryPorts& owner, SlotPool rx, SlotPool tx,
-                                 PortCounters& counters)
+MemoryDatagrams::MemoryDatagrams(const TransportOptions& options, Switchboard& switchboard,
+                                 MemoryTransport& owner, SlotPool rx, SlotPool tx,
+                                 TransportCounters& counters)
     : switchboard_(&switchboard),
       owner_(&owner),
       counters_(&counters),
@@ -46,7 +45,7 @@ std::size_t MemoryDatagrams::receive(std::span<RxPacket> burst) {
     const Arrival& arrival = arrivals_[taken_++ % arrivals_.size()];
     burst[received++] = {.from = arrival.from,
                          .bytes = rx_slots_.at(arrival.slot).first(arrival.bytes),
-                         .cookie = arrival.slot};
+                         .user_data = arrival.slot};
     ++held_;
   }
   if (arrived_ != taken_ && held_ == held_max_) count(counters_->receive_pauses);
@@ -57,15 +56,15 @@ std::size_t MemoryDatagrams::receive(std::span<RxPacket> burst) {
 void MemoryDatagrams::release(std::span<const RxPacket> burst) {
   const std::lock_guard lock(switchboard_->mutex);
   CHECK(held_ >= burst.size());
-  for (const RxPacket& packet : burst) rx_slots_.give(packet.cookie);
+  for (const RxPacket& packet : burst) rx_slots_.give(packet.user_data);
   held_ -= burst.size();
 }
 
-std::size_t MemoryDatagrams::borrow(std::span<TxPacket> blanks) {
-  const std::size_t lent = std::min(blanks.size(), tx_slots_.free());
+std::size_t MemoryDatagrams::borrow(std::span<TxPacket> tx_buffers) {
+  const std::size_t lent = std::min(tx_buffers.size(), tx_slots_.free());
   for (std::size_t i = 0; i < lent; ++i) {
     const std::size_t slot = tx_slots_.take();
-    blanks[i] = {.to = {}, .room = tx_slots_.at(slot), .bytes = 0, .cookie = slot};
+    tx_buffers[i] = {.to = {}, .buffer = tx_slots_.at(slot), .bytes = 0, .user_data = slot};
   }
   return lent;
 }
@@ -74,9 +73,9 @@ void MemoryDatagrams::send(std::span<const TxPacket> filled) {
   const std::lock_guard lock(switchboard_->mutex);
   const Endpoint from = owner_->bound();
   for (const TxPacket& packet : filled) {
-    tx_slots_.give(packet.cookie);
+    tx_slots_.give(packet.user_data);
     if (packet.bytes == 0) continue;
-    CHECK(packet.bytes <= packet.room.size());
+    CHECK(packet.bytes <= packet.buffer.size());
     const bool possible =
         !packet.to.address.empty() && family_of(packet.to.address) == family_of(from.address);
     if (!possible) {
@@ -84,8 +83,8 @@ void MemoryDatagrams::send(std::span<const TxPacket> filled) {
       continue;
     }
     count(counters_->datagrams_sent);
-    MemoryPorts* const to = switchboard_->find(packet.to);
-    if (to != nullptr) to->arrive(from, packet.room.first(packet.bytes));
+    MemoryTransport* const to = switchboard_->find(packet.to);
+    if (to != nullptr) to->arrive(from, packet.buffer.first(packet.bytes));
   }
 }
 

@@ -1,6 +1,6 @@
 #include "io/memory/network.h"
 
-#include "io/memory/ports.h"
+#include "io/memory/transport.h"
 
 namespace starling::io {
 
@@ -15,9 +15,10 @@ constexpr int chosen_ports = 32'768;
 MemoryNetwork::MemoryNetwork()
     : switchboard_(std::make_shared<Switchboard>()), next_port_(chosen_ports_first) {}
 
-std::expected<std::unique_ptr<Ports>, std::string> MemoryNetwork::open(const PortOptions& options) {
-  auto ports = MemoryPorts::create(options, switchboard_);
-  if (!ports) return std::unexpected(std::move(ports.error()));
+std::expected<std::unique_ptr<Transport>, std::string> MemoryNetwork::open(
+    const TransportOptions& options) {
+  auto transport = MemoryTransport::create(options, switchboard_);
+  if (!transport) return std::unexpected(std::move(transport.error()));
   Endpoint bound{unmapped(options.bind.address), options.bind.port};
   const std::lock_guard lock(switchboard_->mutex);
   for (int tried = 0; bound.port == 0 && tried < chosen_ports; ++tried) {
@@ -30,8 +31,8 @@ std::expected<std::unique_ptr<Ports>, std::string> MemoryNetwork::open(const Por
     // The ports go after the lock, which their destructor takes.
     return std::unexpected("bind " + to_text(bound) + ": address already in use");
   }
-  (*ports)->enter(bound);
-  return std::unique_ptr<Ports>(std::move(*ports));
+  (*transport)->enter(bound);
+  return std::unique_ptr<Transport>(std::move(*transport));
 }
 
 }  // namespace starling::io

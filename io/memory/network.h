@@ -2,15 +2,15 @@
 //
 // For examples, agent tests, drills and swarms. Datagrams go through bounded queues, streams
 // through bounded pipes; nothing is delayed, and nothing is lost unless a queue is full. Any thread
-// may open ports; each port has its own lane thread. Ports may outlive the network object.
+// may open ports; each port has its own shard thread. Ports may outlive the network object.
 #pragma once
 
 #include <expected>
 #include <memory>
 #include <string>
 
-#include "io/port_options.h"
-#include "io/ports.h"
+#include "io/transport.h"
+#include "io/transport_options.h"
 
 namespace starling::io {
 
@@ -21,7 +21,7 @@ class MemoryNetwork {
   MemoryNetwork();
 
   // Port 0: the network chooses. The error says that the address is taken, or that memory is short.
-  std::expected<std::unique_ptr<Ports>, std::string> open(const PortOptions& options);
+  std::expected<std::unique_ptr<Transport>, std::string> open(const TransportOptions& options);
 
  private:
   std::shared_ptr<Switchboard> switchboard_;

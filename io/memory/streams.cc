@@ -5,12 +5,12 @@
 #include <cstring>
 
 #include "io/clock.h"
-#include "io/memory/ports.h"
+#include "io/memory/transport.h"
 
 namespace starling::io {
 
-MemoryStreams::MemoryStreams(const PortOptions& options, Switchboard& switchboard,
-                             MemoryPorts& owner, PortCounters& counters)
+MemoryStreams::MemoryStreams(const TransportOptions& options, Switchboard& switchboard,
+                             MemoryTransport& owner, TransportCounters& counters)
     : switchboard_(&switchboard),
       owner_(&owner),
       counters_(&counters),
@@ -32,7 +32,7 @@ void MemoryStreams::submit(std::span<const StreamOp> ops) {
     }
     const std::optional<std::size_t> row = ids_.find(op.stream);
     if (!row) {
-      // It has ended and the lane was told, or never began and the lane need not hear of it.
+      // It has ended and the shard was told, or never began and the shard need not hear of it.
       if (op.kind == StreamOp::Kind::close) {
         std::erase_if(refused_,
                       [&](const StreamEvent& event) { return event.stream == op.stream; });
@@ -67,7 +67,7 @@ void MemoryStreams::connect(const StreamOp& op) {
                         .error_number = error_number});
   };
   if (dialled_ == streams_max_) return refuse(ENOBUFS);
-  MemoryPorts* const target = switchboard_->find(op.to);
+  MemoryTransport* const target = switchboard_->find(op.to);
   if (target == nullptr) return refuse(ECONNREFUSED);
   MemoryStreams& there = target->memory_streams();
   if (there.backlog_.size() == backlog_max) return refuse(ETIMEDOUT);
@@ -102,9 +102,9 @@ void MemoryStreams::continue_write(Stream& stream) {
   if (!stream.unwritten.empty() && pipe.bytes == nullptr) {
     pipe.bytes = std::make_unique_for_overwrite<std::byte[]>(pipe_bytes);
   }
-  while (!stream.unwritten.empty() && pipe.room() > 0) {
+  while (!stream.unwritten.empty() && pipe.space() > 0) {
     const std::size_t at = pipe.put % pipe_bytes;
-    const std::size_t run = std::min({stream.unwritten.size(), pipe.room(), pipe_bytes - at});
+    const std::size_t run = std::min({stream.unwritten.size(), pipe.space(), pipe_bytes - at});
     std::memcpy(pipe.bytes.get() + at, stream.unwritten.data(), run);
     stream.unwritten = stream.unwritten.subspan(run);
     pipe.put += run;

@@ -2,8 +2,8 @@
 //
 // A dial puts a connection into the backlog of the port it names; that port's next deliver() takes
 // it from there while it has a row free. Bytes are copied into the peer's pipe by the writer's own
-// thread only, because they belong to its lane; a reader that has made room just tells the writer.
-// Owned by MemoryPorts; everything shared is touched under the switchboard's lock.
+// thread only, because they belong to its shard; a reader that has made room just tells the writer.
+// Owned by MemoryTransport; everything shared is touched under the switchboard's lock.
 #pragma once
 
 #include <array>
@@ -12,20 +12,20 @@
 #include <vector>
 
 #include "io/memory/switchboard.h"
-#include "io/port_options.h"
-#include "io/ports.h"
 #include "io/stream_ids.h"
+#include "io/transport.h"
+#include "io/transport_options.h"
 
 namespace starling::io {
 
-class MemoryStreams final : public StreamPort {
+class MemoryStreams final : public StreamTransport {
  public:
   static constexpr std::size_t chunk_bytes = 65'536;
   static constexpr std::size_t pipe_bytes = 4 * chunk_bytes;
   static constexpr std::size_t backlog_max = 1'024;
 
-  MemoryStreams(const PortOptions& options, Switchboard& switchboard, MemoryPorts& owner,
-                PortCounters& counters);
+  MemoryStreams(const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
+                TransportCounters& counters);
 
   void submit(std::span<const StreamOp> ops) override;
   std::size_t deliver(Sink& sink) override;
@@ -47,7 +47,7 @@ class MemoryStreams final : public StreamPort {
     bool ended = false;
     bool reset = false;
     std::size_t size() const { return put - taken; }
-    std::size_t room() const { return pipe_bytes - size(); }
+    std::size_t space() const { return pipe_bytes - size(); }
   };
   // Both directions and who holds the ends: `to[i]` flows to side i.
   struct Connection {
@@ -96,8 +96,8 @@ class MemoryStreams final : public StreamPort {
   void nudge_peer(const Stream& stream);
 
   Switchboard* switchboard_;
-  MemoryPorts* owner_;
-  PortCounters* counters_;
+  MemoryTransport* owner_;
+  TransportCounters* counters_;
   std::size_t streams_max_;
   std::size_t lasting_max_;
   Duration linger_max_;

@@ -11,14 +11,14 @@
 
 namespace starling::io {
 
-class MemoryPorts;
+class MemoryTransport;
 
 struct Switchboard {
   std::mutex mutex;
-  std::map<Endpoint, MemoryPorts*> ports;  // addresses in the form that unmapped() gives
+  std::map<Endpoint, MemoryTransport*> transport;  // addresses in the form that unmapped() gives
 
   // Only while holding the lock. nullptr when nobody is there.
-  MemoryPorts* find(const Endpoint& endpoint) const;
+  MemoryTransport* find(const Endpoint& endpoint) const;
 };
 
 }  // namespace starling::io

@@ -6,19 +6,18 @@
 namespace starling::io {
 
 std::expected<std::unique_ptr<SocketDatagrams>, std::string> SocketDatagrams::create(
-    const PortOptions& options, File socket, int family, PortCounters& counters) {
+    const TransportOptions& options, File socket, int family, TransportCounters& counters) {
   auto rx =
       SlotPool::create({.slots = options.receive_slots, .slot_bytes = options.datagram_bytes_max});
   if (!rx) return std::unexpected(std::move(rx.error()));
-  auto tx =
-      SlotPool::create({.slots = options.send_slots, .slot_bytes = options.packet_room_bytes});
+  auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));
   return std::unique_ptr<SocketDatagrams>(new SocketDatagrams(
       std::move(socket), family, options.zone, std::move(*rx), std::move(*tx), counters));
 }
 
 SocketDatagrams::SocketDatagrams(File socket, int family, Zone zone, SlotPool rx, SlotPool tx,
-                                 PortCounters& counters)
+                                 TransportCounters& counters)
     : socket_(std::move(socket)),
       family_(family),
       zone_(zone),
@@ -50,8 +49,8 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
   std::array<std::size_t, batch_max> slots;
   for (std::size_t i = 0; i < wanted; ++i) {
     slots[i] = rx_slots_.take();
-    const MutableBytes room = rx_slots_.at(slots[i]);
-    vectors_[i] = {room.data(), room.size()};
+    const MutableBytes buffer = rx_slots_.at(slots[i]);
+    vectors_[i] = {buffer.data(), buffer.size()};
     headers_[i].msg_hdr.msg_namelen = sizeof(sockaddr_storage);
   }
   const int result = ::recvmmsg(socket_.descriptor(), headers_.data(),
@@ -65,7 +64,7 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
     }
     burst[received++] = {.from = to_endpoint(addresses_[i].storage),
                          .bytes = rx_slots_.at(slots[i]).first(headers_[i].msg_len),
-                         .cookie = slots[i]};
+                         .user_data = slots[i]};
   }
   // In reverse, so that the next batch takes the same slots: they are warm in the cache.
   for (std::size_t i = wanted; i > arrived; --i) rx_slots_.give(slots[i - 1]);
@@ -73,14 +72,14 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
 }
 
 void SocketDatagrams::release(std::span<const RxPacket> burst) {
-  for (const RxPacket& packet : burst) rx_slots_.give(packet.cookie);
+  for (const RxPacket& packet : burst) rx_slots_.give(packet.user_data);
 }
 
-std::size_t SocketDatagrams::borrow(std::span<TxPacket> blanks) {
-  const std::size_t lent = std::min(blanks.size(), tx_slots_.free());
+std::size_t SocketDatagrams::borrow(std::span<TxPacket> tx_buffers) {
+  const std::size_t lent = std::min(tx_buffers.size(), tx_slots_.free());
   for (std::size_t i = 0; i < lent; ++i) {
     const std::size_t slot = tx_slots_.take();
-    blanks[i] = {.to = {}, .room = tx_slots_.at(slot), .bytes = 0, .cookie = slot};
+    tx_buffers[i] = {.to = {}, .buffer = tx_slots_.at(slot), .bytes = 0, .user_data = slot};
   }
   return lent;
 }
@@ -93,9 +92,9 @@ void SocketDatagrams::send(std::span<const TxPacket> filled) {
       continue;
     }
     // A batch has as many vectors as messages.
-    const std::size_t room = batch_max - datagrams_;
+    const std::size_t space = batch_max - datagrams_;
     const std::size_t run =
-        segmentation_.run(filled.subspan(at).first(std::min(room, filled.size() - at)));
+        segmentation_.run(filled.subspan(at).first(std::min(space, filled.size() - at)));
     const std::span<const TxPacket> packets = filled.subspan(at, run);
     at += run;
     if (!to_socket_address(first.to, family_, zone_, addresses_[messages_])) {
@@ -108,14 +107,14 @@ void SocketDatagrams::send(std::span<const TxPacket> filled) {
     header.msg_iovlen = run;
     if (run > 1) segment_headers_[messages_].attach(header, first.bytes);
     for (const TxPacket& packet : packets) {
-      CHECK(packet.bytes <= packet.room.size());
-      vectors_[datagrams_++] = {packet.room.data(), packet.bytes};
+      CHECK(packet.bytes <= packet.buffer.size());
+      vectors_[datagrams_++] = {packet.buffer.data(), packet.bytes};
     }
     ++messages_;
     if (datagrams_ == batch_max) send_batch();
   }
   send_batch();
-  for (const TxPacket& packet : filled) tx_slots_.give(packet.cookie);
+  for (const TxPacket& packet : filled) tx_slots_.give(packet.user_data);
 }
 
 void SocketDatagrams::send_batch() {

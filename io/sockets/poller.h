@@ -1,6 +1,6 @@
 // Poller: an epoll set whose members are named by numbers of ours.
 //
-// Owned by SocketPorts, used by its lane's thread.
+// Owned by SocketTransport, used by its shard's thread.
 #pragma once
 
 #include <sys/epoll.h>

@@ -10,21 +10,21 @@ namespace starling::io {
 
 namespace {
 
-constexpr int accepts_per_turn_max = 16;
-constexpr int discards_per_turn_max = 16;
+constexpr int accepts_per_poll_max = 16;
+constexpr int discards_per_poll_max = 16;
 
 }  // namespace
 
 std::expected<std::unique_ptr<SocketStreams>, std::string> SocketStreams::create(
-    const PortOptions& options, File listener, Poller& poller, PortCounters& counters) {
+    const TransportOptions& options, File listener, Poller& poller, TransportCounters& counters) {
   auto chunk = MappedMemory::map({.bytes = chunk_bytes});
   if (!chunk) return std::unexpected(std::move(chunk.error()));
   return std::unique_ptr<SocketStreams>(
       new SocketStreams(options, std::move(listener), poller, counters, std::move(*chunk)));
 }
 
-SocketStreams::SocketStreams(const PortOptions& options, File listener, Poller& poller,
-                             PortCounters& counters, MappedMemory chunk)
+SocketStreams::SocketStreams(const TransportOptions& options, File listener, Poller& poller,
+                             TransportCounters& counters, MappedMemory chunk)
     : listener_(std::move(listener)),
       zone_(options.zone),
       poller_(&poller),
@@ -34,7 +34,7 @@ SocketStreams::SocketStreams(const PortOptions& options, File listener, Poller& 
              .linger_max = options.linger_max,
              .lasting_max = options.lasting_max}),
       sockets_(rows_.size()) {
-  if (!listener_.open()) return;  // a lane that takes no streams
+  if (!listener_.open()) return;  // a shard that takes no streams
   poller_->add(listener_.descriptor(), {.kind = PollTag::Kind::listener}, EPOLLIN);
 }
 
@@ -47,7 +47,8 @@ void SocketStreams::submit(std::span<const StreamOp> ops) {
   watch_listener();
 }
 
-std::size_t SocketStreams::deliver(std::span<const epoll_event> ready, StreamPort::Sink& sink) {
+std::size_t SocketStreams::deliver(std::span<const epoll_event> ready,
+                                   StreamTransport::Sink& sink) {
   if (ready.empty() && rows_.idle() && !accept_pause_.active()) return 0;
   const Instant now = MonotonicClock::now();
   accept_pause_.end_if_over(now);
@@ -116,7 +117,7 @@ bool SocketStreams::write(std::size_t row) {
 }
 
 std::size_t SocketStreams::on_ready(PollTag tag, std::uint32_t events, Instant now,
-                                    StreamPort::Sink& sink) {
+                                    StreamTransport::Sink& sink) {
   if (tag.kind == PollTag::Kind::listener) {
     accept_peers(now);
     return 0;
@@ -138,7 +139,7 @@ std::size_t SocketStreams::on_ready(PollTag tag, std::uint32_t events, Instant n
 }
 
 void SocketStreams::accept_peers(Instant now) {
-  for (int i = 0; i < accepts_per_turn_max && rows_.room() > 0; ++i) {
+  for (int i = 0; i < accepts_per_poll_max && rows_.space() > 0; ++i) {
     SocketAddress address;
     address.bytes = sizeof address.storage;
     File socket(::accept4(listener_.descriptor(), address.get(), &address.bytes,
@@ -169,12 +170,13 @@ void SocketStreams::finish_connect(std::size_t row) {
   watch(row);
 }
 
-std::size_t SocketStreams::read(std::size_t row, Instant now, StreamPort::Sink& sink) {
-  const MutableBytes room = chunk_.bytes();
-  const ssize_t got = ::recv(sockets_[row].descriptor(), room.data(), room.size(), MSG_DONTWAIT);
+std::size_t SocketStreams::read(std::size_t row, Instant now, StreamTransport::Sink& sink) {
+  const MutableBytes buffer = chunk_.bytes();
+  const ssize_t got =
+      ::recv(sockets_[row].descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
   if (got > 0) {
     // At once: the next stream reads into the same room.
-    rows_.received(row, room.first(static_cast<std::size_t>(got)));
+    rows_.received(row, buffer.first(static_cast<std::size_t>(got)));
     return rows_.report(row, now, sink);
   }
   if (got == 0) {
@@ -187,9 +189,10 @@ std::size_t SocketStreams::read(std::size_t row, Instant now, StreamPort::Sink& 
 }
 
 void SocketStreams::discard(std::size_t row) {
-  const MutableBytes room = chunk_.bytes();
-  for (int i = 0; i < discards_per_turn_max; ++i) {
-    const ssize_t got = ::recv(sockets_[row].descriptor(), room.data(), room.size(), MSG_DONTWAIT);
+  const MutableBytes buffer = chunk_.bytes();
+  for (int i = 0; i < discards_per_poll_max; ++i) {
+    const ssize_t got =
+        ::recv(sockets_[row].descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (got > 0) continue;
     if (got == 0 || (errno != EAGAIN && errno != EINTR)) rows_.peer_ended(row);
     return;
@@ -210,7 +213,7 @@ void SocketStreams::watch(std::size_t row) {
 
 // Peers wait in the backlog while there is no row or no descriptor for them.
 void SocketStreams::watch_listener() {
-  const bool wanted = rows_.room() > 0 && !accept_pause_.active();
+  const bool wanted = rows_.space() > 0 && !accept_pause_.active();
   if (wanted == accepting_ || !listener_.open()) return;
   accepting_ = wanted;
   poller_->change(listener_.descriptor(), {.kind = PollTag::Kind::listener}, wanted ? EPOLLIN : 0u);

@@ -2,7 +2,7 @@
 //
 // What becomes of a stream is decided in io/stream_rows.h; here are the system calls.
 //
-// Owned by SocketPorts; the lane's thread calls it; submit() is not called during deliver().
+// Owned by SocketTransport; the shard's thread calls it; submit() is not called during deliver().
 #pragma once
 
 #include <expected>
@@ -12,9 +12,9 @@
 #include "io/accept_pause.h"
 #include "io/bind.h"
 #include "io/mapped_memory.h"
-#include "io/ports.h"
 #include "io/sockets/poller.h"
 #include "io/stream_rows.h"
+#include "io/transport.h"
 
 namespace starling::io {
 
@@ -23,11 +23,11 @@ class SocketStreams {
   static constexpr std::size_t chunk_bytes = 65'536;
 
   static std::expected<std::unique_ptr<SocketStreams>, std::string> create(
-      const PortOptions& options, File listener, Poller& poller, PortCounters& counters);
+      const TransportOptions& options, File listener, Poller& poller, TransportCounters& counters);
 
-  // As StreamPort says; `ready` is what the poller has seen of the listener and the streams.
+  // As StreamTransport says; `ready` is what the poller has seen of the listener and the streams.
   void submit(std::span<const StreamOp> ops);
-  std::size_t deliver(std::span<const epoll_event> ready, StreamPort::Sink& sink);
+  std::size_t deliver(std::span<const epoll_event> ready, StreamTransport::Sink& sink);
 
   // True when deliver() has something to say at once.
   bool due() const { return rows_.due(); }
@@ -35,18 +35,18 @@ class SocketStreams {
   Instant next_due() const { return std::min(rows_.next_due(), accept_pause_.until()); }
 
  private:
-  SocketStreams(const PortOptions& options, File listener, Poller& poller, PortCounters& counters,
-                MappedMemory chunk);
+  SocketStreams(const TransportOptions& options, File listener, Poller& poller,
+                TransportCounters& counters, MappedMemory chunk);
 
   void carry_out_tasks();
   void connect(std::size_t row);
   // False when the socket is full.
   bool write(std::size_t row);
 
-  std::size_t on_ready(PollTag tag, std::uint32_t events, Instant now, StreamPort::Sink& sink);
+  std::size_t on_ready(PollTag tag, std::uint32_t events, Instant now, StreamTransport::Sink& sink);
   void accept_peers(Instant now);
   void finish_connect(std::size_t row);
-  std::size_t read(std::size_t row, Instant now, StreamPort::Sink& sink);
+  std::size_t read(std::size_t row, Instant now, StreamTransport::Sink& sink);
   void discard(std::size_t row);
 
   PollTag tag(std::size_t row) const;
@@ -56,7 +56,7 @@ class SocketStreams {
   File listener_;
   Zone zone_;
   Poller* poller_;
-  PortCounters* counters_;
+  TransportCounters* counters_;
   MappedMemory chunk_;
   StreamRows rows_;
   std::vector<File> sockets_;  // of each row

@@ -48,8 +48,8 @@ std::expected<BufferRing, std::string> BufferRing::create(Ring& ring, const Opti
 }
 
 void BufferRing::give(std::size_t buffer) {
-  const MutableBytes room = at(buffer);
-  io_uring_buf_ring_add(entries(), room.data(), static_cast<unsigned>(room.size()),
+  const MutableBytes bytes = at(buffer);
+  io_uring_buf_ring_add(entries(), bytes.data(), static_cast<unsigned>(bytes.size()),
                         static_cast<unsigned short>(buffer),
                         io_uring_buf_ring_mask(static_cast<unsigned>(buffers_)), 0);
   io_uring_buf_ring_advance(entries(), 1);

@@ -15,21 +15,20 @@ constexpr std::size_t header_bytes = sizeof(io_uring_recvmsg_out) + name_bytes;
 }  // namespace
 
 std::expected<std::unique_ptr<UringDatagrams>, std::string> UringDatagrams::create(
-    const PortOptions& options, Ring& ring, int family, PortCounters& counters) {
+    const TransportOptions& options, Ring& ring, int family, TransportCounters& counters) {
   auto buffers =
       BufferRing::create(ring, {.group = buffer_group,
                                 .buffers = options.receive_slots,
                                 .buffer_bytes = header_bytes + options.datagram_bytes_max});
   if (!buffers) return std::unexpected(std::move(buffers.error()));
-  auto tx =
-      SlotPool::create({.slots = options.send_slots, .slot_bytes = options.packet_room_bytes});
+  auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));
   return std::unique_ptr<UringDatagrams>(
       new UringDatagrams(options, ring, family, std::move(*buffers), std::move(*tx), counters));
 }
 
-UringDatagrams::UringDatagrams(const PortOptions& options, Ring& ring, int family,
-                               BufferRing buffers, SlotPool tx, PortCounters& counters)
+UringDatagrams::UringDatagrams(const TransportOptions& options, Ring& ring, int family,
+                               BufferRing buffers, SlotPool tx, TransportCounters& counters)
     : ring_(&ring),
       family_(family),
       zone_(options.zone),
@@ -86,21 +85,21 @@ bool UringDatagrams::unpack(const Arrival& arrival, RxPacket& packet) {
   std::memcpy(&from, record.data() + sizeof out, std::min<std::size_t>(out.namelen, name_bytes));
   packet = {.from = to_endpoint(from),
             .bytes = record.subspan(header_bytes, out.payloadlen),
-            .cookie = arrival.buffer};
+            .user_data = arrival.buffer};
   return true;
 }
 
 void UringDatagrams::release(std::span<const RxPacket> burst) {
   CHECK(held_ >= burst.size());
-  for (const RxPacket& packet : burst) buffers_.give(packet.cookie);
+  for (const RxPacket& packet : burst) buffers_.give(packet.user_data);
   held_ -= burst.size();
 }
 
-std::size_t UringDatagrams::borrow(std::span<TxPacket> blanks) {
-  const std::size_t lent = std::min(blanks.size(), tx_slots_.free());
+std::size_t UringDatagrams::borrow(std::span<TxPacket> tx_buffers) {
+  const std::size_t lent = std::min(tx_buffers.size(), tx_slots_.free());
   for (std::size_t i = 0; i < lent; ++i) {
     const std::size_t slot = tx_slots_.take();
-    blanks[i] = {.to = {}, .room = tx_slots_.at(slot), .bytes = 0, .cookie = slot};
+    tx_buffers[i] = {.to = {}, .buffer = tx_slots_.at(slot), .bytes = 0, .user_data = slot};
   }
   return lent;
 }
@@ -121,14 +120,14 @@ void UringDatagrams::send(std::span<const TxPacket> filled) {
 }
 
 void UringDatagrams::prepare_send(const TxPacket& packet) {
-  CHECK(packet.bytes <= packet.room.size());
+  CHECK(packet.bytes <= packet.buffer.size());
   SocketAddress& address = addresses_[in_batch_];
   if (!to_socket_address(packet.to, family_, zone_, address)) {
     count(counters_->datagrams_send_failed);
     return;
   }
   io_uring_sqe* const sqe = ring_->prepare({.kind = RingTag::Kind::send});
-  io_uring_prep_send(sqe, registered_file, packet.room.data(), packet.bytes, MSG_DONTWAIT);
+  io_uring_prep_send(sqe, registered_file, packet.buffer.data(), packet.bytes, MSG_DONTWAIT);
   io_uring_prep_send_set_addr(sqe, address.get(), static_cast<std::uint16_t>(address.bytes));
   sqe->flags |= IOSQE_FIXED_FILE | IOSQE_CQE_SKIP_SUCCESS;
   ++submitted_;
@@ -149,8 +148,8 @@ void UringDatagrams::prepare_run(std::span<const TxPacket> packets, std::size_t 
              .msg_iovlen = packets.size()};
   segment_headers_[in_batch_].attach(message, packets.front().bytes);
   for (const TxPacket& packet : packets) {
-    CHECK(packet.bytes <= packet.room.size());
-    vectors_[vectors_used_++] = {packet.room.data(), packet.bytes};
+    CHECK(packet.bytes <= packet.buffer.size());
+    vectors_[vectors_used_++] = {packet.buffer.data(), packet.bytes};
   }
   CHECK(runs_.size() < runs_.capacity());
   const RingTag tag{RingTag::Kind::send_run, static_cast<std::uint16_t>(runs_.size()),
@@ -197,7 +196,7 @@ bool UringDatagrams::finish_send(std::span<const TxPacket> filled) {
     submit_batch();
     any_refused_ = false;
   }
-  for (const TxPacket& packet : filled) tx_slots_.give(packet.cookie);
+  for (const TxPacket& packet : filled) tx_slots_.give(packet.user_data);
   return again;
 }
 

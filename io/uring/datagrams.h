@@ -4,7 +4,7 @@
 // MSG_DONTWAIT, so the kernel is through with their buffers when submit() returns, and report only
 // failures. Runs of datagrams to one peer leave as one send (segmentation.h). No zero-copy: at the
 // size of a gossip packet it costs more than it saves (measured).
-// Owned by UringPorts; the lane's thread calls it.
+// Owned by UringTransport; the shard's thread calls it.
 #pragma once
 
 #include <sys/socket.h>
@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "io/bind.h"
-#include "io/ports.h"
 #include "io/segmentation.h"
 #include "io/slot_pool.h"
+#include "io/transport.h"
 #include "io/uring/buffer_ring.h"
 
 namespace starling::io {
@@ -26,12 +26,12 @@ class UringDatagrams {
   static constexpr int registered_file = 0;  // the index of the socket among the ring's files
 
   static std::expected<std::unique_ptr<UringDatagrams>, std::string> create(
-      const PortOptions& options, Ring& ring, int family, PortCounters& counters);
+      const TransportOptions& options, Ring& ring, int family, TransportCounters& counters);
 
-  // As DatagramPort says. The caller takes the ring's completions before.
+  // As DatagramTransport says. The caller takes the ring's completions before.
   std::size_t receive(std::span<RxPacket> burst);
   void release(std::span<const RxPacket> burst);
-  std::size_t borrow(std::span<TxPacket> blanks);
+  std::size_t borrow(std::span<TxPacket> tx_buffers);
   // Submits all. What failed is known when the completions were taken; then comes finish_send(),
   // with the same packets, which submits again what must go one by one and gives the buffers back.
   // True when it submitted something.
@@ -63,8 +63,8 @@ class UringDatagrams {
     bool refused;
   };
 
-  UringDatagrams(const PortOptions& options, Ring& ring, int family, BufferRing buffers,
-                 SlotPool tx, PortCounters& counters);
+  UringDatagrams(const TransportOptions& options, Ring& ring, int family, BufferRing buffers,
+                 SlotPool tx, TransportCounters& counters);
   std::size_t pending() const { return arrived_ - taken_; }
   bool unpack(const Arrival& arrival, RxPacket& packet);
   void prepare_send(const TxPacket& packet);
@@ -76,7 +76,7 @@ class UringDatagrams {
   Zone zone_;
   BufferRing buffers_;
   SlotPool tx_slots_;
-  PortCounters* counters_;
+  TransportCounters* counters_;
   msghdr receive_header_{};
   bool armed_ = false;
   std::size_t held_ = 0;           // buffers handed out and not yet released

@@ -17,7 +17,7 @@ constexpr std::size_t write_bytes_max = 1u << 30;
 }  // namespace
 
 std::expected<std::unique_ptr<UringStreams>, std::string> UringStreams::create(
-    const PortOptions& options, Ring& ring, int listener, PortCounters& counters) {
+    const TransportOptions& options, Ring& ring, int listener, TransportCounters& counters) {
   auto buffers = BufferRing::create(
       ring, {.group = buffer_group, .buffers = chunks, .buffer_bytes = chunk_bytes});
   if (!buffers) return std::unexpected(std::move(buffers.error()));
@@ -25,8 +25,8 @@ std::expected<std::unique_ptr<UringStreams>, std::string> UringStreams::create(
       new UringStreams(options, ring, listener, std::move(*buffers), counters));
 }
 
-UringStreams::UringStreams(const PortOptions& options, Ring& ring, int listener, BufferRing buffers,
-                           PortCounters& counters)
+UringStreams::UringStreams(const TransportOptions& options, Ring& ring, int listener,
+                           BufferRing buffers, TransportCounters& counters)
     : ring_(&ring),
       listener_(listener),
       zone_(options.zone),
@@ -47,7 +47,7 @@ void UringStreams::submit(std::span<const StreamOp> ops) {
   }
 }
 
-std::size_t UringStreams::deliver(StreamPort::Sink& sink) {
+std::size_t UringStreams::deliver(StreamTransport::Sink& sink) {
   std::size_t delivered = 0;
   if (!rows_.idle() || accept_pause_.active()) {
     const Instant now = MonotonicClock::now();
@@ -104,7 +104,7 @@ void UringStreams::prepare_write(std::size_t row) {
   io_uring_prep_send(sqe, link.socket.descriptor(), rest.data(),
                      std::min(rest.size(), write_bytes_max), MSG_DONTWAIT | MSG_NOSIGNAL);
   link.writing = true;
-  link.waiting_for_room = false;
+  link.waiting_for_space = false;
 }
 
 void UringStreams::prepare_read(std::size_t row) {
@@ -122,7 +122,7 @@ void UringStreams::let_go(std::size_t row) {
   if (link.connecting) cancel(tag(RingTag::Kind::connect, row));
   if (link.reading) cancel(tag(RingTag::Kind::read, row));
   if (link.writing) {
-    cancel(tag(link.waiting_for_room ? RingTag::Kind::writable : RingTag::Kind::write, row));
+    cancel(tag(link.waiting_for_space ? RingTag::Kind::writable : RingTag::Kind::write, row));
   }
   free_if_idle(row);
 }
@@ -162,7 +162,7 @@ void UringStreams::arm_accepts() {
     Accept& accept = accepts_[which];
     if (accept.under_way) continue;
     // Each accept under way keeps a row free for its peer.
-    if (accepts_under_way_ >= rows_.room()) return;
+    if (accepts_under_way_ >= rows_.space()) return;
     accept.address.bytes = sizeof accept.address.storage;
     io_uring_sqe* const sqe =
         ring_->prepare({RingTag::Kind::accept, static_cast<std::uint16_t>(which), 0});
@@ -229,7 +229,7 @@ void UringStreams::on_read(std::size_t row, int result, unsigned flags) {
   if (result == 0) return rows_.peer_ended(row);
   if (result == -EINTR) return prepare_read(row);
   if (result != -ENOBUFS) return rows_.failed(row, -result);
-  // The next buffer that the lane has read feeds it; when it holds none, they are free again.
+  // The next buffer that the shard has read feeds it; when it holds none, they are free again.
   starved_.push_back(row);
   if (chunks_held_ == 0) feed_starved();
 }
@@ -242,7 +242,7 @@ void UringStreams::on_write(std::size_t row, int result) {
   if (rows_[row].unwritten.empty()) return;
   io_uring_sqe* const sqe = ring_->prepare(tag(RingTag::Kind::writable, row));
   io_uring_prep_poll_add(sqe, link.socket.descriptor(), POLLOUT);
-  link.writing = link.waiting_for_room = true;
+  link.writing = link.waiting_for_space = true;
 }
 
 void UringStreams::on_writable(std::size_t row) {

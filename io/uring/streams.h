@@ -2,13 +2,13 @@
 //
 // What becomes of a stream is decided in io/stream_rows.h; here are the operations. A row has at
 // most one read, one write and one connect under way. A read takes a buffer of the ring's group
-// only when bytes arrive, and the next read is prepared only after the lane has taken them: that is
-// the back-pressure. A write carries MSG_DONTWAIT, so the kernel touches the lane's bytes only
+// only when bytes arrive, and the next read is prepared only after the shard has taken them: that
+// is the back-pressure. A write carries MSG_DONTWAIT, so the kernel touches the shard's bytes only
 // inside a submission; when the peer is slow, the row waits for the socket to be writable and
 // submits the rest. A row whose stream has gone is kept until its last operation has completed, so
 // that a late completion cannot reach the row's next stream.
 //
-// Owned by UringPorts; the lane's thread calls it; submit() is not called during deliver().
+// Owned by UringTransport; the shard's thread calls it; submit() is not called during deliver().
 #pragma once
 
 #include <array>
@@ -18,8 +18,8 @@
 
 #include "io/accept_pause.h"
 #include "io/bind.h"
-#include "io/ports.h"
 #include "io/stream_rows.h"
+#include "io/transport.h"
 #include "io/uring/buffer_ring.h"
 
 namespace starling::io {
@@ -31,17 +31,17 @@ class UringStreams {
   static constexpr std::size_t chunks = 16;
 
   static std::expected<std::unique_ptr<UringStreams>, std::string> create(
-      const PortOptions& options, Ring& ring, int listener, PortCounters& counters);
+      const TransportOptions& options, Ring& ring, int listener, TransportCounters& counters);
 
-  // As StreamPort says. The caller submits the ring afterwards, and takes its completions before
-  // deliver().
+  // As StreamTransport says. The caller submits the ring afterwards, and takes its completions
+  // before deliver().
   void submit(std::span<const StreamOp> ops);
-  std::size_t deliver(StreamPort::Sink& sink);
+  std::size_t deliver(StreamTransport::Sink& sink);
 
   // Prepares accepts for the rows that are free.
   void arm_accepts();
   void on_completion(RingTag tag, int result, unsigned flags);
-  // True once after a completion prepared a write: its bytes belong to the lane and may not wait.
+  // True once after a completion prepared a write: its bytes belong to the shard and may not wait.
   bool take_urgent() { return std::exchange(urgent_, false); }
 
   // True when deliver() has something to say at once.
@@ -56,8 +56,8 @@ class UringStreams {
     SocketAddress address;  // the kernel reads it when the connect is submitted
     bool connecting = false;
     bool reading = false;
-    bool writing = false;           // a write or the wait for room
-    bool waiting_for_room = false;  // which of the two
+    bool writing = false;            // a write or the wait for room
+    bool waiting_for_space = false;  // which of the two
     bool has_chunk = false;
     std::size_t chunk = 0;  // the buffer that holds the row's chunk
 
@@ -69,8 +69,8 @@ class UringStreams {
   };
   static constexpr std::size_t accepts = 4;
 
-  UringStreams(const PortOptions& options, Ring& ring, int listener, BufferRing buffers,
-               PortCounters& counters);
+  UringStreams(const TransportOptions& options, Ring& ring, int listener, BufferRing buffers,
+               TransportCounters& counters);
 
   void carry_out_tasks();
   void connect(std::size_t row);
@@ -93,10 +93,10 @@ class UringStreams {
   int listener_;
   Zone zone_;
   BufferRing buffers_;
-  PortCounters* counters_;
+  TransportCounters* counters_;
   StreamRows rows_;
   std::vector<Link> links_;           // of each row
-  std::size_t chunks_held_ = 0;       // buffers that wait for the lane
+  std::size_t chunks_held_ = 0;       // buffers that wait for the shard
   std::vector<std::size_t> starved_;  // rows whose read found no buffer
   std::array<Accept, accepts> accepts_;
   std::size_t accepts_under_way_ = 0;

@@ -93,7 +93,7 @@ void EtcdStore::close() {
   lease_.clear();  // if nobody has answered, it runs out
 }
 
-std::string EtcdStore::batch_key(Mark first) const {
+std::string EtcdStore::batch_key(Hlc first) const {
   return to_base64(prefix_ + "batch/" + sixteen_digits(to_number(first)));
 }
 
@@ -226,7 +226,7 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
           std::make_shared<const std::vector<std::byte>>(from_base64(text_at(entry, "value")));
       const std::string digits = from.substr(std::min(from.size(), prefix_.size() + 6));
       kept_.push_back({.key = std::string(text_at(entry, "key")),
-                       .first = Mark{std::strtoull(digits.c_str(), nullptr, 16)},
+                       .first = Hlc{std::strtoull(digits.c_str(), nullptr, 16)},
                        .bytes = content->size()});
       kept_bytes_ += content->size();
       bytes += content->size();
@@ -262,7 +262,7 @@ EtcdStore::Answer EtcdStore::repeat_if_writer(const Json& then) {
   }
 }
 
-std::string EtcdStore::drop_until(Mark needed) {
+std::string EtcdStore::drop_until(Hlc needed) {
   std::size_t bytes = kept_bytes_, count = kept_.size();
   // Some more at once, so that not every append has to.
   if (bytes <= options_.bytes_max && count <= options_.batches_max) return {};

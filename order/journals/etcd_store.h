@@ -49,13 +49,13 @@ class EtcdStore final : public Store {
  private:
   struct Kept {
     std::string key;
-    Mark first{};
+    Hlc first{};
     std::size_t bytes = 0;
   };
   using Json = nlohmann::json;
   using Answer = std::expected<Json, EtcdClient::Error>;
 
-  std::string batch_key(Mark first) const;
+  std::string batch_key(Hlc first) const;
   Json writer_is(const std::string& value) const;  // a condition
   // If the writer is still this one, does `then`; otherwise the answer says who is.
   Answer if_writer(Json then, Duration at_most);
@@ -65,7 +65,7 @@ class EtcdStore final : public Store {
   void end_tenure();
   std::expected<void, std::string> read_all(std::vector<Journal::Content>& kept);
   // Those that are too many, as the end of a range of keys; empty: none.
-  std::string drop_until(Mark needed);
+  std::string drop_until(Hlc needed);
   void compact();
 
   Options options_;

@@ -25,14 +25,14 @@ std::string journal_error(std::string_view call, const std::string& path, int er
   return std::string(call) + " " + path + ": " + io::errno_text(error);
 }
 
-std::string segment_name(Mark first) {
+std::string segment_name(Hlc first) {
   std::array<char, 17> digits{};
   std::snprintf(digits.data(), digits.size(), "%016llx",
                 static_cast<unsigned long long>(to_number(first)));
   return digits.data() + std::string(segment_ending);
 }
 
-bool no_room(int error) {
+bool no_space(int error) {
   return error == ENOSPC || error == EDQUOT;
 }
 
@@ -53,7 +53,7 @@ std::expected<std::vector<std::byte>, int> read_file(int descriptor) {
   return bytes;
 }
 
-// A line for each member that has opened the folder.
+// A line for each member that has opened the directory.
 constexpr std::size_t writers_max = 8;
 
 std::vector<std::string> names_in(const io::File& lock) {
@@ -69,8 +69,8 @@ std::vector<std::string> names_in(const io::File& lock) {
 
 }  // namespace
 
-std::vector<std::string> FileStore::writers(const std::string& folder) {
-  const io::File lock(::open((folder + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
+std::vector<std::string> FileStore::writers(const std::string& directory) {
+  const io::File lock(::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
   return lock.open() ? names_in(lock) : std::vector<std::string>();
 }
 
@@ -102,19 +102,19 @@ void FileStore::close() {
 
 std::expected<bool, std::string> FileStore::lock(Opened& opened) {
   if (lock_.open()) return true;
-  const std::string& folder = options_.folder;
-  if (mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) {
-    return std::unexpected(journal_error("make", folder, errno));
+  const std::string& directory = options_.directory;
+  if (mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) {
+    return std::unexpected(journal_error("make", directory, errno));
   }
-  folder_ = io::File(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!folder_.open()) return std::unexpected(journal_error("open", folder, errno));
+  directory_ = io::File(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory_.open()) return std::unexpected(journal_error("open", directory, errno));
   io::File file(::open(path("lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!file.open()) return std::unexpected(journal_error("open", path("lock"), errno));
   if (flock(file.descriptor(), LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) return std::unexpected(journal_error("lock", folder, errno));
+    if (errno != EWOULDBLOCK) return std::unexpected(journal_error("lock", directory, errno));
     const std::vector<std::string> names = names_in(file);
     if (!names.empty()) opened.writer = names.back();
-    opened.why = "another agent writes the journal in " + folder;
+    opened.why = "another agent writes the journal in " + directory;
     return false;
   }
   // Only for others to read: a name that is missing does no harm.
@@ -136,17 +136,17 @@ std::expected<bool, std::string> FileStore::lock(Opened& opened) {
 FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
   std::vector<std::string> names;
   std::error_code error;
-  for (std::filesystem::directory_iterator entry(options_.folder, error), end;
+  for (std::filesystem::directory_iterator entry(options_.directory, error), end;
        !error && entry != end; entry.increment(error)) {
     const std::string name = entry->path().filename();
     if (name.ends_with(segment_ending)) names.push_back(name);
   }
-  if (error) return std::unexpected("list " + options_.folder + ": " + error.message());
+  if (error) return std::unexpected("list " + options_.directory + ": " + error.message());
   std::ranges::sort(names);
 
   segments_.clear();
   bytes_ = 0;
-  Mark last{};
+  Hlc last{};
   for (const std::string& name : names) {
     const bool is_last = name == names.back();
     io::File file(::open(path(name).c_str(), O_RDWR | O_CLOEXEC));
@@ -180,13 +180,13 @@ FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
     file_ = std::move(file);
   }
   // What a process has left that was killed may only be in memory yet.
-  if ((file_.open() && fdatasync(file_.descriptor()) != 0) || fsync(folder_.descriptor()) != 0) {
-    return std::unexpected(journal_error("sync", options_.folder, errno));
+  if ((file_.open() && fdatasync(file_.descriptor()) != 0) || fsync(directory_.descriptor()) != 0) {
+    return std::unexpected(journal_error("sync", options_.directory, errno));
   }
   return {};
 }
 
-int FileStore::begin_segment(Mark first) {
+int FileStore::begin_segment(Hlc first) {
   const std::string name = segment_name(first);
   io::File file(::open(path(name).c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file.open()) return errno;
@@ -234,14 +234,14 @@ int FileStore::try_to_write(const Journal::Batch& batch) {
 Store::Appended FileStore::append(const Journal::Batch& batch) {
   if (!failure_.empty()) return fail(failure_);
   for (int error = 0; (error = try_to_write(batch)) != 0;) {
-    const std::string why = journal_error("write to", options_.folder, error);
-    if (!no_room(error)) return fail(why);
+    const std::string why = journal_error("write to", options_.directory, error);
+    if (!no_space(error)) return fail(why);
     if (!drop_oldest(batch.needed)) return {.result = Journal::Result::full, .why = why};
   }
   Segment& segment = segments_.back();
   // A file that has no name after a crash keeps nothing.
   if (fdatasync(file_.descriptor()) != 0 ||
-      (segment.bytes == 0 && fsync(folder_.descriptor()) != 0)) {
+      (segment.bytes == 0 && fsync(directory_.descriptor()) != 0)) {
     return fail(journal_error("sync", path(segment.name), errno));
   }
   const std::uint64_t size = segment_head_bytes + batch.content->size();
@@ -253,7 +253,7 @@ Store::Appended FileStore::append(const Journal::Batch& batch) {
   return {.result = Journal::Result::durable};
 }
 
-bool FileStore::drop_oldest(Mark needed) {
+bool FileStore::drop_oldest(Hlc needed) {
   if (segments_.size() < 2 || segments_.front().last >= needed) return false;
   if (unlink(path(segments_.front().name).c_str()) != 0 && errno != ENOENT) return false;
   bytes_ -= segments_.front().bytes;

@@ -13,8 +13,8 @@ constexpr Duration keep_interval = std::chrono::seconds(1);
 
 }  // namespace
 
-JournalThread::JournalThread(std::unique_ptr<Store> store, ToOwner to_owner)
-    : store_(std::move(store)), to_owner_(std::move(to_owner)) {}
+JournalThread::JournalThread(std::unique_ptr<Store> store, ToApplication to_application)
+    : store_(std::move(store)), to_application_(std::move(to_application)) {}
 
 JournalThread::~JournalThread() {
   {
@@ -27,7 +27,7 @@ JournalThread::~JournalThread() {
 }
 
 void JournalThread::open(User& user) {
-  desk_->user = &user;
+  shared_->user = &user;
   {
     const std::lock_guard lock(mutex_);
     CHECK(!batch_);
@@ -129,8 +129,8 @@ void JournalThread::try_to_open() {
 }
 
 void JournalThread::tell(std::function<void(User&)> what) {
-  to_owner_([desk = std::weak_ptr(desk_), what = std::move(what)] {
-    if (const auto there = desk.lock()) what(*there->user);
+  to_application_([shared = std::weak_ptr(shared_), what = std::move(what)] {
+    if (const auto there = shared.lock()) what(*there->user);
   });
 }
 

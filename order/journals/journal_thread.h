@@ -22,12 +22,12 @@ class JournalThread final : public Journal {
  public:
   // Has the owner's thread do something soon, and then give the sequencer a turn. Called by any
   // thread.
-  using ToOwner = std::function<void(std::function<void()>)>;
+  using ToApplication = std::function<void(std::function<void()>)>;
 
   // How long after an attempt to open the store comes the next.
   static constexpr Duration open_again = std::chrono::milliseconds(500);
 
-  JournalThread(std::unique_ptr<Store> store, ToOwner to_owner);
+  JournalThread(std::unique_ptr<Store> store, ToApplication to_application);
   // Returns when what is being done has ended. Nothing is answered after that.
   ~JournalThread() override;
   JournalThread(const JournalThread&) = delete;
@@ -39,7 +39,7 @@ class JournalThread final : public Journal {
 
  private:
   // The owner's side; it dies with the journal, so late answers find nobody.
-  struct Desk {
+  struct Shared {
     User* user = nullptr;
   };
   void start_thread();
@@ -48,8 +48,8 @@ class JournalThread final : public Journal {
   void tell(std::function<void(User&)> what);
 
   std::unique_ptr<Store> store_;  // the thread's, but for interrupt()
-  ToOwner to_owner_;
-  std::shared_ptr<Desk> desk_ = std::make_shared<Desk>();
+  ToApplication to_application_;
+  std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   std::string said_writer_, said_why_;  // the thread's: what it has told last
 
   std::mutex mutex_;

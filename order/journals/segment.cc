@@ -13,7 +13,7 @@ constexpr std::size_t summed_bytes = segment_head_bytes - 4;
 
 struct Head {
   std::uint32_t size = 0;
-  Mark first{}, last{};
+  Hlc first{}, last{};
   std::uint32_t sum = 0;
 };
 
@@ -23,8 +23,8 @@ std::optional<Head> read_head(Bytes file) {
   if (in.u32() != segment_magic) return std::nullopt;
   Head head;
   head.size = in.u32();
-  head.first = Mark{in.u64()};
-  head.last = Mark{in.u64()};
+  head.first = Hlc{in.u64()};
+  head.last = Hlc{in.u64()};
   head.sum = in.u32();
   const std::uint32_t sum = in.u32();
   if (!in.ok() || sum != crc32_ieee(file.first(summed_bytes))) return std::nullopt;
@@ -58,7 +58,7 @@ SegmentHead segment_head(const Journal::Batch& batch) {
   return head;
 }
 
-SegmentScan scan_segment(Bytes file, Mark before) {
+SegmentScan scan_segment(Bytes file, Hlc before) {
   SegmentScan scan;
   while (scan.whole < file.size()) {
     const Bytes rest = file.subspan(scan.whole);

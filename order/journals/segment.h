@@ -26,7 +26,7 @@ using SegmentHead = std::array<std::byte, segment_head_bytes>;
 SegmentHead segment_head(const Journal::Batch& batch);
 
 struct SegmentBatch {
-  Mark first{}, last{};
+  Hlc first{}, last{};
   Bytes content;
 };
 struct SegmentScan {
@@ -35,6 +35,6 @@ struct SegmentScan {
   enum class End : std::uint8_t { whole, interrupted, damaged } end = End::whole;
 };
 // Marks must be greater than `before`, and grow.
-SegmentScan scan_segment(Bytes file, Mark before);
+SegmentScan scan_segment(Bytes file, Hlc before);
 
 }  // namespace starling::order

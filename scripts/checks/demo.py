@@ -43,11 +43,11 @@ def named(agent):
 class Agent:
     """One agent process; remembers when which event stood in its log."""
 
-    def __init__(self, name, program, address, folder, options=()):
+    def __init__(self, name, program, address, directory, options=()):
         self.name, self.program, self.address, self.options = name, program, address, options
         self.rpc = f"{address}:7373"
         self.seen = {}
-        self.log = open(folder / f"{name}.log", "w")
+        self.log = open(directory / f"{name}.log", "w")
         self.process = None
 
     def start(self, join=None):
@@ -233,15 +233,15 @@ def main():
     if not SERF:
         print("the Debian package serf is not installed: only starling agents take part")
         programs = [("starling", STARLING)] * 4
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="starling-demo-"))
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="starling-demo-"))
     counts = {}
     agents = []
     for number, (kind, program) in enumerate(programs, 1):
         counts[kind] = counts.get(kind, 0) + 1
-        options = () if agents else ("-sequencer=all", f"-journal={folder / 'journal'}", f"-http-addr={net}.1:7380")
+        options = () if agents else ("-sequencer=all", f"-journal={directory / 'journal'}", f"-http-addr={net}.1:7380")
         if number == 2:
             options = ("-detect=1s",)
-        agents.append(Agent(f"{kind}-{counts[kind]}", program, f"{net}.{number}", folder, options))
+        agents.append(Agent(f"{kind}-{counts[kind]}", program, f"{net}.{number}", directory, options))
     good = False
     try:
         play(agents)
@@ -252,9 +252,9 @@ def main():
         for agent in agents:
             agent.stop()
         if good:
-            shutil.rmtree(folder)
+            shutil.rmtree(directory)
         else:
-            print(f"the agents' logs are in {folder}", file=sys.stderr)
+            print(f"the agents' logs are in {directory}", file=sys.stderr)
 
 
 if __name__ == "__main__":

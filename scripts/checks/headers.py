@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Every header compiles alone: whoever includes one needs nothing else before it.
 
-    scripts/checks/headers.py --cache FOLDER [--root ROOT] [--jobs N] [--skip PREFIX]... [--all] [--benchmarks]
+    scripts/checks/headers.py --cache DIRECTORY [--root ROOT] [--jobs N] [--skip PREFIX]... [--all] [--benchmarks]
 
 A header passes if a file holding only its #include compiles with the project's warnings as errors. One that its own .cc or
 _test.cc includes before anything else is proved by a build of each source alone (scripts/build), and
@@ -20,7 +20,7 @@ import re
 import subprocess
 import sys
 
-FOLDERS = ["wire", "core", "io", "order", "sim", "agent", "tests", "bench"]
+DIRECTORIES = ["wire", "core", "io", "order", "sim", "agent", "tests", "bench"]
 FLAGS = ["-std=c++23", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
          "-Wno-missing-field-initializers", "-Werror", "-fsyntax-only",
          # What the build defines for some targets.
@@ -79,7 +79,7 @@ def main():
     version = subprocess.run([compiler, "--version"], capture_output=True, text=True).stdout
 
     texts = {}
-    headers = sorted(path.relative_to(root).as_posix() for folder in FOLDERS for path in (root / folder).rglob("*.h"))
+    headers = sorted(path.relative_to(root).as_posix() for directory in DIRECTORIES for path in (root / directory).rglob("*.h"))
     if options.benchmarks:
         options.all = True
         options.skip.append("bench/dpdk_")  # wants DPDK's own flags

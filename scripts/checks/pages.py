@@ -7,8 +7,8 @@ Looked at are
   * sections of docs/protocol, in comments and pages: `protocol/memberlist section 10.2`, `protocol/serf sections 8 and 9`, and `section 10.2`
     alone, which means a document that the same file names, if it names one;
   * paths from the root of the tree, in comments and in the code spans, code blocks and links of pages; `*` and `{h,cc}` work as in a shell;
-  * files without a folder, and names of the code, in the code spans of pages: `lane.h`, `Lane::poll`, `budget_of()`, `packet_bytes`;
-  * `core/engine/lane.h: poll`: that this file has this name;
+  * files without a directory, and names of the code, in the code spans of pages: `shard.h`, `Shard::poll`, `budget_of()`, `packet_bytes`;
+  * `core/engine/shard.h: poll`: that this file has this name;
   * tests: `Suite.Name`, `Suite.*`;
   * code blocks that begin with `// FILE`: the rest stands in that file, word by word;
   * tables: a row with more cells than its head loses them; a bar inside a cell is written `\\|`;
@@ -22,7 +22,7 @@ import sys
 SOURCES = {".h", ".cc", ".def", ".py", ".build", ".go"}
 # What a build or a checkout may leave at the root.
 NOT_OURS = re.compile(r"\.|build|shared$|__pycache__$")
-THIS_CHECKS_TEST = "tests/house/pages_test.py"  # full of names that lead nowhere
+THIS_CHECKS_TEST = "tests/lint/pages_test.py"  # full of names that lead nowhere
 PROTOCOLS = ["memberlist", "serf"]
 
 GAP = r"(?:\s+(?:(?://|#)\s+)?)"  # also from one line of a comment to the next
@@ -90,8 +90,8 @@ class Tree:
             return True
         if any(self.root.glob(path)) or any(self.root.glob(path + ".*")):  # a noun is named without its ending
             return True
-        folder, _, program = path.rpartition("/")
-        return f"executable('{program}'" in self.texts.get(f"{folder}/meson.build", "")
+        directory, _, program = path.rpartition("/")
+        return f"executable('{program}'" in self.texts.get(f"{directory}/meson.build", "")
 
 
 def sections(tree, name, text):

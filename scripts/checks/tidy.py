@@ -7,13 +7,13 @@ import pathlib
 import re
 import sys
 
-SOURCE_FOLDERS = ["wire", "core", "io", "order", "sim", "agent"]
-OTHER_FOLDERS = ["tests", "bench", "examples"]
+SOURCE_DIRECTORIES = ["wire", "core", "io", "order", "sim", "agent"]
+OTHER_DIRECTORIES = ["tests", "bench", "examples"]
 TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
 TAB_SUFFIXES = {".go"}
 SHARD_LINES_MAX = 400
 
-# What | pattern in code (comments and literals removed) | folders where it is banned | paths excepted, with the reason.
+# What | pattern in code (comments and literals removed) | directories where it is banned | paths excepted, with the reason.
 BANNED = [
     ("a clock", r"\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b",
      ["wire", "core", "sim", "order"], {}),
@@ -42,33 +42,33 @@ UNTESTED = {
 
 # Members of Node that belong to a file or two, and to which, besides Node itself.
 NODE_PARTS = {
-    "probing": ["core/node/probes", "core/rounds/probe", "core/shard/shard"],
+    "probing": ["core/node/probe_index", "core/rounds/probe", "core/shard/shard_impl"],
     "gossiping": ["core/node/send", "core/rounds/gossip"],
-    "pace": ["core/node/keep_up", "core/node/send", "core/rounds/probe", "core/shard/shard"],
-    "reaping": ["core/node/forget", "core/rounds/reap"],
+    "pace": ["core/node/overload", "core/node/send", "core/rounds/probe", "core/shard/shard_impl"],
+    "reaping": ["core/node/remove", "core/rounds/reap"],
     "merging": ["core/exchange/merge"],
-    "image": ["core/exchange/image_gather", "core/exchange/push_pull_image"],
-    "talking": ["core/exchange/event_ids", "core/rounds/rumours"],
+    "image": ["core/exchange/local_state_gather", "core/exchange/local_state"],
+    "talking": ["core/exchange/event_fetch", "core/rounds/event_gossip"],
     "ordered": ["core/members/user_events", "core/shard/commands_in"],
-    "rumour_round": ["core/rounds/rumours"],
-    "event_lists": ["core/exchange/event_ids"],
+    "rumour_round": ["core/rounds/event_gossip"],
+    "event_lists": ["core/exchange/event_fetch"],
     "event_tracing": ["core/exchange/event_trace"],
     "event_repair": ["core/exchange/event_repair", "core/members/user_events"],
-    "event_order": ["core/members/event_order"],
+    "event_order": ["core/members/lamport_order"],
     "leaving": ["core/shard/leave"],
     "key_change": ["core/shard/rekey"],
     "stats": ["core/shard/stats"],
-    "commands": ["core/shard/commands_in", "core/shard/mail_in"],
+    "commands": ["core/shard/commands_in", "core/shard/shard_messages_in"],
     "keyring": ["core/shard/rekey"],
-    "juries": ["core/rounds/jury", "core/rounds/suspicions"],
-    "tethers": ["core/exchange/tethers_in", "core/rounds/tethers"],
-    "wanted_events": ["core/exchange/event_ids", "core/members/user_events"],
-    "wanted_members": ["core/exchange/member_news", "core/members/alive"],
+    "quorum_probes": ["core/rounds/quorum_probe", "core/rounds/suspicion_timeout"],
+    "tethers": ["core/exchange/liveness_accept", "core/rounds/liveness_dial"],
+    "wanted_events": ["core/exchange/event_fetch", "core/members/user_events"],
+    "wanted_members": ["core/exchange/member_fetch", "core/members/alive"],
     "open_queries": ["core/shard/queries"],
     "answerable": ["core/shard/queries"],
     "waiters": ["core/shard/commands_in", "core/shard/leave"],
-    "coordinates": ["core/node/coordinates"],
-    "coordinate_payload": ["core/node/coordinates"],
+    "coordinates": ["core/node/coordinate_update"],
+    "coordinate_payload": ["core/node/coordinate_update"],
 }
 SOURCE_LINES_MAX = 500
 # Longer sources and tests, and why they are not divided.
@@ -83,18 +83,18 @@ def code_only(text):
     return pattern.sub(lambda match: re.sub(r"[^\n]", " ", match[0]), text)
 
 
-def sources(root, folders, suffixes):
-    for folder in folders:
-        for path in sorted((root / folder).rglob("*")):
+def sources(root, directories, suffixes):
+    for directory in directories:
+        for path in sorted((root / directory).rglob("*")):
             if path.suffix in suffixes and path.is_file():
                 yield path.relative_to(root).as_posix(), path
 
 
 def banned_words(root):
-    for name, path in sources(root, SOURCE_FOLDERS + OTHER_FOLDERS, {".h", ".cc", ".def"}):
+    for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".h", ".cc", ".def"}):
         code = None
-        for what, pattern, folders, excepted in BANNED:
-            if name.split("/")[0] not in folders or any(name.startswith(prefix) for prefix in excepted):
+        for what, pattern, directories, excepted in BANNED:
+            if name.split("/")[0] not in directories or any(name.startswith(prefix) for prefix in excepted):
                 continue
             code = code if code is not None else code_only(path.read_text(errors="replace"))
             for match in re.finditer(pattern, code):
@@ -103,7 +103,7 @@ def banned_words(root):
 
 
 def tests_beside_sources(root):
-    for name, path in sources(root, SOURCE_FOLDERS, {".cc"}):
+    for name, path in sources(root, SOURCE_DIRECTORIES, {".cc"}):
         test = root / "tests" / (name[:-len(".cc")] + "_test.cc")
         if name in UNTESTED:
             if test.exists():
@@ -113,24 +113,24 @@ def tests_beside_sources(root):
 
 
 def built_sources(root):
-    """Each .cc must be named by a meson.build of its folder or of one above it."""
-    for name, path in sources(root, SOURCE_FOLDERS + OTHER_FOLDERS, {".cc"}):
+    """Each .cc must be named by a meson.build of its directory or of one above it."""
+    for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".cc"}):
         named = False
-        folder = path.parent
+        directory = path.parent
         while not named:
-            build_file = folder / "meson.build"
+            build_file = directory / "meson.build"
             if build_file.exists():
                 text = build_file.read_text()
-                inside = path.relative_to(folder).as_posix()
+                inside = path.relative_to(directory).as_posix()
                 # A loop over bare names: ['a', 'b'] with name + '_test.cc' or '@0@_test.cc'.
                 stem = inside[:-len(".cc")]
                 endings = [ending for ending in ("_test", "_fuzz", "_bench", "") if stem.endswith(ending)]
                 named = f"'{inside}'" in text or any(
                     re.search(r"'" + re.escape(stem[:len(stem) - len(ending)]) + r"'", text)
                     and re.search(r"(@0@|'){}\.cc'".format(ending), text) for ending in endings)
-            if folder == root:
+            if directory == root:
                 break
-            folder = folder.parent
+            directory = directory.parent
         if not named:
             yield f"{name}: no meson.build names it"
 
@@ -175,18 +175,18 @@ def one_title(root):
 
 
 def short_shard(root):
-    path = root / "core/shard/shard.cc"
+    path = root / "core/shard/shard_impl.cc"
     if path.exists():
         lines = len(path.read_text(errors="replace").splitlines())
         if lines > SHARD_LINES_MAX:
-            yield f"core/shard/shard.cc: {lines} lines; composition stays under {SHARD_LINES_MAX}"
+            yield f"core/shard/shard_impl.cc: {lines} lines; composition stays under {SHARD_LINES_MAX}"
 
 
 def parts_of_node(root):
     """One file does not touch what another remembers."""
     member = re.compile(r"\bnode_?\.(" + "|".join(NODE_PARTS) + r")\b")
     for name, path in sources(root, ["core"], {".h", ".cc"}):
-        if name.startswith("core/node/node."):
+        if name.startswith("core/node/shard_state."):
             continue
         code = code_only(path.read_text(errors="replace"))
         for match in member.finditer(code):
@@ -196,7 +196,7 @@ def parts_of_node(root):
 
 
 def short_sources(root):
-    for name, path in sources(root, SOURCE_FOLDERS + OTHER_FOLDERS, {".h", ".cc", ".py"}):
+    for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".h", ".cc", ".py"}):
         lines = path.read_text(errors="replace").count("\n")
         if lines > SOURCE_LINES_MAX and name not in LONG:
             yield f"{name}: {lines} lines; divide it, or say in LONG why not"

@@ -9,7 +9,7 @@
 #include "sim/lab/wire_sizes.h"
 #include "sim/probe.h"
 #include "wire/envelope.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 #include "wire/serf_messages.h"
 
 namespace starling::sim::lab {
@@ -23,13 +23,14 @@ constexpr EnvelopeLimits limits{.inflated_bytes_max = 1 << 12, .nesting_max = 2,
 class Tally {
  public:
   explicit Tally(std::size_t members)
-      : workspace_(Peeler::workspace_bytes(limits)),
-        peeler_(limits, workspace_),
+      : workspace_(EnvelopeDecoder::workspace_bytes(limits)),
+        envelope_decoder_(limits, workspace_),
         found_(members, false) {}
 
   void packet(NodeId from, NodeId to, Bytes datagram) {
-    peeler_.reset();
-    const auto parts = std::span(parts_).first(peeler_.peel(datagram, {}, cipher_, parts_).parts);
+    envelope_decoder_.reset();
+    const auto parts = std::span(parts_).first(
+        envelope_decoder_.decode_envelope(datagram, {}, cipher_, parts_).parts);
     std::size_t bytes = 0;
     std::size_t messages = 0;
     for (const Bytes part : parts) {
@@ -70,10 +71,10 @@ class Tally {
 
   // False: it is about something else.
   bool take(Way way, Bytes message) {
-    if (message[0] == std::byte{rumour_message_type}) {
-      const auto rumour = decode_rumour(message.subspan(1));
-      CHECK(rumour.has_value());
-      return std::visit([&](const auto& body) { return on(way, body); }, rumour->body);
+    if (message[0] == std::byte{extension_message_type}) {
+      const auto extension = decode_extension(message.subspan(1));
+      CHECK(extension.has_value());
+      return std::visit([&](const auto& body) { return on(way, body); }, extension->body);
     }
     const bool event = message.size() > 1 &&
                        message[0] == std::byte{static_cast<std::uint8_t>(MessageType::user)} &&
@@ -94,26 +95,26 @@ class Tally {
     return std::exchange(asked->second, Asked::nothing);
   }
 
-  bool on(Way way, const RumourKnown& message) {
+  bool on(Way way, const EventIHave& message) {
     outcome_.ids += message.ids.size();
     tell(way, answers(way), message.ids.size());
     return true;
   }
-  bool on(Way way, const RumourWanted&) {
+  bool on(Way way, const EventIWant&) {
     asked_[way.back().number()] = Asked::by_rule;
     return true;
   }
-  bool on(Way, const RumourSum&) {
+  bool on(Way, const EventChecksum&) {
     ++outcome_.ids;
     ++outcome_.told;
     return true;
   }
   // Of checksums that differ one earns a list, by the rule; every other list is a probe's.
-  bool on(Way way, const RumourAnswer& message) {
+  bool on(Way way, const EventChecksumReply& message) {
     if (!message.equal) asked_[way.back().number()] = Asked::by_rule;
     return true;
   }
-  bool on(Way way, const RumourList&) {
+  bool on(Way way, const EventIdList&) {
     const Asked why = answers(way) == Asked::nothing ? Asked::by_probe : Asked::by_rule;
     found_[index_of(way.to)] = why == Asked::by_probe;
     asked_[way.back().number()] = why;
@@ -125,7 +126,7 @@ class Tally {
   }
 
   std::vector<std::byte> workspace_;
-  Peeler peeler_;
+  EnvelopeDecoder envelope_decoder_;
   Cipher cipher_{Keyring{}};
   std::array<Bytes, limits.parts_max> parts_;
   std::unordered_map<std::uint32_t, Asked> asked_;  // by the way of the answer
@@ -139,7 +140,7 @@ void match_strangers(WorldOptions& options) {
   const auto count = [&] {
     long strangers = 0;
     for (std::size_t i = 0; i < options.nodes; ++i) {
-      strangers += is_stranger(options, NodeId{static_cast<std::uint16_t>(i)}) ? 1 : 0;
+      strangers += is_serf_peer(options, NodeId{static_cast<std::uint16_t>(i)}) ? 1 : 0;
     }
     return strangers;
   };
@@ -230,19 +231,19 @@ void EngineCluster::make_history() {
 Duration EngineCluster::longest_talk(StopRule rule) const {
   const Timing& timing = experiment_.timing;
   const bool counts = rule.kind == StopKind::count;
-  Course course;
-  while (!next_step(rule, course, experiment_.members, 0).over) {
-    ++course.rounds;
-    if (counts) course.sent = static_cast<std::uint8_t>(course.sent + timing.gossip_nodes);
+  GossipProgress progress;
+  while (!next_step(rule, progress, experiment_.members, 0).over) {
+    ++progress.rounds;
+    if (counts) progress.sent = static_cast<std::uint8_t>(progress.sent + timing.gossip_nodes);
   }
-  return (course.rounds + 2) * (counts ? timing.gossip_interval : timing.event_interval);
+  return (progress.rounds + 2) * (counts ? timing.gossip_interval : timing.event_interval);
 }
 
 NodeId EngineCluster::draw_sender() {
   std::vector<NodeId> nodes = world_.all_nodes();
   random_.shuffle(std::span(nodes));
   const auto ours = std::ranges::find_if(
-      nodes, [&](NodeId node) { return !is_stranger(world_.options(), node); });
+      nodes, [&](NodeId node) { return !is_serf_peer(world_.options(), node); });
   return ours == nodes.end() ? nodes.front() : *ours;
 }
 

@@ -35,7 +35,7 @@ class Model {
   }
   std::uint32_t until_round(std::uint32_t interval);
   bool is(Member member, Flag flag) const { return (flags_[member] & flag) != 0; }
-  bool is_kin(Member member) const { return member < kin_; }
+  bool is_starling_peer(Member member) const { return member < starling_peers_; }
   // Among the first `count` members, but `member`.
   Member other_of(Member member, std::uint32_t count) {
     const auto drawn = static_cast<Member>(random_.below(count - (member < count ? 1 : 0)));
@@ -85,7 +85,8 @@ class Model {
   const Experiment& experiment_;
   const Duration tick_;
   const std::uint32_t members_;
-  const std::uint32_t kin_;  // of our kind, the first ones; their number counts for the rule
+  const std::uint32_t
+      starling_peers_;  // of our kind, the first ones; their number counts for the rule
   const StopRule rule_;
   const std::uint32_t told_;    // members in a round
   const std::uint32_t window_;  // ticks of a slice
@@ -117,7 +118,7 @@ class Model {
   Outcome outcome_;
 };
 
-std::uint32_t kin_of(const Experiment& experiment) {
+std::uint32_t starling_peers_of(const Experiment& experiment) {
   const double strangers = experiment.strangers * experiment.members;
   return experiment.members - static_cast<std::uint32_t>(std::lround(strangers));
 }
@@ -138,12 +139,12 @@ Model::Model(const Experiment& experiment, std::uint64_t seed)
     : experiment_(experiment),
       tick_(tick_of(experiment)),
       members_(experiment.members),
-      kin_(kin_of(experiment)),
-      rule_(completed(experiment.rule, kin_)),
-      told_(std::min<std::uint32_t>(rule_.fanout, std::max(kin_, 1u) - 1)),
+      starling_peers_(starling_peers_of(experiment)),
+      rule_(completed(experiment.rule, starling_peers_)),
+      told_(std::min<std::uint32_t>(rule_.fanout, std::max(starling_peers_, 1u) - 1)),
       window_(ticks(experiment.timing.probe_interval / slices)),
       heard_counts_(rule_.kind == StopKind::saturate),
-      gossips_(rule_.kind == StopKind::count || kin_ < members_),
+      gossips_(rule_.kind == StopKind::count || starling_peers_ < members_),
       sizes_(wire_sizes(experiment.rule, experiment.event_bytes)),
       walks_(members_, seed),
       random_(seed),
@@ -155,7 +156,7 @@ Model::Model(const Experiment& experiment, std::uint64_t seed)
                              members_, 0);
   }
   arrivals_.reserve(members_);
-  missing_ = kin_;
+  missing_ = starling_peers_;
 }
 
 // Rounds that belong to nobody's event are at any time.
@@ -207,15 +208,15 @@ void Model::learn(Member member, std::uint8_t hop) {
     const auto us = std::chrono::duration_cast<std::chrono::microseconds>(
         tick_ * static_cast<Duration::rep>(calendar_.now()));
     arrivals_.push_back({static_cast<std::uint32_t>(us.count()), member});
-    if (is_kin(member)) --missing_;
+    if (is_starling_peer(member)) --missing_;
   }
   State& state = states_[member];
   if (state.found) ++outcome_.repaired;
-  state.course.hop = hop;
+  state.progress.hop = hop;
   if (gossips_) {
     later(until_round(ticks(experiment_.timing.gossip_interval)), member, Kind::gossip);
   }
-  if (rule_.kind == StopKind::count || !is_kin(member)) return;
+  if (rule_.kind == StopKind::count || !is_starling_peer(member)) return;
   if (experiment_.busy || experiment_.in_step) {
     later(until_round(ticks(experiment_.timing.event_interval)), member, Kind::round);
   } else {
@@ -225,14 +226,14 @@ void Model::learn(Member member, std::uint8_t hop) {
 
 void Model::on_event(const Message& message) {
   if (!is(message.to, has)) return learn(message.to, message.hop);
-  std::uint8_t& heard = states_[message.to].course.heard;
+  std::uint8_t& heard = states_[message.to].progress.heard;
   if (heard < 255) ++heard;
 }
 
 void Model::on_id(const Message& message) {
   if (is(message.to, has)) return;
   State& state = states_[message.to];
-  state.teller = message.from;
+  state.announcer = message.from;
   state.found = message.from_probe;
   if (state.questions == 0) ask(message.to);
 }
@@ -240,7 +241,7 @@ void Model::on_id(const Message& message) {
 void Model::ask(Member member) {
   State& state = states_[member];
   ++state.questions;
-  send({.to = state.teller, .from = member, .kind = Kind::question});
+  send({.to = state.announcer, .from = member, .kind = Kind::question});
   later(ticks(experiment_.timing.ask_again), member, Kind::ask_again);
 }
 
@@ -254,7 +255,7 @@ void Model::on_question(const Message& message) {
   if (!is(message.to, has)) return;
   State& state = states_[message.to];
   state.effect = true;
-  send({.to = message.from, .from = message.to, .hop = next_hop(state.course)});
+  send({.to = message.from, .from = message.to, .hop = next_hop(state.progress)});
 }
 
 void Model::on_checksum(const Message& message) {
@@ -272,7 +273,8 @@ void Model::on_ping(const Message& message) {
   if (take_along(message.to, message.from)) {
     deliver({.to = message.from, .from = message.to, .kind = Kind::ack, .hop = 1, .along = true});
   }
-  const bool compared = experiment_.repair && is_kin(message.to) && is_kin(message.from);
+  const bool compared =
+      experiment_.repair && is_starling_peer(message.to) && is_starling_peer(message.from);
   if (!compared || is(message.to, has) == is(message.from, has)) return;
   if (is(message.from, away)) return;
   send({.to = message.from, .from = message.to, .kind = Kind::list, .from_probe = true});
@@ -293,11 +295,11 @@ void Model::on_list(const Message& message) {
 // What the last round brought, for the rules that count rounds without effect.
 void Model::count_effect(State& state) const {
   const bool compares = rule_.kind == StopKind::compare;
-  if (state.course.rounds == 0) return;
+  if (state.progress.rounds == 0) return;
   if (state.effect) {
-    state.course.idle = 0;
+    state.progress.idle = 0;
   } else if (compares || state.equal >= told_) {
-    ++state.course.idle;
+    ++state.progress.idle;
   }
   state.effect = false;
   state.equal = 0;
@@ -305,24 +307,24 @@ void Model::count_effect(State& state) const {
 
 void Model::round(Member member) {
   State& state = states_[member];
-  Course& course = state.course;
+  GossipProgress& progress = state.progress;
   count_effect(state);
   const auto draw = static_cast<std::uint32_t>(random_.next() >> 32);
-  const Step step = next_step(rule_, course, kin_, draw);
+  const Step step = next_step(rule_, progress, starling_peers_, draw);
   if (step.over) return;
-  if (step.say != Say::nothing) {
-    const Kind kind = step.say == Say::event      ? Kind::event
-                      : step.say == Say::checksum ? Kind::checksum
-                                                  : Kind::id;
-    draw_targets(member, told_, kin_);
+  if (step.say != GossipAction::nothing) {
+    const Kind kind = step.say == GossipAction::event      ? Kind::event
+                      : step.say == GossipAction::checksum ? Kind::checksum
+                                                           : Kind::id;
+    draw_targets(member, told_, starling_peers_);
     for (const Member target : targets_) {
-      send({.to = target, .from = member, .kind = kind, .hop = next_hop(course)}, true);
+      send({.to = target, .from = member, .kind = kind, .hop = next_hop(progress)}, true);
     }
-    course.sent = static_cast<std::uint8_t>(std::min(course.sent + told_, 255u));
+    progress.sent = static_cast<std::uint8_t>(std::min(progress.sent + told_, 255u));
   }
-  ++course.rounds;
+  ++progress.rounds;
   // Some rules know one round, and what is over stays over.
-  if (course.rounds == 1 && next_step(rule_, course, kin_, 0).over) return;
+  if (progress.rounds == 1 && next_step(rule_, progress, starling_peers_, 0).over) return;
   later(ticks(experiment_.timing.event_interval), member, Kind::round);
 }
 
@@ -331,7 +333,7 @@ void Model::round(Member member) {
 bool Model::fetch(Member from, Member to) {
   if (!queued(from)) return false;
   ++states_[from].gossiped;
-  return rule_.kind == StopKind::count || !is_kin(from) || !is_kin(to);
+  return rule_.kind == StopKind::count || !is_starling_peer(from) || !is_starling_peer(to);
 }
 
 // memberlist's tick.
@@ -368,7 +370,7 @@ void Model::on_probe(const Message& message) {
 void Model::sweep() {
   if (experiment_.churn > 0) come_and_go();
   slice_ = (slice_ + 1) % slices;
-  const Member probers = gossips_ ? members_ : experiment_.repair ? kin_ : 0;
+  const Member probers = gossips_ ? members_ : experiment_.repair ? starling_peers_ : 0;
   const auto begin_of = [&](std::uint64_t slice) {
     return static_cast<Member>(slice * probers / slices);
   };
@@ -386,7 +388,7 @@ void Model::sweep() {
 
 void Model::leave(Member member) {
   if (member == arrivals_.front().member || is(member, away)) return;
-  if (is_kin(member) && !is(member, passing) && !is(member, has)) --missing_;
+  if (is_starling_peer(member) && !is(member, passing) && !is(member, has)) --missing_;
   flags_[member] |= away | passing;
   const std::uint64_t length = std::uint64_t{window_} * slices * away_intervals;
   returns_.push_back({.at = calendar_.now() + length, .member = member});
@@ -450,7 +452,7 @@ bool Model::over() const {
 }
 
 Outcome Model::run() {
-  learn(static_cast<Member>(random_.below(kin_ > 0 ? kin_ : members_)), 0);
+  learn(static_cast<Member>(random_.below(starling_peers_ > 0 ? starling_peers_ : members_)), 0);
   if (experiment_.churn > 0) {
     // As many are away as ever.
     const double away_s =

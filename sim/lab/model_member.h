@@ -40,13 +40,13 @@ struct Message {
 };
 
 struct State {
-  Course course;
+  GossipProgress progress;
   std::uint8_t gossiped = 0;   // draws of memberlist's queue
   std::uint8_t questions = 0;  // asked in a row; 0: none under way
   std::uint8_t equal = 0;      // peers that had the same checksum in this round
   bool effect = false;         // somebody lacked it in this round
   bool found = false;          // a probe led to the question
-  Member teller = 0;           // who said last that it has it
+  Member announcer = 0;        // who said last that it has it
 };
 
 // Goes on for ever, or leads to nothing by itself.
@@ -56,8 +56,8 @@ constexpr bool is_idle(const Message& message) {
 }
 
 // Behind the event when it arrives at the next one.
-constexpr std::uint8_t next_hop(const Course& course) {
-  return static_cast<std::uint8_t>(std::min(course.hop + 1, 255));
+constexpr std::uint8_t next_hop(const GossipProgress& progress) {
+  return static_cast<std::uint8_t>(std::min(progress.hop + 1, 255));
 }
 
 }  // namespace starling::sim::lab

@@ -19,7 +19,7 @@
 #include "tests/agent/agent_thread.h"
 #include "tests/agent/child_process.h"
 #include "tests/support/own_address.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 #include "wire/value_scanner.h"
 
 namespace starling::agent {
@@ -65,9 +65,9 @@ bool becomes(cli::RpcClient& client, const std::string& wanted) {
 }
 
 TEST(Agent, TwoFormAClusterAndLeave) {
-  const test::TemporaryFolder folder;
-  const std::string script =
-      folder.write("h.sh", "echo $SERF_EVENT $SERF_USER_EVENT >> " + folder.path("seen") + "\n");
+  const test::TemporaryDirectory directory;
+  const std::string script = directory.write(
+      "h.sh", "echo $SERF_EVENT $SERF_USER_EVENT >> " + directory.path("seen") + "\n");
   RunningAgent a("a", {"-tag", "role=web", "-event-handler", "user:now=sh " + script});
   auto to_a = a.connect();
   ASSERT_TRUE(to_a);
@@ -96,8 +96,8 @@ TEST(Agent, TwoFormAClusterAndLeave) {
   EXPECT_EQ(to_a->stats()->at("tags"), (Tags{{"x", "1"}}));
   EXPECT_EQ(to_a->stats()->at("serf").at("members"), "2");
 
-  EXPECT_TRUE(comes_true([&] { return !folder.read("seen").empty(); }));
-  EXPECT_EQ(folder.read("seen"), "user now\n");
+  EXPECT_TRUE(comes_true([&] { return !directory.read("seen").empty(); }));
+  EXPECT_EQ(directory.read("seen"), "user now\n");
 
   ASSERT_TRUE(to_b->leave());
   const std::string printed = b.finish();
@@ -223,10 +223,10 @@ TEST(Agent, EveryPairOfRequestsOnOneConnection) {
     shutdown(socket.descriptor(), SHUT_WR);
   });
   std::string answers;
-  std::vector<char> room(1 << 16);
+  std::vector<char> buffer(1 << 16);
   for (ssize_t count = 1; count > 0;) {
-    count = recv(socket.descriptor(), room.data(), room.size(), 0);
-    if (count > 0) answers.append(room.data(), static_cast<std::size_t>(count));
+    count = recv(socket.descriptor(), buffer.data(), buffer.size(), 0);
+    if (count > 0) answers.append(buffer.data(), static_cast<std::size_t>(count));
   }
   sender.join();
   std::set<std::uint64_t> answered;
@@ -303,9 +303,9 @@ TEST(Agent, StartErrorsSayWhatAndWhere) {
 // Hosted members are members to everybody else; they come, change and go one by one, and with the
 // agent.
 TEST(Agent, HostsMembers) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const std::string file =
-      folder.write("hosted", R"([{"name":"h1","tags":{"k":"v"}},{"name":"h2"}])");
+      directory.write("hosted", R"([{"name":"h1","tags":{"k":"v"}},{"name":"h2"}])");
   RunningAgent a("a", {"-host-members", file});
   auto to_a = a.connect();
   ASSERT_TRUE(to_a);
@@ -338,9 +338,10 @@ TEST(Agent, HostsMembers) {
 
 // To everybody else it has failed, not left, and it is back with the next process.
 TEST(Agent, HostsApplications) {
-  const test::TemporaryFolder folder;
-  const std::string file = folder.write(
-      "hosted", R"([{"name":"db","tags":{"k":"v"},"pid_file":")" + folder.path("db.pid") + "\"}]");
+  const test::TemporaryDirectory directory;
+  const std::string file =
+      directory.write("hosted", R"([{"name":"db","tags":{"k":"v"},"pid_file":")" +
+                                    directory.path("db.pid") + "\"}]");
   RunningAgent a("a", {"-host-members", file});
   auto to_a = a.connect();
   ASSERT_TRUE(to_a);
@@ -350,7 +351,7 @@ TEST(Agent, HostsApplications) {
   ChildProcess web, db;
   EXPECT_TRUE(to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = web.pid()}));
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive web:alive"));
-  folder.write("db.pid", std::to_string(db.pid()) + "\n");
+  directory.write("db.pid", std::to_string(db.pid()) + "\n");
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:alive web:alive"));
   web.end();
   db.end();
@@ -359,15 +360,15 @@ TEST(Agent, HostsApplications) {
       to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = 1U << 31}).error(),
       "there is no process 2147483648");
   const ChildProcess next;
-  folder.write("db.pid", std::to_string(next.pid()) + "\n");
+  directory.write("db.pid", std::to_string(next.pid()) + "\n");
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:alive web:failed"));
 }
 
 // Through its snapshot alone an agent finds its cluster again, above its earlier incarnation, and
 // does not see an event twice.
 TEST(Agent, ASnapshotSurvivesARestart) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.path("snapshot");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.path("snapshot");
   RunningAgent a("a");
   auto to_a = a.connect();
   ASSERT_TRUE(to_a);
@@ -387,7 +388,7 @@ TEST(Agent, ASnapshotSurvivesARestart) {
     ASSERT_TRUE(to_b->leave());
     EXPECT_NE(b.finish().find("                       Snapshot: true\n"), std::string::npos);
   }
-  const std::string text = folder.read("snapshot");
+  const std::string text = directory.read("snapshot");
   EXPECT_NE(text.find("alive: a " + a.bind + "\n"), std::string::npos) << text;
   EXPECT_NE(text.find("event-clock: 1\n"), std::string::npos) << text;
   EXPECT_NE(text.find("\nleave\n"), std::string::npos) << text;
@@ -413,41 +414,41 @@ TEST(Agent, ASnapshotSurvivesARestart) {
   EXPECT_FALSE(to_b->coordinate({.node = "nobody"})->has_value());
 }
 
-// Whether a lane of this process may not run wherever we may.
-bool lanes_are_bound() {
+// Whether a shard of this process may not run wherever we may.
+bool shards_are_bound() {
   cpu_set_t ours;
   EXPECT_EQ(::sched_getaffinity(0, sizeof ours, &ours), 0);
   bool bound = false;
-  std::size_t lanes = 0;
+  std::size_t shards = 0;
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
     std::string name;
     std::getline(std::ifstream(task.path() / "comm"), name);
-    if (!name.starts_with("lane ")) continue;
+    if (!name.starts_with("shard ")) continue;
     cpu_set_t cores;
     const int id = std::stoi(task.path().filename());
     EXPECT_EQ(::sched_getaffinity(id, sizeof cores, &cores), 0);
     bound = bound || !CPU_EQUAL(&cores, &ours);
-    ++lanes;
+    ++shards;
   }
-  EXPECT_EQ(lanes, 2U);
+  EXPECT_EQ(shards, 2U);
   return bound;
 }
 
 // Two agents of a machine would bind theirs to the same cores.
-TEST(Agent, BindsLanesToCoresOnlyWhenAsked) {
+TEST(Agent, BindsShardsToCoresOnlyWhenAsked) {
   {
-    RunningAgent a("a", {"-lanes", "2"});
+    RunningAgent a("a", {"-shards", "2"});
     ASSERT_TRUE(a.connect());
-    EXPECT_FALSE(lanes_are_bound());
+    EXPECT_FALSE(shards_are_bound());
   }
-  RunningAgent a("a", {"-lanes", "2", "-pin-lanes"});
+  RunningAgent a("a", {"-shards", "2", "-pin-shards"});
   ASSERT_TRUE(a.connect());
-  EXPECT_EQ(lanes_are_bound(), io::CoreMap().count() > 1);
+  EXPECT_EQ(shards_are_bound(), io::CoreMap().count() > 1);
 }
 
 TEST(Agent, TagsFileSurvivesARestart) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.path("tags.json");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.path("tags.json");
   {
     RunningAgent a("a", {"-tags-file", path, "-detect", "1s"});
     auto client = a.connect();
@@ -455,7 +456,7 @@ TEST(Agent, TagsFileSurvivesARestart) {
     ASSERT_TRUE(client->tags({.tags = {{"k", "v"}}, .delete_tags = {}}));
     EXPECT_EQ(client->stats()->at("tags"), (Tags{{"detect", "1s"}, {"k", "v"}}));
   }
-  EXPECT_EQ(folder.read("tags.json"), "{\n  \"k\": \"v\"\n}");
+  EXPECT_EQ(directory.read("tags.json"), "{\n  \"k\": \"v\"\n}");
   // What the configuration says is not in the file, so it can change.
   RunningAgent a("a", {"-tags-file", path, "-detect", "2s"});
   auto client = a.connect();

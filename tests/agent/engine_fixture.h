@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/cluster/engine_host.h"
+#include "agent/cluster/engine_runner.h"
 #include "agent/cluster/hosting.h"
 #include "io/open.h"
 
@@ -32,7 +32,7 @@ struct EngineFixture {
   EventLoop loop;
   std::vector<std::string> joined;  // names of member-join events
   std::function<void(const Event&)> on_event = [](const Event&) {};
-  std::unique_ptr<EngineHost> engine;
+  std::unique_ptr<EngineRunner> engine;
 
   explicit EngineFixture(std::string name, const HostedByFixture& hosting = {}) {
     EngineOptions options;
@@ -48,19 +48,19 @@ struct EngineFixture {
     options.capacity.members_max = 64;
     options.keyring = hosting.keyring;
     options.serf.query_timeout_mult = hosting.query_timeout_mult;
-    auto opened = io::open_ports({.bind = {IpAddress::v4(127, 0, 0, 1), 0},
-                                  .choice = io::PortChoice::sockets,
-                                  .packet_room_bytes = options.packet_room_bytes()});
+    auto opened = io::open_transport({.bind = {IpAddress::v4(127, 0, 0, 1), 0},
+                                      .choice = io::TransportChoice::sockets,
+                                      .tx_buffer_bytes = options.tx_buffer_bytes()});
     EXPECT_TRUE(opened) << opened.error();
-    options.advertise = opened->ports->bound();
+    options.advertise = opened->transport->bound();
     auto hosted = hosted_options(hosting.hosted,
                                  {.own_name = options.name, .own_advertise = options.advertise});
     EXPECT_TRUE(hosted) << hosted.error();
     options.hosted = std::move(*hosted);
     options.capacity.hosted_max = hosting.hosted_max;
-    std::vector<std::unique_ptr<io::Ports>> ports;
-    ports.push_back(std::move(opened->ports));
-    auto host = EngineHost::start(options, std::move(ports), loop, [this](const Event& e) {
+    std::vector<std::unique_ptr<io::Transport>> ports;
+    ports.push_back(std::move(opened->transport));
+    auto host = EngineRunner::start(options, std::move(ports), loop, [this](const Event& e) {
       const auto* const member = e.as<events::Member>();
       if (member != nullptr && member->change == MemberEventKind::join) {
         joined.emplace_back(member->name);

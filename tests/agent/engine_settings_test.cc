@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -26,7 +26,7 @@ struct SettingsFixture {
 
 TEST(EngineSettings, SayWhatTheConfigurationSays) {
   SettingsFixture f;
-  f.config.lanes = "auto";
+  f.config.shards = "auto";
   f.config.label = "blue";
   f.config.members_max = 100;
   f.config.detect_others = "500ms";
@@ -36,7 +36,7 @@ TEST(EngineSettings, SayWhatTheConfigurationSays) {
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->name, "a");
   EXPECT_EQ(options->seed, 5U);
-  EXPECT_EQ(options->lanes, 3U);
+  EXPECT_EQ(options->shards, 3U);
   EXPECT_EQ(options->label, "blue");
   EXPECT_EQ(options->swim.detect_others.within, 500ms);
   EXPECT_FALSE(options->swim.streams);
@@ -85,15 +85,15 @@ TEST(EngineSettings, ManyMembersHaveMoreToSay) {
 }
 
 TEST(NamedFiles, AreReadOrSayWhatIsWrong) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   Config config;
   config.tags = {{"k", "v"}};
   EXPECT_EQ(read_named_files(config)->tags, config.tags);
-  config.tags_file = folder.write("tags", R"({"x": "y"})");
+  config.tags_file = directory.write("tags", R"({"x": "y"})");
   EXPECT_EQ(read_named_files(config).error(), "Tags config not allowed while using tag files");
   config.tags.clear();
   config.validate_node_names = true;
-  config.host_members = folder.write("hosted", R"([{"name": "h"}, {"name": "not a name"}])");
+  config.host_members = directory.write("hosted", R"([{"name": "h"}, {"name": "not a name"}])");
   EXPECT_NE(read_named_files(config).error().find("not a name"), std::string::npos);
   config.validate_node_names = false;
   const auto files = read_named_files(config);

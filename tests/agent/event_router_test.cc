@@ -2,7 +2,7 @@
 
 #include "tests/agent/member_event.h"
 #include "tests/agent/service_fixture.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -25,7 +25,7 @@ struct EventRouterFixture : ServiceFixture {
                 .history = history,
                 .desk = service.desk(),
                 .name_vote = service.name_vote(),
-                .commons = commons,
+                .ordered_broadcast = ordered_broadcast,
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); },
                 .on_lost = [this](const Endpoint& place) { lost.push_back(place); }}) {
@@ -68,9 +68,9 @@ TEST(EventRouter, TellsListenersAndTheLog) {
 
 TEST(EventRouter, OrderedEventsTakeTheirPlaceFirst) {
   EventRouterFixture f;
-  std::array<std::byte, stamp_bytes_max> room;
-  Writer out(room);
-  encode_stamp({.topic = "web", .sender = "b", .mark = Mark{5}, .first = Mark{5}}, out);
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
+  encode_stamp({.topic = "web", .sender = "b", .mark = Hlc{5}, .first = Hlc{5}}, out);
   f.router.on_event({.what = events::User{.name = "deploy", .stamp = out.written()}});
   EXPECT_TRUE(f.heard.empty());
   ASSERT_EQ(f.ordered.size(), 1U);
@@ -81,7 +81,7 @@ TEST(EventRouter, OrderedEventsTakeTheirPlaceFirst) {
   EXPECT_EQ(f.heard.back(), "user odd");
   HandlerEvent gap;
   gap.kind = HandlerEvent::Kind::gap;
-  gap.place = EventPlace{.topic = "web"};
+  gap.place = EventPosition{.topic = "web"};
   f.router.on_ordered(gap);
   EXPECT_TRUE(f.logged("[INFO] agent: Received event: gap in topic: web"));
 }
@@ -103,7 +103,7 @@ TEST(EventRouter, UrgentFailuresAreToldSoon) {
       "\xff\x81\xa6"
       "detect\xa5"
       "100ms";
-  const std::string_view trial =
+  const std::string_view dry_run =
       "\xff\x81\xa6"
       "detect\xab"
       "100ms,trial";
@@ -117,7 +117,7 @@ TEST(EventRouter, UrgentFailuresAreToldSoon) {
   f.router.flush();
   f.heard.clear();
   tell("plain", MemberStatus::failed, MemberEventKind::failed, "");
-  tell("tried", MemberStatus::failed, MemberEventKind::failed, trial);
+  tell("tried", MemberStatus::failed, MemberEventKind::failed, dry_run);
   tell("urgent", MemberStatus::failed, MemberEventKind::failed, detect);
   EXPECT_TRUE(f.run_until([&] { return !f.heard.empty(); }));
   EXPECT_EQ(f.heard.front(), "member-failed urgent");
@@ -139,18 +139,19 @@ TEST(EventRouter, OthersAreAsUrgentAsTheAgentSays) {
 }
 
 TEST(EventRouter, RunsHandlers) {
-  const test::TemporaryFolder folder;
-  EventRouterFixture f({"user:now=echo $SERF_SELF_NAME $SERF_TAG_ROLE >> " + folder.path("seen")});
+  const test::TemporaryDirectory directory;
+  EventRouterFixture f(
+      {"user:now=echo $SERF_SELF_NAME $SERF_TAG_ROLE >> " + directory.path("seen")});
   f.router.on_event(user_event_named("now", false));
   EXPECT_TRUE(f.run_until([&] { return f.logged("agent: Event 'user' script output"); }));
-  EXPECT_EQ(folder.read("seen"), "a web\n");
+  EXPECT_EQ(directory.read("seen"), "a web\n");
 }
 
 // A crash of three, of whom one comes back; and a reload that takes the handler away.
 TEST(EventRouter, RunsPatientHandlers) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const std::string handler =
-      "member-failed+50ms=(echo $SERF_EVENT; cut -f1) >> " + folder.path("seen");
+      "member-failed+50ms=(echo $SERF_EVENT; cut -f1) >> " + directory.path("seen");
   EventRouterFixture f({handler});
   const auto fail = [&](std::initializer_list<std::string_view> names) {
     for (const std::string_view name : names) f.router.on_event({.what = joined(name)});
@@ -164,15 +165,15 @@ TEST(EventRouter, RunsPatientHandlers) {
   fail({"b", "c", "d"});
   f.router.on_event({.what = joined("c")});  // nobody has been told yet
   EXPECT_TRUE(f.run_until([&] { return f.logged("agent: Event 'member-failed' script output"); }));
-  EXPECT_EQ(folder.read("seen"), "member-failed\nb\nd\n");
+  EXPECT_EQ(directory.read("seen"), "member-failed\nb\nd\n");
   fail({"e"});
   f.router.set_handlers({});
   const Instant later = EventLoop::now() + 200ms;
   f.run_until([&] { return EventLoop::now() > later; });
   f.router.set_handlers({handler});
   fail({"f"});
-  EXPECT_TRUE(f.run_until([&] { return folder.read("seen").ends_with("f\n"); }));
-  EXPECT_EQ(folder.read("seen"), "member-failed\nb\nd\nmember-failed\nf\n");
+  EXPECT_TRUE(f.run_until([&] { return directory.read("seen").ends_with("f\n"); }));
+  EXPECT_EQ(directory.read("seen"), "member-failed\nb\nd\nmember-failed\nf\n");
 }
 
 TEST(EventRouter, TracesAreLimited) {

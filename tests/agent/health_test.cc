@@ -8,11 +8,11 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Instant start{1000s};
 
-TEST(Health, IsWellWhileLanesAnswer) {
+TEST(Health, IsWellWhileShardsAnswer) {
   Health health(start);
   EXPECT_EQ(health.sickness(start + 5s), "");
-  EXPECT_EQ(health.sickness(start + 6s), "a lane has not answered for five seconds");
-  health.lanes_answered(start + 7s);
+  EXPECT_EQ(health.sickness(start + 6s), "a shard has not answered for five seconds");
+  health.shards_answered(start + 7s);
   EXPECT_EQ(health.sickness(start + 8s), "");
 }
 
@@ -23,8 +23,8 @@ TEST(Health, IsReadyOnceItsJoinsWereTried) {
   EXPECT_EQ(health.unreadiness(start), "looking for the cluster");
   health.joins_tried();
   EXPECT_EQ(health.unreadiness(start), "");
-  EXPECT_EQ(health.unreadiness(start + 6s), "a lane has not answered for five seconds");
-  health.lanes_answered(start + 6s);
+  EXPECT_EQ(health.unreadiness(start + 6s), "a shard has not answered for five seconds");
+  health.shards_answered(start + 6s);
   health.leaving();
   EXPECT_EQ(health.unreadiness(start + 6s), "leaving the cluster");
   EXPECT_EQ(health.sickness(start + 6s), "");
@@ -34,7 +34,7 @@ TEST(Health, IsReadyOnceItsJoinsWereTried) {
 TEST(Health, DoesNotWaitForOthersForLong) {
   Health health(start);
   health.started(start);
-  health.lanes_answered(start + 10s);
+  health.shards_answered(start + 10s);
   EXPECT_EQ(health.unreadiness(start + 10s), "");
 }
 

@@ -8,16 +8,16 @@
 #include <gtest/gtest.h>
 
 #include "agent/events/trace_log.h"
-#include "core/exchange/event_ids.h"
+#include "core/exchange/event_fetch.h"
 #include "core/serf/event_buffer.h"
-#include "core/serf/wanted_events.h"
+#include "core/serf/want_list.h"
 #include "tests/agent/hostile_peers/messages.h"
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/sync_cookie.h"
 #include "wire/aead.h"
 #include "wire/envelope.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 
 namespace starling::test {
 namespace {
@@ -27,10 +27,10 @@ using namespace std::string_literals;
 
 // What members of our kind tell each other about events. The rest: ids or marks.
 template <class Body>
-std::string rumour(const Body& body, const std::string& rest = "",
-                   SyncCookie cookie = SyncCookie{1}) {
-  std::array<std::byte, 64> room;
-  Writer out(room);
+std::string extension(const Body& body, const std::string& rest = "",
+                      SyncCookie cookie = SyncCookie{1}) {
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode(cookie, body, out);
   return std::string(as_text(out.written())) + rest;
 }
@@ -53,14 +53,14 @@ struct Heard {
 std::uint64_t refused(LoneNode& node) {
   const Counters& c = node.stats().counters;
   return c.packets_dropped + c.messages_dropped + c.streams_failed + c.push_pulls_refused +
-         c.query_answers_stray;
+         c.query_answers_unmatched;
 }
 
 const ByteVector ping = from_hex("0082a44e6f6465a26d65a55365714e6f01");
 
-bool answers(LoneNode& node, const std::function<ByteVector(Bytes)>& wrap) {
+bool answers(LoneNode& node, const std::function<ByteVector(Bytes)>& encode_envelope) {
   node.take_packets();
-  node.receive(wrap(ping));
+  node.receive(encode_envelope(ping));
   return node.take_messages(MessageType::ack).size() == 1;
 }
 
@@ -101,10 +101,10 @@ struct Case {
 };
 
 void expect_survived(LoneNode& node, const Case& one, const Heard& heard,
-                     const std::function<ByteVector(Bytes)>& wrap) {
+                     const std::function<ByteVector(Bytes)>& encode_envelope) {
   EXPECT_GE(heard.counted, 1u) << one.name << " is not counted";
   EXPECT_TRUE(heard.says_so()) << one.name << " is not in the log";
-  EXPECT_TRUE(answers(node, wrap)) << one.name << " silenced the node";
+  EXPECT_TRUE(answers(node, encode_envelope)) << one.name << " silenced the node";
 }
 
 ByteVector plain(Bytes bytes) {
@@ -158,10 +158,10 @@ TEST(HostilePeers, Datagrams) {
       {"arrays in arrays", "\x04" + many(1000, '\x91')},
       {"a rumour of nothing", "\x54"},
       {"a rumour of another kind", "\x54\x63" + many(12, '\x00')},
-      {"an id and a half", rumour(RumourKnown{}, many(12, 'i'))},
-      {"a question for half an id", rumour(RumourWanted{}, many(4, 'i'))},
-      {"a mark and a half", rumour(RumourList{.to = LamportTime{9}}, many(15, 'm'))},
-      {"a list that ends before it begins", rumour(RumourList{.from = LamportTime{9}})},
+      {"an id and a half", extension(EventIHave{}, many(12, 'i'))},
+      {"a question for half an id", extension(EventIWant{}, many(4, 'i'))},
+      {"a mark and a half", extension(EventIdList{.to = LamportTime{9}}, many(15, 'm'))},
+      {"a list that ends before it begins", extension(EventIdList{.from = LamportTime{9}})},
       {"an answer that is neither yes nor no", "\x54\x04" + many(4, '\x00') + "\x02"},
   };
   for (const Case& one : cases) {
@@ -253,7 +253,7 @@ TEST(HostilePeers, KeyHolders) {
     EXPECT_EQ(cipher.seal(1, Nonce{}, associated, inner, out), out.size());
     return out;
   };
-  const auto wrap = [&](Bytes inner) { return sealed(inner); };
+  const auto encode_envelope = [&](Bytes inner) { return sealed(inner); };
   // Version 0 pads; the version is not authenticated, so any padding can be written.
   const auto padded = [&](char last) {
     ByteVector out = sealed(as_bytes(many(15, 'A') + last));
@@ -278,7 +278,7 @@ TEST(HostilePeers, KeyHolders) {
   for (const Case& one : datagrams) {
     LoneNode node(options);
     const Heard heard = heard_after(node, [&] { node.receive(as_bytes(one.bytes)); });
-    expect_survived(node, one, heard, wrap);
+    expect_survived(node, one, heard, encode_envelope);
   }
   const std::vector<Case> streams{
       {"an encrypted nothing", framed({})},
@@ -292,13 +292,13 @@ TEST(HostilePeers, KeyHolders) {
   for (const Case& one : streams) {
     LoneNode node(options);
     const Heard heard = heard_after(node, [&] { stream(node, one.bytes); });
-    expect_survived(node, one, heard, wrap);
+    expect_survived(node, one, heard, encode_envelope);
     EXPECT_EQ(node.stats().streams, 0u) << one.name << " keeps its session";
   }
 }
 
 // Streams that ask for nothing hold their sessions for ten seconds, but not against those that ask.
-TEST(HostilePeers, SilentStreamsMakeRoom) {
+TEST(HostilePeers, SilentStreamsMakeBuffer) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.streams_max = 16;
   LoneNode node(options);
@@ -338,18 +338,19 @@ TEST(HostilePeers, ForgedIdsOfEvents) {
   for (std::uint64_t datagram = 1; datagram <= datagrams; ++datagram) {
     std::string ids;
     for (std::uint64_t i = 0; i < 160; ++i) ids += id_of_event(1'000 * datagram + i);
-    node.receive(as_bytes(rumour(RumourKnown{}, ids)));
+    node.receive(as_bytes(extension(EventIHave{}, ids)));
   }
   node.advance(1s);
-  const std::uint64_t asked = node.stats().counters.user_events_asked;
+  const std::uint64_t asked = node.stats().counters.user_events_requested;
   EXPECT_GE(asked, 160u);
   // Each at once, and again those for which there is room.
-  constexpr std::uint64_t again = WantedEvents::events_max * (WantedEvents::asks_max - 1);
+  constexpr std::uint64_t again = WantList::events_max * (WantList::asks_max - 1);
   EXPECT_LE(asked, datagrams * 160 + again);
   node.advance(10s);
-  EXPECT_EQ(node.stats().counters.user_events_asked, asked) << "it has to give up";
-  node.receive(as_bytes(rumour(RumourKnown{}, id_of_event(5))));
-  EXPECT_EQ(node.stats().counters.user_events_asked, asked + 1) << "there is room for others again";
+  EXPECT_EQ(node.stats().counters.user_events_requested, asked) << "it has to give up";
+  node.receive(as_bytes(extension(EventIHave{}, id_of_event(5))));
+  EXPECT_EQ(node.stats().counters.user_events_requested, asked + 1)
+      << "there is room for others again";
   EXPECT_TRUE(answers(node, plain));
 }
 
@@ -369,15 +370,15 @@ TEST(HostilePeers, ForgedQuestionsForEvents) {
     for (const SentPacket& packet : node.take_packets()) bytes += packet.bytes.size();
     return bytes;
   };
-  const std::string question = rumour(RumourWanted{}, ids);
+  const std::string question = extension(EventIWant{}, ids);
   for (int i = 0; i < 100; ++i) EXPECT_LE(bytes_for(question), question.size());
   EXPECT_GT(bytes_for(question), 0u);
-  EXPECT_EQ(bytes_for(rumour(RumourAnswer{.equal = false})), 0u);
-  EXPECT_LE(bytes_for(rumour(RumourSum{.sum = 1})), rumour(RumourSum{}).size());
+  EXPECT_EQ(bytes_for(extension(EventChecksumReply{.equal = false})), 0u);
+  EXPECT_LE(bytes_for(extension(EventChecksum{.sum = 1})), extension(EventChecksum{}).size());
 
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
-  node.receive(as_bytes(rumour(RumourWanted{}, ids, cookie)));
+  node.receive(as_bytes(extension(EventIWant{}, ids, cookie)));
   EXPECT_EQ(node.take_messages(MessageType::user).size(), 32u) << "the rest is asked for next";
 
   // Lists of nonsense: the ids that they lack, a question for each that they have, a list of ours.
@@ -386,7 +387,7 @@ TEST(HostilePeers, ForgedQuestionsForEvents) {
       std::string marks;
       for (std::uint64_t i = 0; i < count; ++i) marks += many(2, '\x7f') + id_of_event(from + i);
       const std::string list =
-          rumour(RumourList{.from = LamportTime{from}, .to = LamportTime{~0ULL}}, marks);
+          extension(EventIdList{.from = LamportTime{from}, .to = LamportTime{~0ULL}}, marks);
       EXPECT_LE(bytes_for(list), 18 * list.size() + event_list_bytes_max) << from << ' ' << count;
     }
   }

@@ -4,9 +4,9 @@
 #include <optional>
 #include <string>
 
-#include "agent/cluster/note_desk.h"
-#include "agent/finder.h"
-#include "agent/service.h"
+#include "agent/agent_backend.h"
+#include "agent/cluster/direct_dispatcher.h"
+#include "agent/join_manager.h"
 #include "tests/agent/engine_fixture.h"
 
 namespace starling::agent {
@@ -20,26 +20,28 @@ struct ServiceFixture : EngineFixture {
   Resolver resolver{loop};
   Joiner joiner;
   std::vector<HandlerEvent> ordered;  // events and gaps in their places
-  Commons commons;
+  OrderedBroadcast ordered_broadcast;
   std::vector<std::string> queries;  // that were seen
   int leaves = 0, ends = 0;
-  Service service;
+  AgentBackend service;
 
   using Change = std::function<void(Config& config)>;
   explicit ServiceFixture(const std::string& name, const Change& change = {})
       : EngineFixture(name),
         config(named(name, change)),
         joiner(*engine, resolver, log, 7946),
-        commons({.config = config,
-                 .engine = *engine,
-                 .log = log,
-                 .members = members,
-                 .snapshot = nullptr,
-                 .on_ordered = [this](const HandlerEvent& event) { ordered.push_back(event); },
-                 .on_change = [](const KvChange&) {},
-                 .is_guest = [this](std::string_view member) { return service.is_guest(member); },
-                 .seed = 5},
-                {}, std::nullopt),
+        ordered_broadcast(
+            {.config = config,
+             .engine = *engine,
+             .log = log,
+             .members = members,
+             .snapshot = nullptr,
+             .on_ordered = [this](const HandlerEvent& event) { ordered.push_back(event); },
+             .on_change = [](const KvChange&) {},
+             .is_hosted_member =
+                 [this](std::string_view member) { return service.is_hosted_member(member); },
+             .seed = 5},
+            {}, std::nullopt),
         service({.config = config,
                  .log = log,
                  .metrics = metrics,
@@ -47,7 +49,7 @@ struct ServiceFixture : EngineFixture {
                  .history = history,
                  .engine = *engine,
                  .joiner = joiner,
-                 .commons = commons,
+                 .ordered_broadcast = ordered_broadcast,
                  .on_query = [this](const SeenQuery& query) { queries.push_back(query.name); },
                  .add_numbers = [](Tags& numbers) { numbers["more"] = "7"; },
                  .on_leave = [this] { ++leaves; },
@@ -80,7 +82,7 @@ struct ServiceFixture : EngineFixture {
   static EngineOptions options_of(const ServiceFixture& f) {
     EngineOptions options;
     options.name = f.config.node_name;
-    options.advertise = f.engine->ports().bound();
+    options.advertise = f.engine->transport().bound();
     return options;
   }
 };

@@ -35,9 +35,9 @@ struct Told {
 };
 
 struct Program {
-  starling_member* member = nullptr;
+  starling_node* member = nullptr;
   std::unique_ptr<void, Free> memory;
-  std::vector<std::vector<char>> rooms;
+  std::vector<std::vector<char>> buffers;
   std::vector<starling_tx> tx;
   std::uint64_t due = 0;
   std::vector<Told> told;
@@ -77,9 +77,9 @@ class Cluster : public testing::Test {
     EXPECT_EQ(starling_create(&options, program.memory.get(), bytes, now_, &program.member),
               STARLING_OK);
     program.tx.resize(64);
-    program.rooms.resize(64, std::vector<char>(starling_packet_room(program.member)));
+    program.buffers.resize(64, std::vector<char>(starling_tx_buffer_size(program.member)));
     for (std::size_t i = 0; i < program.tx.size(); ++i)
-      program.tx[i].room = program.rooms[i].data();
+      program.tx[i].buffer = program.buffers[i].data();
     return program;
   }
   Program& start(const char* name, std::uint16_t port, std::uint32_t flags = STARLING_NO_STREAMS) {
@@ -103,23 +103,23 @@ class Cluster : public testing::Test {
     for (const Datagram& each : in)
       rx.push_back({at(each.from), each.bytes.data(), each.bytes.size(), 0});
     std::size_t taken = 0;
-    starling_turn turn{};
+    starling_poll_result turn{};
     do {
       const AllocationCounter allocations;
-      ASSERT_EQ(starling_poll_within(program.member, 0, now_, rx.data() + taken, rx.size() - taken,
+      ASSERT_EQ(starling_poll_budget(program.member, 0, now_, rx.data() + taken, rx.size() - taken,
                                      program.tx.data(), program.tx.size(), budget_, &turn),
                 STARLING_OK);
       ASSERT_EQ(allocations.count(), 0u);
-      taken += turn.taken;
-      for (std::size_t i = 0; i < turn.filled; ++i) {
+      taken += turn.rx_consumed;
+      for (std::size_t i = 0; i < turn.tx_count; ++i) {
         const starling_tx& sent = program.tx[i];
-        const char* const bytes = static_cast<const char*>(sent.room);
+        const char* const bytes = static_cast<const char*>(sent.buffer);
         const auto to = programs_.find(sent.to.port);
         if (to == programs_.end() || !to->second.reached || !program.reached) continue;
         wire_[sent.to.port].push_back({port, std::string(bytes, sent.length)});
       }
       carry_streams(port, program);
-    } while (taken < rx.size() || turn.filled == program.tx.size());
+    } while (taken < rx.size() || turn.tx_count == program.tx.size());
     starling_event event{};
     event.size = sizeof event;
     while (starling_next_event(program.member, &event) == 1) {
@@ -135,7 +135,7 @@ class Cluster : public testing::Test {
            event.kind == STARLING_USER_EVENT
                ? std::string(static_cast<const char*>(event.payload), event.payload_bytes)
                : "",
-           event.number, role});
+           event.member_index, role});
     }
   }
 

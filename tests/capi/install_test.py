@@ -31,28 +31,28 @@ def run(*command, **options):
     return done.stdout
 
 
-with tempfile.TemporaryDirectory() as folder:
-    run("meson", "install", "-C", build, "--no-rebuild", "--destdir", folder, "--tags", "devel,runtime")
-    found = next(pathlib.Path(folder).rglob("starling.pc"))
-    environment = os.environ | {"PKG_CONFIG_PATH": str(found.parent), "PKG_CONFIG_SYSROOT_DIR": folder}
+with tempfile.TemporaryDirectory() as directory:
+    run("meson", "install", "-C", build, "--no-rebuild", "--destdir", directory, "--tags", "devel,runtime")
+    found = next(pathlib.Path(directory).rglob("starling.pc"))
+    environment = os.environ | {"PKG_CONFIG_PATH": str(found.parent), "PKG_CONFIG_SYSROOT_DIR": directory}
     flags = run("pkg-config", "--cflags", "--libs", "starling", env=environment).split()
-    run("cc", "-std=c11", "-Wpedantic", "-Wall", "-Wextra", "-Werror", appliance, *flags, "-o", f"{folder}/appliance")
+    run("cc", "-std=c11", "-Wpedantic", "-Wall", "-Wextra", "-Werror", appliance, *flags, "-o", f"{directory}/appliance")
     library = found.parents[1]
-    usage = subprocess.run([f"{folder}/appliance"], env=os.environ | {"LD_LIBRARY_PATH": str(library)}, capture_output=True, text=True, check=False)
+    usage = subprocess.run([f"{directory}/appliance"], env=os.environ | {"LD_LIBRARY_PATH": str(library)}, capture_output=True, text=True, check=False)
     if "usage: appliance NAME" not in usage.stderr:
         sys.exit(f"the appliance said {usage.stderr!r}")
 
-    pathlib.Path(folder, "program.cc").write_text(PROGRAM)
+    pathlib.Path(directory, "program.cc").write_text(PROGRAM)
     private = run("pkg-config", "--static", "--libs-only-l", "starling", env=environment).split()
-    run("c++", "-std=c++23", *run("pkg-config", "--cflags", "starling", env=environment).split(), f"{folder}/program.cc",
-        str(library / "libstarling.a"), *[each for each in private if each != "-lstarling"], "-o", f"{folder}/program")
-    if int(run(f"{folder}/program")) <= 0:
+    run("c++", "-std=c++23", *run("pkg-config", "--cflags", "starling", env=environment).split(), f"{directory}/program.cc",
+        str(library / "libstarling.a"), *[each for each in private if each != "-lstarling"], "-o", f"{directory}/program")
+    if int(run(f"{directory}/program")) <= 0:
         sys.exit("the engine needs no memory")
     run("cc", appliance, *[each for each in flags if each != "-lstarling"], str(library / "libstarling.a"),
-        *[each for each in private if each != "-lstarling"], "-o", f"{folder}/static")
+        *[each for each in private if each != "-lstarling"], "-o", f"{directory}/static")
 
     shown = set(re.findall(r" [^A] (\w+)", run("nm", "-D", "--defined-only", library / "libstarling.so")))
-    declared = set(re.findall(r"^STARLING_API .*?(\w+)\(", next(pathlib.Path(folder).rglob("starling.h")).read_text(), re.M))
+    declared = set(re.findall(r"^STARLING_API .*?(\w+)\(", next(pathlib.Path(directory).rglob("starling.h")).read_text(), re.M))
     if shown != declared:
         sys.exit(f"the header and the library differ in {shown ^ declared}")
     needed = run("nm", "-D", "--undefined-only", library / "libstarling.so")

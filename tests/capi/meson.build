@@ -5,9 +5,9 @@ test('capi', capi_test, timeout: 120)
 test('capi_threads', executable('threads_test', files('threads_test.cc'), dependencies: [capi, gtest],
   include_directories: root), timeout: 120)
 # These take the library as it is installed, without sanitizers.
-test('capi_ctypes', import('python').find_installation('python3'), suite: 'house',
+test('capi_ctypes', import('python').find_installation('python3'), suite: 'lint',
   args: [files('two_members.py'), libstarling.get_shared_lib()])
-test('capi_figures', import('python').find_installation('python3'), suite: 'house',
-  args: [files('figures_test.py'), libstarling.get_shared_lib(), get_option('optimization')])
-test('capi_install', import('python').find_installation('python3'), suite: 'house', timeout: 120,
+test('capi_figures', import('python').find_installation('python3'), suite: 'lint',
+  args: [files('footprint_test.py'), libstarling.get_shared_lib(), get_option('optimization')])
+test('capi_install', import('python').find_installation('python3'), suite: 'lint', timeout: 120,
   args: [files('install_test.py'), meson.project_build_root(), files('../../examples/appliance.c')])

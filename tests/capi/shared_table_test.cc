@@ -27,9 +27,10 @@ class SharedTables : public testing::Test {
   // All that changes() gives, the newest of each row.
   std::map<std::uint32_t, starling_state> read(starling_cursor& cursor) const {
     std::map<std::uint32_t, starling_state> found;
-    std::array<starling_row, 5> batch;
+    std::array<starling_member_info, 5> batch;
     while (const std::size_t count = table_.changes(cursor, batch)) {
-      for (const starling_row& row : std::span(batch).first(count)) found[row.number] = row.state;
+      for (const starling_member_info& row : std::span(batch).first(count))
+        found[row.member_index] = row.state;
     }
     return found;
   }
@@ -38,27 +39,27 @@ class SharedTables : public testing::Test {
 TEST_F(SharedTables, TellsWhatHasChangedSince) {
   starling_cursor cursor{};
   EXPECT_TRUE(read(cursor).empty());
-  table_.set(3, STARLING_ALIVE, address(3));
-  table_.set(7, STARLING_ALIVE, address(7));
+  table_.set(3, STARLING_STATE_ALIVE, address(3));
+  table_.set(7, STARLING_STATE_ALIVE, address(7));
   EXPECT_EQ(read(cursor).size(), 2u);
-  table_.set(3, STARLING_NOBODY, address(3));
-  EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{3, STARLING_NOBODY}}));
+  table_.set(3, STARLING_STATE_NONE, address(3));
+  EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{3, STARLING_STATE_NONE}}));
   EXPECT_TRUE(read(cursor).empty());
 }
 
 TEST_F(SharedTables, WhoComesLateGetsAllRows) {
   for (int round = 0; round < 100; ++round) {
-    for (std::uint32_t i = 0; i < rows; i += 2) table_.set(i, STARLING_ALIVE, address(1));
+    for (std::uint32_t i = 0; i < rows; i += 2) table_.set(i, STARLING_STATE_ALIVE, address(1));
   }
   starling_cursor cursor{};
   EXPECT_EQ(read(cursor).size(), rows / 2);
-  table_.set(1, STARLING_FAILED, address(1));
-  EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{1, STARLING_FAILED}}));
+  table_.set(1, STARLING_STATE_FAILED, address(1));
+  EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{1, STARLING_STATE_FAILED}}));
 }
 
 // Room for a million members is no reason for a long call.
 TEST_F(SharedTables, ButLooksAtNoneThatWasNeverUsed) {
-  for (int round = 0; round < 100; ++round) table_.set(2, STARLING_ALIVE, address(2));
+  for (int round = 0; round < 100; ++round) table_.set(2, STARLING_STATE_ALIVE, address(2));
   starling_cursor cursor{};
   EXPECT_EQ(read(cursor).size(), 1u);
   EXPECT_EQ(cursor.next, 3u);
@@ -67,26 +68,26 @@ TEST_F(SharedTables, ButLooksAtNoneThatWasNeverUsed) {
 // Or he would keep a member that was forgotten meanwhile.
 TEST_F(SharedTables, AndWhoHasGone) {
   starling_cursor cursor{};
-  table_.set(3, STARLING_ALIVE, address(3));
+  table_.set(3, STARLING_STATE_ALIVE, address(3));
   EXPECT_EQ(read(cursor).size(), 1u);
-  table_.set(3, STARLING_NOBODY, address(3));
-  for (int round = 0; round < 100; ++round) table_.set(4, STARLING_ALIVE, address(4));
-  EXPECT_EQ(read(cursor),
-            (std::map<std::uint32_t, starling_state>{{3, STARLING_NOBODY}, {4, STARLING_ALIVE}}));
+  table_.set(3, STARLING_STATE_NONE, address(3));
+  for (int round = 0; round < 100; ++round) table_.set(4, STARLING_STATE_ALIVE, address(4));
+  EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{3, STARLING_STATE_NONE},
+                                                                   {4, STARLING_STATE_ALIVE}}));
 }
 
 // Both sides at once: a row is never half of one and half of another, and the last state arrives.
 TEST_F(SharedTables, ReadersSeeWholeRows) {
   constexpr std::uint16_t last = 20'000;
   std::thread writer([&] {
-    for (std::uint16_t i = 1; i <= last; ++i) table_.set(i % 4, STARLING_ALIVE, address(i));
+    for (std::uint16_t i = 1; i <= last; ++i) table_.set(i % 4, STARLING_STATE_ALIVE, address(i));
   });
   starling_cursor cursor{};
   std::uint16_t newest = 0;
   while (newest != last) {
-    std::array<starling_row, 8> batch;
+    std::array<starling_member_info, 8> batch;
     const std::size_t count = table_.changes(cursor, batch);
-    for (const starling_row& row : std::span(batch).first(count)) {
+    for (const starling_member_info& row : std::span(batch).first(count)) {
       for (const std::uint8_t byte : row.address.ip) {
         ASSERT_EQ(byte, static_cast<std::uint8_t>(row.address.port));
       }

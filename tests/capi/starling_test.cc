@@ -20,7 +20,7 @@ TEST_F(Cluster, ThreeMembersMeetByDatagramsAlone) {
   ASSERT_EQ(join(c, 1), STARLING_OK);
   run(3000);
   for (const Program* each : {&a, &b, &c}) EXPECT_EQ(names(*each, STARLING_MEMBER_JOIN), everybody);
-  EXPECT_EQ(names(b, STARLING_JOINED).size(), 1u);
+  EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
 }
 
 TEST_F(Cluster, OrByStreamsThatTheProgramOwns) {
@@ -42,7 +42,7 @@ TEST_F(Cluster, TagsEventsFailureAndLeave) {
   run(3000);
   const char* const tags[] = {"role", "web"};
   EXPECT_EQ(starling_set_tags(b.member, tags, 1), STARLING_OK);
-  EXPECT_EQ(starling_send(c.member, "deploy", "v2", 2), STARLING_OK);
+  EXPECT_EQ(starling_send_event(c.member, "deploy", "v2", 2), STARLING_OK);
   run(1000);
   ASSERT_EQ(names(a, STARLING_MEMBER_UPDATE), std::set<std::string>{"b"});
   std::uint32_t number = 0;
@@ -60,14 +60,14 @@ TEST_F(Cluster, TagsEventsFailureAndLeave) {
   b.reached = false;
   run(1100);
   EXPECT_EQ(names(a, STARLING_MEMBER_FAILED), std::set<std::string>{"b"}) << "within detect_ms";
-  starling_row row;
-  ASSERT_EQ(starling_read(a.member, number, &row), 1);
-  EXPECT_EQ(row.state, STARLING_FAILED);
+  starling_member_info row;
+  ASSERT_EQ(starling_get_member(a.member, number, &row), 1);
+  EXPECT_EQ(row.state, STARLING_STATE_FAILED);
   EXPECT_EQ(row.address.port, 2);
 
   EXPECT_EQ(starling_leave(c.member), STARLING_OK);
   run(7000);
-  EXPECT_EQ(names(c, STARLING_LEFT).size(), 1u);
+  EXPECT_EQ(names(c, STARLING_LEAVE_COMPLETE).size(), 1u);
   EXPECT_EQ(names(a, STARLING_MEMBER_LEAVE), std::set<std::string>{"c"});
 }
 
@@ -76,7 +76,7 @@ TEST_F(Cluster, AKeyIsForThoseWhoHaveIt) {
   starling_options with_key = options("a", 1);
   with_key.key = key;
   with_key.key_bytes = sizeof key;
-  starling_member* member = nullptr;
+  starling_node* member = nullptr;
   EXPECT_EQ(starling_create(&with_key, nullptr, 0, now_, &member), STARLING_ENOENTROPY);
   with_key.entropy = random;
   Program& a = start(1, with_key);
@@ -91,10 +91,10 @@ TEST_F(Cluster, AKeyIsForThoseWhoHaveIt) {
   run(3000);
   EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"}));
   EXPECT_EQ(names(stranger, STARLING_MEMBER_JOIN), std::set<std::string>{"c"});
-  ASSERT_EQ(starling_ask_counters(a.member), STARLING_OK);
+  ASSERT_EQ(starling_request_counters(a.member), STARLING_OK);
   run(1);
-  EXPECT_GT(a.counters["packets_unopened"], 0u) << "the counters tell of the stranger";
-  EXPECT_GT(a.counters["packets_in"], a.counters["packets_unopened"]);
+  EXPECT_GT(a.counters["packets_decrypt_failed"], 0u) << "the counters tell of the stranger";
+  EXPECT_GT(a.counters["packets_in"], a.counters["packets_decrypt_failed"]);
 }
 
 TEST_F(Cluster, OptionsThatWouldDoSomethingElseThanWasMeantAreRefused) {
@@ -109,7 +109,7 @@ TEST_F(Cluster, OptionsThatWouldDoSomethingElseThanWasMeantAreRefused) {
 TEST_F(Cluster, ATurnLosesNoStreamOperation) {
   Program& a = start("a", 1, 0);
   join(a, 2);
-  starling_turn turn;
+  starling_poll_result turn;
   EXPECT_EQ(starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 8, &turn), STARLING_OK);
   EXPECT_EQ(starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 8, &turn), STARLING_EBUSY);
   starling_stream_op op;
@@ -123,19 +123,20 @@ TEST_F(Cluster, NoTurnTakesOrFillsMoreThanItWasHanded) {
   run(1);
   const std::string ping = wire_[1].at(0).bytes;
   const std::vector<starling_rx> rx(200, {at(2), ping.data(), ping.size(), 0});
-  for (const std::size_t rooms : {8, 20, 64}) {
+  for (const std::size_t buffers : {8, 20, 64}) {
     std::vector<starling_tx> tx = a.tx;
-    tx.resize(rooms);
+    tx.resize(buffers);
     std::size_t answers = 0;
-    starling_turn turn;
-    for (std::size_t left = rx.size(); left > 0; left -= turn.taken) {
-      ASSERT_EQ(starling_poll(a.member, 0, now_, rx.data(), left, tx.data(), rooms, &turn),
+    starling_poll_result turn;
+    for (std::size_t left = rx.size(); left > 0; left -= turn.rx_consumed) {
+      ASSERT_EQ(starling_poll(a.member, 0, now_, rx.data(), left, tx.data(), buffers, &turn),
                 STARLING_OK);
-      ASSERT_GT(turn.taken, 0u);
-      ASSERT_LE(turn.taken, std::min<std::size_t>(left, 64));
-      EXPECT_LE(turn.filled, rooms);
-      EXPECT_TRUE(turn.taken == left || turn.due_ns == now_) << "the rest is due at once";
-      answers += turn.filled;
+      ASSERT_GT(turn.rx_consumed, 0u);
+      ASSERT_LE(turn.rx_consumed, std::min<std::size_t>(left, 64));
+      EXPECT_LE(turn.tx_count, buffers);
+      EXPECT_TRUE(turn.rx_consumed == left || turn.deadline_ns == now_)
+          << "the rest is due at once";
+      answers += turn.tx_count;
     }
     EXPECT_EQ(answers, rx.size());
   }
@@ -153,17 +154,17 @@ TEST_F(Cluster, ATurnEndsWhenItsTimeIsUp) {
   run(1);
   const std::string ping = wire_[1].at(0).bytes;
   const std::vector<starling_rx> rx(40, {at(2), ping.data(), ping.size(), 0});
-  starling_turn turn;
+  starling_poll_result turn;
   const auto steps_of_turn = [&](std::size_t datagrams, std::uint64_t until) {
     std::uint64_t steps = 0;
     const starling_budget budget = budget_of_steps(steps, until);
-    starling_poll_within(a.member, 0, now_, rx.data(), datagrams, a.tx.data(), 64, &budget, &turn);
-    EXPECT_EQ(turn.due_ns, now_) << "the rest is due at once";
+    starling_poll_budget(a.member, 0, now_, rx.data(), datagrams, a.tx.data(), 64, &budget, &turn);
+    EXPECT_EQ(turn.deadline_ns, now_) << "the rest is due at once";
     return steps;
   };
   steps_of_turn(rx.size(), 5);
-  EXPECT_EQ(turn.taken, 5u);
-  for (int i = 0; i < 20; ++i) starling_ask_counters(a.member);
+  EXPECT_EQ(turn.rx_consumed, 5u);
+  for (int i = 0; i < 20; ++i) starling_request_counters(a.member);
   EXPECT_EQ(steps_of_turn(0, 7), 7u);
   now_ += 100'000 * millisecond;  // all timers are due
   EXPECT_EQ(steps_of_turn(0, 0), 2u) << "a command and a timer";
@@ -174,18 +175,18 @@ TEST_F(Cluster, TimersWaitAMomentForWhatTheBudgetHasLeftUnread) {
   Program& a = start("a", 1);
   join(start("b", 2), 1);
   run(3000);
-  starling_turn turn;
+  starling_poll_result turn;
   starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 64, &turn);
   const std::vector<starling_rx> rx(2, {at(2), "?", 1, 0});
   // As long as a probe takes to come round, so that timers are due.
-  for (const std::uint64_t end = now_ + 1000 * millisecond; turn.due_ns < end;) {
-    now_ = turn.due_ns;
+  for (const std::uint64_t end = now_ + 1000 * millisecond; turn.deadline_ns < end;) {
+    now_ = turn.deadline_ns;
     std::uint64_t steps = 0;
     const starling_budget none = budget_of_steps(steps, 0);
-    starling_poll_within(a.member, 0, now_, rx.data(), 2, a.tx.data(), 64, &none, &turn);
+    starling_poll_budget(a.member, 0, now_, rx.data(), 2, a.tx.data(), 64, &none, &turn);
     EXPECT_EQ(steps, 1u) << "a datagram, and no timer";
     starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 64, &turn);
-    turn.due_ns = std::max(turn.due_ns, now_ + 1000);
+    turn.deadline_ns = std::max(turn.deadline_ns, now_ + 1000);
   }
 }
 
@@ -217,7 +218,7 @@ TEST_F(Cluster, TheFewestRoomsAreEnoughForEverything) {
   c.reached = false;
   run(1100);
   EXPECT_EQ(names(b, STARLING_MEMBER_FAILED), std::set<std::string>{"c"});
-  starling_turn turn;
+  starling_poll_result turn;
   EXPECT_EQ(starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 7, &turn), STARLING_EINVAL);
 }
 
@@ -225,10 +226,10 @@ TEST_F(Cluster, WhatCannotBeIsSaid) {
   starling_options bad = options("a", 1);
   bad.name = "";
   char problem[100];
-  EXPECT_GT(starling_problem(&bad, problem, sizeof problem), 0u);
+  EXPECT_GT(starling_options_validate(&bad, problem, sizeof problem), 0u);
   EXPECT_STRNE(problem, "");
   EXPECT_EQ(starling_footprint(&bad), 0u);
-  starling_member* member = nullptr;
+  starling_node* member = nullptr;
   alignas(64) char memory[64] = {};
   EXPECT_EQ(starling_create(&bad, memory, sizeof memory, now_, &member), STARLING_EINVAL);
   const starling_options good = options("a", 1);
@@ -237,10 +238,10 @@ TEST_F(Cluster, WhatCannotBeIsSaid) {
 
   Program& a = start("a", 1);
   const std::string long_text(600, 'x');
-  EXPECT_EQ(starling_send(a.member, long_text.c_str(), nullptr, 0), STARLING_ETOOLARGE);
+  EXPECT_EQ(starling_send_event(a.member, long_text.c_str(), nullptr, 0), STARLING_ETOOLARGE);
   const char* const tags[] = {"role", long_text.c_str()};
   EXPECT_EQ(starling_set_tags(a.member, tags, 1), STARLING_ETOOLARGE);
-  starling_turn turn;
+  starling_poll_result turn;
   EXPECT_EQ(starling_poll(a.member, 7, now_, nullptr, 0, a.tx.data(), 8, &turn), STARLING_EINVAL);
   for (const char* text : {"", "a:1", "10.0.0.1", "10.0.0.1:70000", "::1:5", "[::1:5"}) {
     starling_address address;
@@ -276,10 +277,10 @@ TEST_F(Cluster, TheClockMayBeginAnywhere) {
     join(b, 1);
     run(2000);
     EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"})) << start;
-    EXPECT_EQ(names(b, STARLING_JOINED).size(), 1u) << start;
-    starling_turn turn{};
+    EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u) << start;
+    starling_poll_result turn{};
     starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
-    EXPECT_LE(turn.due_ns - now_, 1000 * millisecond) << start;
+    EXPECT_LE(turn.deadline_ns - now_, 1000 * millisecond) << start;
     for (auto& [port, program] : programs_) starling_destroy(program.member);
     programs_.clear();
   }
@@ -294,9 +295,9 @@ TEST_F(Cluster, WhoLeavesTwiceIsToldOfTheEndOnce) {
   run(10);
   EXPECT_EQ(starling_leave(b.member), STARLING_OK);
   run(100);
-  EXPECT_TRUE(names(b, STARLING_LEFT).empty()) << "the others do not know yet";
+  EXPECT_TRUE(names(b, STARLING_LEAVE_COMPLETE).empty()) << "the others do not know yet";
   run(7000);
-  EXPECT_EQ(std::ranges::count(b.told, STARLING_LEFT, &Told::kind), 1);
+  EXPECT_EQ(std::ranges::count(b.told, STARLING_LEAVE_COMPLETE, &Told::kind), 1);
 }
 
 TEST_F(Cluster, WithoutStreamsNobodyDials) {
@@ -316,15 +317,15 @@ TEST_F(Cluster, WhoIsNewToABusyClusterIsHeard) {
     join(start("c", 3, flags), 1);
     run(1000);
     for (int i = 0; i < 600; ++i) {
-      starling_send(a.member, "old", &i, sizeof i);
+      starling_send_event(a.member, "old", &i, sizeof i);
       run(5);
     }
     Program& b = start("b", 2, flags);
     join(b, 1);
     run(20);
-    ASSERT_EQ(names(b, STARLING_JOINED).size(), 1u);
+    ASSERT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
     const std::string longest(427, 'x');
-    EXPECT_EQ(starling_send(b.member, "new", longest.data(), longest.size()), STARLING_OK);
+    EXPECT_EQ(starling_send_event(b.member, "new", longest.data(), longest.size()), STARLING_OK);
     run(40'000);
     EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
     EXPECT_EQ(names(b, STARLING_USER_EVENT), std::set<std::string>{"new"}) << "not of the past";
@@ -337,7 +338,7 @@ TEST_F(Cluster, WhoIsNewToABusyClusterIsHeard) {
 TEST_F(Cluster, WhoJoinsThroughALatecomerIsHeardAndNotToldThePast) {
   Program& a = start("a", 1);
   for (int i = 0; i < 600; ++i) {
-    starling_send(a.member, "old", &i, sizeof i);
+    starling_send_event(a.member, "old", &i, sizeof i);
     run(5);
   }
   join(start("b", 2), 1);
@@ -345,8 +346,8 @@ TEST_F(Cluster, WhoJoinsThroughALatecomerIsHeardAndNotToldThePast) {
   Program& c = start("c", 3);
   join(c, 2);
   run(20);
-  ASSERT_EQ(names(c, STARLING_JOINED).size(), 1u);
-  starling_send(c.member, "new", nullptr, 0);
+  ASSERT_EQ(names(c, STARLING_JOIN_COMPLETE).size(), 1u);
+  starling_send_event(c.member, "new", nullptr, 0);
   run(40'000);
   EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
   EXPECT_EQ(names(c, STARLING_USER_EVENT), std::set<std::string>{"new"});
@@ -361,7 +362,7 @@ TEST_F(Cluster, TheFirstMemberWhoseOwnJoinFailedMissesNothing) {
   join(b, 1);
   run(3000);
   a.reached = false;
-  starling_send(b.member, "missed by gossip", nullptr, 0);
+  starling_send_event(b.member, "missed by gossip", nullptr, 0);
   run(200);
   a.reached = true;
   run(5000);
@@ -376,9 +377,9 @@ TEST_F(Cluster, ASecondSeedTakesNoEventAwayThatWasSentAfterTheJoin) {
   join(c, 1);
   join(c, 2);
   run(20);
-  ASSERT_FALSE(names(c, STARLING_JOINED).empty());
+  ASSERT_FALSE(names(c, STARLING_JOIN_COMPLETE).empty());
   c.reached = false;
-  starling_send(a.member, "missed by gossip", nullptr, 0);
+  starling_send_event(a.member, "missed by gossip", nullptr, 0);
   run(200);
   c.reached = true;
   run(5000);
@@ -390,8 +391,8 @@ TEST_F(Cluster, AnEventLongerThanSerfsLongestIsNotTold) {
   std::uint64_t time = 0;
   const auto told = [&](std::size_t name_bytes, std::size_t payload_bytes) {
     const std::string name(name_bytes, 'n'), payload(payload_bytes, 'p');
-    std::vector<std::byte> room(60'000);
-    Writer out(room);
+    std::vector<std::byte> buffer(60'000);
+    Writer out(buffer);
     out.u8(static_cast<std::uint8_t>(MessageType::user));
     encode(UserEvent{.time = LamportTime{++time}, .name = name, .payload = as_bytes(payload)}, out);
     wire_[1].push_back({9, std::string(as_text(out.written()))});
@@ -409,14 +410,14 @@ TEST_F(Cluster, AnEventLongerThanSerfsLongestIsNotTold) {
   EXPECT_FALSE(told(18'431, 30'000));
 }
 
-TEST_F(Cluster, LanesLookForNewsOfEachOther) {
+TEST_F(Cluster, ShardsLookForNewsOfEachOther) {
   starling_options two = options("a", 1);
-  two.lanes = 2;
+  two.shards = 2;
   Program& a = start(1, two);
-  for (const std::uint32_t lane : {0u, 1u}) {
-    starling_turn turn{};
-    starling_poll(a.member, lane, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
-    EXPECT_LE(turn.due_ns - now_, millisecond);
+  for (const std::uint32_t shard : {0u, 1u}) {
+    starling_poll_result turn{};
+    starling_poll(a.member, shard, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
+    EXPECT_LE(turn.deadline_ns - now_, millisecond);
   }
 }
 
@@ -427,9 +428,9 @@ TEST_F(Cluster, NothingAllocatesAfterTheStart) {
   starling_address address;
   const AllocationCounter allocations;
   starling_set_tags(a.member, tags, 1);
-  starling_send(a.member, "deploy", "v2", 2);
+  starling_send_event(a.member, "deploy", "v2", 2);
   starling_address_parse("[2001:db8::1234:5678:9abc:def0]:7946", &address);
-  starling_turn turn{};
+  starling_poll_result turn{};
   starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
   starling_event event{};
   event.size = sizeof event;

@@ -1,4 +1,4 @@
-// A member with two lanes on two threads, an owner on a third and a reader of its table on a
+// A member with two shards on two threads, an owner on a third and a reader of its table on a
 // fourth. It is made for the thread sanitizer (scripts/test threads).
 //
 // Time goes in steps. Within one the test orders nothing between the threads, so the sanitizer sees
@@ -37,11 +37,11 @@ struct Datagram {
 };
 struct Queues {
   std::vector<Datagram> in, out;
-  std::vector<char> rooms;
+  std::vector<char> buffers;
 };
 
 struct Member {
-  Member(std::uint16_t its_port, std::uint32_t lanes) : port(its_port), queues(lanes) {
+  Member(std::uint16_t its_port, std::uint32_t shards) : port(its_port), queues(shards) {
     const std::string name = std::to_string(port);
     const std::uint8_t key[16] = {1}, entropy[32] = {static_cast<std::uint8_t>(port)};
     starling_options options;
@@ -49,7 +49,7 @@ struct Member {
     options.name = name.c_str();
     options.advertise = at(port);
     options.members_max = 32;
-    options.lanes = lanes;
+    options.shards = shards;
     options.seed = port;
     options.entropy = entropy;
     options.key = key;
@@ -66,29 +66,29 @@ struct Member {
     munmap(memory, bytes);
   }
 
-  void poll(std::uint32_t lane, std::uint64_t now) {
-    Queues& own = queues[lane];
+  void poll(std::uint32_t shard, std::uint64_t now) {
+    Queues& own = queues[shard];
     std::vector<starling_rx> rx;
     for (const Datagram& each : own.in) {
       rx.push_back({at(each.other), each.bytes.data(), each.bytes.size(), 0});
     }
     std::array<starling_tx, 32> tx{};
-    const std::size_t room = starling_packet_room(handle);
-    own.rooms.resize(tx.size() * room);
-    for (std::size_t i = 0; i < tx.size(); ++i) tx[i].room = &own.rooms[i * room];
-    starling_turn turn;
-    starling_poll(handle, lane, now, rx.data(), rx.size(), tx.data(), tx.size(), &turn);
-    own.in.erase(own.in.begin(), own.in.begin() + static_cast<std::ptrdiff_t>(turn.taken));
-    for (std::size_t i = 0; i < turn.filled; ++i) {
-      own.out.push_back({tx[i].to.port, {static_cast<const char*>(tx[i].room), tx[i].length}});
+    const std::size_t space = starling_tx_buffer_size(handle);
+    own.buffers.resize(tx.size() * space);
+    for (std::size_t i = 0; i < tx.size(); ++i) tx[i].buffer = &own.buffers[i * space];
+    starling_poll_result turn;
+    starling_poll(handle, shard, now, rx.data(), rx.size(), tx.data(), tx.size(), &turn);
+    own.in.erase(own.in.begin(), own.in.begin() + static_cast<std::ptrdiff_t>(turn.rx_consumed));
+    for (std::size_t i = 0; i < turn.tx_count; ++i) {
+      own.out.push_back({tx[i].to.port, {static_cast<const char*>(tx[i].buffer), tx[i].length}});
     }
   }
 
   const std::uint16_t port;
-  std::vector<Queues> queues;  // of each lane
+  std::vector<Queues> queues;  // of each shard
   std::size_t bytes = 0;
   void* memory = nullptr;
-  starling_member* handle = nullptr;
+  starling_node* handle = nullptr;
   bool dead = false;
 };
 
@@ -98,9 +98,9 @@ class Threads : public testing::Test {
     for (std::uint16_t port = 1; port <= members; ++port) {
       all_.emplace_back(port, port == hub_port ? 2u : 1u);
     }
-    for (const std::uint32_t lane : {0u, 1u}) {
-      in_each_step([this, lane] {
-        for (int turn = 0; turn < 2; ++turn) member(hub_port).poll(lane, now_);
+    for (const std::uint32_t shard : {0u, 1u}) {
+      in_each_step([this, shard] {
+        for (int turn = 0; turn < 2; ++turn) member(hub_port).poll(shard, now_);
       });
     }
     in_each_step([this] { read_table(); });
@@ -113,8 +113,8 @@ class Threads : public testing::Test {
   Member& member(int port) { return all_.at(static_cast<std::size_t>(port - 1)); }
 
   // The owner does `act` within the first step. False: not `done` after two minutes of the cluster.
-  template <class Act, class Done>
-  bool run(Act act, Done done) {
+  template <class ScenarioStep, class Done>
+  bool run(ScenarioStep act, Done done) {
     for (int step = 0; step < 120 * steps_a_second; ++step) {
       gate_.arrive_and_wait();
       if (step == 0) act();
@@ -132,8 +132,8 @@ class Threads : public testing::Test {
     return false;
   }
 
-  std::map<starling_event_kind, int> told_;  // to the owner, how often
-  std::map<int, starling_row> rows_;         // as the reader knows them, by port
+  std::map<starling_event_kind, int> told_;   // to the owner, how often
+  std::map<int, starling_member_info> rows_;  // as the reader knows them, by port
 
  private:
   template <class Work>
@@ -146,22 +146,23 @@ class Threads : public testing::Test {
     });
   }
   void read_table() {
-    const starling_member* const hub = member(hub_port).handle;
-    std::array<starling_row, 3> batch;
-    while (const std::size_t count = starling_changes(hub, &cursor_, batch.data(), batch.size())) {
+    const starling_node* const hub = member(hub_port).handle;
+    std::array<starling_member_info, 3> batch;
+    while (const std::size_t count =
+               starling_get_member_changes(hub, &cursor_, batch.data(), batch.size())) {
       for (std::size_t i = 0; i < count; ++i) rows_[batch[i].address.port] = batch[i];
     }
     for (const auto& [port, known] : rows_) {
-      starling_row row;
-      starling_read(hub, known.number, &row);
+      starling_member_info row;
+      starling_get_member(hub, known.member_index, &row);
       EXPECT_EQ(row.address.port, port) << "a member keeps its number";
     }
   }
-  // To a lane by the sender's port, as a network card would.
+  // To a shard by the sender's port, as a network card would.
   void carry() {
     for (Member& from : all_) {
-      for (Queues& lane : from.queues) {
-        for (Datagram& each : std::exchange(lane.out, {})) {
+      for (Queues& shard : from.queues) {
+        for (Datagram& each : std::exchange(shard.out, {})) {
           std::vector<Queues>& to = member(each.other).queues;
           to[from.port % to.size()].in.push_back({from.port, std::move(each.bytes)});
         }
@@ -177,22 +178,23 @@ class Threads : public testing::Test {
   std::vector<std::jthread> threads_;
 };
 
-TEST_F(Threads, TwoLanesAnOwnerAndAReaderGoThroughAMembersLife) {
-  starling_member* const hub = member(hub_port).handle;
+TEST_F(Threads, TwoShardsAnOwnerAndAReaderGoThroughAMembersLife) {
+  starling_node* const hub = member(hub_port).handle;
   const auto join = [&] {
     const starling_address first = at(hub_port), second = at(2);
     starling_join(hub, &second);
     for (int port = 3; port <= members; ++port) starling_join(member(port).handle, &first);
   };
-  ASSERT_TRUE(run(join, [&] { return rows_.size() == members && told_[STARLING_JOINED] == 1; }));
+  ASSERT_TRUE(
+      run(join, [&] { return rows_.size() == members && told_[STARLING_JOIN_COMPLETE] == 1; }));
 
   const auto talk = [&] {
     const char* const tags[] = {"role", "web"};
     for (int port = 1; port <= members; ++port) {
       starling_set_tags(member(port).handle, tags, 1);
-      starling_send(member(port).handle, "deploy", &port, sizeof port);
+      starling_send_event(member(port).handle, "deploy", &port, sizeof port);
     }
-    starling_ask_counters(hub);
+    starling_request_counters(hub);
   };
   ASSERT_TRUE(run(talk, [&] {
     return told_[STARLING_MEMBER_UPDATE] >= members && told_[STARLING_USER_EVENT] == members &&
@@ -204,10 +206,11 @@ TEST_F(Threads, TwoLanesAnOwnerAndAReaderGoThroughAMembersLife) {
     starling_leave(member(4).handle);
   };
   ASSERT_TRUE(run(go, [&] {
-    return rows_[2].state == STARLING_FAILED && rows_[3].state == STARLING_FAILED &&
-           rows_[4].state == STARLING_HAS_LEFT;
+    return rows_[2].state == STARLING_STATE_FAILED && rows_[3].state == STARLING_STATE_FAILED &&
+           rows_[4].state == STARLING_STATE_LEFT;
   }));
-  EXPECT_TRUE(run([&] { starling_leave(hub); }, [&] { return told_[STARLING_LEFT] == 1; }));
+  EXPECT_TRUE(
+      run([&] { starling_leave(hub); }, [&] { return told_[STARLING_LEAVE_COMPLETE] == 1; }));
 }
 
 }  // namespace

@@ -16,29 +16,29 @@ class Address(c.Structure):
 
 class Options(c.Structure):
     _fields_ = [("size", c.c_size_t), ("name", c.c_char_p), ("advertise", Address), ("members_max", c.c_uint32),
-                ("lanes", c.c_uint32), ("seed", c.c_uint64), ("entropy", c.c_void_p), ("key", c.c_void_p),
+                ("shards", c.c_uint32), ("seed", c.c_uint64), ("entropy", c.c_void_p), ("key", c.c_void_p),
                 ("key_bytes", c.c_size_t), ("flags", c.c_uint32), ("detect_ms", c.c_uint32)]
 
 
 class Rx(c.Structure):
-    _fields_ = [("from_", Address), ("bytes", c.c_char_p), ("length", c.c_size_t), ("cookie", c.c_size_t)]
+    _fields_ = [("from_", Address), ("bytes", c.c_char_p), ("length", c.c_size_t), ("user_data", c.c_size_t)]
 
 
 class Tx(c.Structure):
-    _fields_ = [("to", Address), ("room", c.c_void_p), ("length", c.c_size_t), ("cookie", c.c_size_t)]
+    _fields_ = [("to", Address), ("buffer", c.c_void_p), ("length", c.c_size_t), ("user_data", c.c_size_t)]
 
 
-class Turn(c.Structure):
-    _fields_ = [("taken", c.c_size_t), ("filled", c.c_size_t), ("due_ns", c.c_uint64)]
+class PollResult(c.Structure):
+    _fields_ = [("rx_consumed", c.c_size_t), ("tx_count", c.c_size_t), ("deadline_ns", c.c_uint64)]
 
 
 class Event(c.Structure):
-    _fields_ = [("size", c.c_size_t), ("kind", c.c_int), ("number", c.c_uint32), ("name", c.c_char_p),
+    _fields_ = [("size", c.c_size_t), ("kind", c.c_int), ("member_index", c.c_uint32), ("name", c.c_char_p),
                 ("address", Address), ("payload", c.c_void_p), ("payload_bytes", c.c_size_t)]
 
 
-lib.starling_footprint.restype = lib.starling_packet_room.restype = c.c_size_t
-lib.starling_error_text.restype = lib.starling_version.restype = c.c_char_p
+lib.starling_footprint.restype = lib.starling_tx_buffer_size.restype = c.c_size_t
+lib.starling_strerror.restype = lib.starling_version.restype = c.c_char_p
 NO_STREAMS, JOIN, BURST = 1, 1, 64
 
 
@@ -53,22 +53,22 @@ class Member:
         self.start = c.c_void_p(c.addressof(c.c_char.from_buffer(self.memory)))
         self.handle = c.c_void_p()
         error = lib.starling_create(c.byref(options), self.start, c.c_size_t(size), c.c_uint64(now), c.byref(self.handle))
-        assert error == 0, lib.starling_error_text(error)
-        self.rooms = [c.create_string_buffer(lib.starling_packet_room(self.handle)) for _ in range(BURST)]
+        assert error == 0, lib.starling_strerror(error)
+        self.buffers = [c.create_string_buffer(lib.starling_tx_buffer_size(self.handle)) for _ in range(BURST)]
         self.port, self.inbox, self.joined = port, [], set()
 
     def turn(self, now, members):
-        rx, tx, turn = (Rx * len(self.inbox))(), (Tx * BURST)(), Turn()
+        rx, tx, turn = (Rx * len(self.inbox))(), (Tx * BURST)(), PollResult()
         for slot, (port, datagram) in zip(rx, self.inbox):
             lib.starling_address_parse(b"10.0.0.1:%d" % port, c.byref(slot.from_))
             slot.bytes, slot.length = datagram, len(datagram)
-        for slot, room in zip(tx, self.rooms):
-            slot.room = c.addressof(room)
+        for slot, buffer in zip(tx, self.buffers):
+            slot.buffer = c.addressof(buffer)
         lib.starling_poll(self.handle, 0, c.c_uint64(now), rx, c.c_size_t(len(rx)), tx, c.c_size_t(BURST), c.byref(turn))
-        del self.inbox[:turn.taken]
-        for slot in tx[:turn.filled]:
+        del self.inbox[:turn.rx_consumed]
+        for slot in tx[:turn.tx_count]:
             if slot.to.port in members:
-                members[slot.to.port].inbox.append((self.port, c.string_at(slot.room, slot.length)))
+                members[slot.to.port].inbox.append((self.port, c.string_at(slot.buffer, slot.length)))
         event = Event(size=c.sizeof(Event))
         while lib.starling_next_event(self.handle, c.byref(event)) == 1:
             if event.kind == JOIN:

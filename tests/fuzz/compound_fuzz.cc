@@ -25,8 +25,8 @@ std::vector<Bytes> read_parts(Bytes body) {
 
 void check_body(Bytes body) {
   const std::vector<Bytes> parts = read_parts(body);
-  std::vector<std::byte> room(body.size() + 1);
-  CompoundBuilder builder(room);
+  std::vector<std::byte> buffer(body.size() + 1);
+  CompoundBuilder builder(buffer);
   std::vector<Bytes> added;
   for (const Bytes part : parts) {
     const bool fits = builder.add(part);

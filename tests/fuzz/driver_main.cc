@@ -2,10 +2,10 @@
 //
 //   NAME_fuzz CORPUS [--runs N] [--seconds S] [--seed N]
 //
-// CORPUS is a folder, or one file to be run once. The run ends after N mutations or S seconds,
+// CORPUS is a directory, or one file to be run once. The run ends after N mutations or S seconds,
 // whichever comes first. Mutation i depends on the seed and i alone. When the target stops the
-// program, the input is saved to fuzz-crash-SEED-I in the working folder and the names are printed:
-// the same seed, or the file, shows the failure again.
+// program, the input is saved to fuzz-crash-SEED-I in the working directory and the names are
+// printed: the same seed, or the file, shows the failure again.
 #include <fcntl.h>
 #include <unistd.h>
 

@@ -5,7 +5,7 @@
 
 #include "tests/fuzz/fuzz.h"
 #include "wire/envelope.h"
-#include "wire/rumours.h"
+#include "wire/extension.h"
 #include "wire/sync.h"
 
 namespace starling {
@@ -31,9 +31,10 @@ Keyring one_key() {
 // Built once: key schedules and work memory cost more than an input.
 struct Bench {
   EnvelopeLimits limits = small_limits();
-  std::vector<std::byte> workspace = std::vector<std::byte>(2 * Peeler::workspace_bytes(limits));
-  Peeler peeler{limits, workspace};
-  Wrapper wrapper;
+  std::vector<std::byte> workspace =
+      std::vector<std::byte>(2 * EnvelopeDecoder::workspace_bytes(limits));
+  EnvelopeDecoder envelope_decoder{limits, workspace};
+  EnvelopeEncoder envelope_encoder;
   Cipher no_cipher{Keyring()};
   Cipher cipher{one_key()};
   std::vector<Bytes> parts = std::vector<Bytes>(list_max);
@@ -68,8 +69,8 @@ void check_envelope(Bytes input) {
   const bool sealed = (choice & 24) == 24;
   const Bytes packet = sealed ? seal(*bench, input, policy, cipher) : input;
 
-  bench->peeler.reset();
-  const auto result = bench->peeler.peel(packet, policy, cipher, bench->parts);
+  bench->envelope_decoder.reset();
+  const auto result = bench->envelope_decoder.decode_envelope(packet, policy, cipher, bench->parts);
   CHECK(result.parts <= bench->limits.parts_max);
   CHECK(result.parts > 0 || result.faulty || !input.empty());
   // The second half of the workspace is for peeling again, so the first results stay valid.
@@ -79,16 +80,16 @@ void check_envelope(Bytes input) {
     CHECK(inside(part, packet) || inside(part, bench->workspace));
     const auto type = std::to_integer<unsigned>(part[0]);
     CHECK(type <= 5 || type == 8 || type == 11 || type == sync_message_type ||
-          type == rumour_message_type);
+          type == extension_message_type);
   }
   if (result.parts == 0) return;
   const Bytes part = bench->parts[result.parts - 1];
-  const std::size_t wrapped =
-      bench->wrapper.datagram(part, (choice & 32) != 0, policy, cipher, Nonce{}, bench->again);
+  const std::size_t wrapped = bench->envelope_encoder.datagram(part, (choice & 32) != 0, policy,
+                                                               cipher, Nonce{}, bench->again);
   CHECK(wrapped > 0);
   std::array<Bytes, 2> unwrapped;
-  const auto second =
-      bench->peeler.peel(Bytes(bench->again).first(wrapped), policy, cipher, unwrapped);
+  const auto second = bench->envelope_decoder.decode_envelope(Bytes(bench->again).first(wrapped),
+                                                              policy, cipher, unwrapped);
   CHECK(second.parts == 1 && !second.faulty);
   CHECK(equal(unwrapped[0], part));
 }

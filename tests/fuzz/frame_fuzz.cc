@@ -22,12 +22,12 @@ void check_datagram(Bytes input, const io::LocalAddress& local) {
   CHECK(frame.offset + frame.payload.size() <= input.size());
   CHECK(frame.payload.empty() || frame.payload.data() == input.data() + frame.offset);
   // What we build from what was read is read as the same.
-  std::array<std::byte, 4096> room;
+  std::array<std::byte, 4096> buffer;
   const IpAddress& from = frame.from.address;
   const std::size_t headers = io::headers_bytes(from);
   const IpAddress own = from.bytes().size() == 4 ? IpAddress::v4(10, 0, 0, 2) : v6(2);
-  if (headers + frame.payload.size() > room.size()) return;
-  const MutableBytes built = MutableBytes(room).first(headers + frame.payload.size());
+  if (headers + frame.payload.size() > buffer.size()) return;
+  const MutableBytes built = MutableBytes(buffer).first(headers + frame.payload.size());
   io::put_bytes(built, headers, frame.payload);
   io::write_headers(built,
                     {.source_mac = mac,
@@ -47,9 +47,9 @@ void check_discovery(Bytes input, const IpAddress& own) {
   if (!found || !found->asks_for_us) return;
   CHECK(found->sender.has_value());
   if (found->sender->address.bytes().size() != own.bytes().size()) return;
-  std::array<std::byte, io::discovery_bytes_max> room;
-  const std::size_t bytes = io::write_answer(room, {own, mac}, *found->sender);
-  const auto answer = io::read_discovery(Bytes(room).first(bytes), *found->sender);
+  std::array<std::byte, io::discovery_bytes_max> buffer;
+  const std::size_t bytes = io::write_answer(buffer, {own, mac}, *found->sender);
+  const auto answer = io::read_discovery(Bytes(buffer).first(bytes), *found->sender);
   CHECK(answer && answer->sender && answer->sender->address == own);
 }
 

@@ -26,15 +26,15 @@ class Echo : public InboundSink {
   bool on_ping(const Ping& ping) override { return append(ping); }
   bool on_ack(const Ack& ack) override { return append(ack); }
   bool on_error_message(const ErrorMessage& message) override { return append(message); }
-  bool on_tether(const Tether& message) override { return append(message); }
+  bool on_liveness_hello(const LivenessHello& message) override { return append(message); }
 
   std::vector<std::byte> encoded;
 
  private:
   template <class Part, class... Style>
   bool append(const Part& part, Style... style) {
-    std::array<std::byte, item_bytes_max + Scratch::bytes_max + 256> room;
-    Writer out(room);
+    std::array<std::byte, item_bytes_max + Scratch::bytes_max + 256> buffer;
+    Writer out(buffer);
     encode(part, out, style...);
     CHECK(out.ok());
     return append_bytes(out.written());
@@ -67,7 +67,7 @@ Keyring one_key() {
 struct Bench {
   InboundLimits limits = small_limits();
   EnvelopePolicy policy;
-  std::vector<std::byte> frame = std::vector<std::byte>(InboundStream::frame_room_bytes(limits));
+  std::vector<std::byte> frame = std::vector<std::byte>(InboundStream::frame_buffer_bytes(limits));
   std::vector<std::byte> carry = std::vector<std::byte>(item_bytes_max);
   std::vector<std::byte> window = std::vector<std::byte>(64);
   Cipher no_cipher{Keyring()};

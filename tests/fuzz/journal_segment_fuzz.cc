@@ -1,5 +1,5 @@
-// Any file in a journal's folder: the batches that are found lie one behind the other, and would be
-// written as they are.
+// Any file in a journal's directory: the batches that are found lie one behind the other, and would
+// be written as they are.
 #include <memory>
 #include <vector>
 
@@ -10,11 +10,11 @@ namespace starling::order {
 namespace {
 
 void check_segment(Bytes input) {
-  const SegmentScan scan = scan_segment(input, Mark{});
+  const SegmentScan scan = scan_segment(input, Hlc{});
   CHECK(scan.whole <= input.size());
   CHECK((scan.end == SegmentScan::End::whole) == (scan.whole == input.size()));
   std::size_t at = 0;
-  Mark last{};
+  Hlc last{};
   for (const SegmentBatch& batch : scan.batches) {
     CHECK(batch.first > last && batch.last >= batch.first);
     last = batch.last;

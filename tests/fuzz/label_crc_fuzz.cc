@@ -14,8 +14,8 @@ void check_label(Bytes packet, const LabelPolicy& policy) {
   const auto stream = inspect_stream_label(packet, policy);
   if (rest) {
     CHECK(rest->data() + rest->size() == packet.data() + packet.size());
-    std::vector<std::byte> room(packet.size());
-    Writer out(room);
+    std::vector<std::byte> buffer(packet.size());
+    Writer out(buffer);
     if (!policy.skip_inbound_check) encode_label(policy.label, out);
     out.put(*rest);
     CHECK(out.ok() && equal(out.written(), packet));

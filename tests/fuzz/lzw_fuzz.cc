@@ -41,18 +41,18 @@ ExchangeOutcome decode_in_pieces(Bytes input, std::uint8_t seed) {
   decoder->reset();
   for (;;) {
     const std::size_t input_bytes = std::min(sizes.next(), input.size());
-    std::vector<std::byte> room(std::min(sizes.next(), output_bytes_max - text.size()));
-    const auto step = decoder->decode(input.first(input_bytes), room);
+    std::vector<std::byte> buffer(std::min(sizes.next(), output_bytes_max - text.size()));
+    const auto step = decoder->decode(input.first(input_bytes), buffer);
     if (!step) return {{}, step.error().fault};
-    CHECK(step->consumed <= input_bytes && step->produced <= room.size());
-    text.insert(text.end(), room.begin(), room.begin() + static_cast<long>(step->produced));
+    CHECK(step->consumed <= input_bytes && step->produced <= buffer.size());
+    text.insert(text.end(), buffer.begin(), buffer.begin() + static_cast<long>(step->produced));
     input = input.subspan(step->consumed);
     if (step->done) return {text, std::nullopt};
-    if (text.size() == output_bytes_max && decoder->needs_room()) {
+    if (text.size() == output_bytes_max && decoder->needs_space()) {
       const auto again = decoder->decode({}, {});
       return {{}, again ? WireFault::too_large : again.error().fault};
     }
-    if (input.empty() && !decoder->needs_room()) return {{}, WireFault::truncated};
+    if (input.empty() && !decoder->needs_space()) return {{}, WireFault::truncated};
   }
 }
 
@@ -70,11 +70,12 @@ std::vector<std::byte> encode_in_pieces(Bytes input, std::uint8_t seed) {
   encoder->reset();
   for (;;) {
     const std::size_t input_bytes = std::min(sizes.next(), input.size());
-    std::vector<std::byte> room(sizes.next());
-    const auto step = encoder->encode(input.first(input_bytes), room, input_bytes == input.size());
-    CHECK(step.consumed <= input_bytes && step.produced <= room.size());
+    std::vector<std::byte> buffer(sizes.next());
+    const auto step =
+        encoder->encode(input.first(input_bytes), buffer, input_bytes == input.size());
+    CHECK(step.consumed <= input_bytes && step.produced <= buffer.size());
     CHECK(step.done || step.consumed + step.produced > 0 || input_bytes == 0);
-    output.insert(output.end(), room.begin(), room.begin() + static_cast<long>(step.produced));
+    output.insert(output.end(), buffer.begin(), buffer.begin() + static_cast<long>(step.produced));
     CHECK(output.size() <= output_bytes_max);
     input = input.subspan(step.consumed);
     if (step.done) return output;

@@ -23,24 +23,24 @@ fuzz_targets = {
   'keyring': agent,
   'label_crc': wire,
   'lzw': wire,
-  'map_file': order,
-  'map_notes': order,
+  'kv_file': order,
+  'kv_messages': order,
   'mdns': agent,
   'members_decoder': agent,
   'messages': wire,
   'node': node_support,
   'order_batch': order,
-  'order_notes': order,
+  'order_messages': order,
   'push_pull': wire,
   'rpc_answers': agent,
   'rpc_session': agent,
-  'rumours': wire,
+  'extension': wire,
   'serf_messages': wire,
   'serf_state': wire,
   'snapshot': agent,
   'stamp': wire,
   'sync': wire,
-  'tether': wire,
+  'liveness': wire,
 }
 if get_option('fuzzers')
   fuzz_driver = []
@@ -54,7 +54,7 @@ foreach name, fuzzed : fuzz_targets
     link_with: fuzz_driver, link_args: fuzz_link_arguments)
   fuzz_corpus = meson.current_source_dir() / 'corpus' / name
   if get_option('fuzzers')
-    # What it finds goes to the build folder; the corpus of the tree is only read.
+    # What it finds goes to the build directory; the corpus of the tree is only read.
     # Its own status for a crash, 77, would count as a skipped test.
     fuzz_suites = fuzzed == agent ? ['fuzzers', 'agent'] : ['fuzzers']
     test('fuzzers_' + name, fuzz_program, suite: fuzz_suites, timeout: 120, args: [

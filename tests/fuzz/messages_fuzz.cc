@@ -11,8 +11,8 @@ namespace {
 std::vector<std::byte> canonical(Bytes message) {
   Scratch scratch;
   // Fields that came as arrays may grow, by no more than the scratch space.
-  std::vector<std::byte> room(message.size() + Scratch::bytes_max + 256);
-  Writer out(room);
+  std::vector<std::byte> buffer(message.size() + Scratch::bytes_max + 256);
+  Writer out(buffer);
   const Bytes body = message.subspan(1);
   const auto encode_if = [&](const auto& decoded) {
     if (decoded) encode(*decoded, out);
@@ -49,8 +49,8 @@ std::vector<std::byte> canonical(Bytes message) {
       break;
   }
   CHECK(out.ok());
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 void check_message(Bytes input) {

@@ -13,17 +13,17 @@ void check_order_batch(Bytes input) {
   Archive archive({.bytes_max = 10'000, .topics_max = 4});
   const auto content = std::make_shared<const std::vector<std::byte>>(input.begin(), input.end());
   if (!archive.add(content)) {
-    CHECK(archive.last() == Mark{} && archive.topics().empty());
+    CHECK(archive.last() == Hlc{} && archive.topics().empty());
     return;
   }
-  Mark last{};
-  archive.visit(Mark{}, Mark{UINT64_MAX}, [&](const MarkedEvent& event) {
+  Hlc last{};
+  archive.visit(Hlc{}, Hlc{UINT64_MAX}, [&](const SequencedEvent& event) {
     CHECK(event.mark > last);
     last = event.mark;
     CHECK(archive.last_submitted(event.topic, event.sender) >= event.submitted);
     CHECK(archive.find(event.topic, event.sender, event.submitted) != nullptr);
   });
-  CHECK(last != Mark{} && archive.last() >= last);
+  CHECK(last != Hlc{} && archive.last() >= last);
   CHECK(archive.topics().size() <= 4);
   CHECK(!archive.add(content));
   archive.clear();

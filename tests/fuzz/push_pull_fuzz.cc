@@ -18,8 +18,8 @@ struct Echo {
 
   template <class Part, class... Style>
   bool append(const Part& part, Style... style) {
-    std::array<std::byte, item_bytes_max + Scratch::bytes_max + 256> room;
-    Writer out(room);
+    std::array<std::byte, item_bytes_max + Scratch::bytes_max + 256> buffer;
+    Writer out(buffer);
     encode(part, out, style...);
     CHECK(out.ok());
     encoded.insert(encoded.end(), out.written().begin(), out.written().end());

@@ -56,8 +56,8 @@ constexpr std::uint8_t ping_payload = 0xfd;
 std::vector<std::byte> canonical(Bytes message) {
   Scratch scratch;
   // Fields that came as arrays may grow, by no more than the scratch space; nil texts by nothing.
-  std::vector<std::byte> room(2 * message.size() + Scratch::bytes_max + 512);
-  Writer out(room);
+  std::vector<std::byte> buffer(2 * message.size() + Scratch::bytes_max + 512);
+  Writer out(buffer);
   const auto put_if = [&](const auto& decoded) {
     if (decoded) put(*decoded, out);
   };
@@ -105,15 +105,15 @@ std::vector<std::byte> canonical(Bytes message) {
       break;
   }
   CHECK(out.ok());
-  room.resize(out.size());
-  if (room.empty()) return room;
+  buffer.resize(out.size());
+  if (buffer.empty()) return buffer;
   // Filters carry their own first byte; the others that we number here get it back in front.
   if (type == node_filter || type == tag_filter) {
-    room[0] = message[0];
+    buffer[0] = message[0];
   } else if (type > 9) {
-    room.insert(room.begin(), message[0]);
+    buffer.insert(buffer.begin(), message[0]);
   }
-  return room;
+  return buffer;
 }
 
 void check_serf_message(Bytes input) {

@@ -28,13 +28,13 @@ std::string summary(Recovered recovered) {
 
 Recovered read_text(std::string_view text, std::size_t piece_max, bool rejoin) {
   const agent::ReadAt read_at =
-      [&](std::uint64_t offset, std::span<char> room) -> std::expected<std::size_t, std::string> {
+      [&](std::uint64_t offset, std::span<char> buffer) -> std::expected<std::size_t, std::string> {
     if (offset >= text.size()) return 0;
     // The short reads are those of whole pieces; single lines are read again in full.
-    const bool line = room.size() <= agent::snapshot_line_bytes_max + 1;
-    const std::size_t count = line ? room.size() : std::min(room.size(), piece_max);
+    const bool line = buffer.size() <= agent::snapshot_line_bytes_max + 1;
+    const std::size_t count = line ? buffer.size() : std::min(buffer.size(), piece_max);
     const std::string_view part = text.substr(static_cast<std::size_t>(offset), count);
-    std::ranges::copy(part, room.begin());
+    std::ranges::copy(part, buffer.begin());
     return part.size();
   };
   auto recovered = agent::recover(

@@ -36,8 +36,8 @@ std::vector<Row> unpack(Bytes records) {
 
 void check_records(Bytes records) {
   const std::vector<Row> rows = unpack(records);
-  ByteVector room(rows.size() * sync_record_bytes_max);
-  Writer out(room);
+  ByteVector buffer(rows.size() * sync_record_bytes_max);
+  Writer out(buffer);
   SyncRecordWriter writer(out);
   for (const Row& row : rows) {
     CHECK(writer.add({row.name, row.incarnation, row.state, row.endpoint, row.versions,
@@ -53,8 +53,8 @@ void check_sync(Bytes input) {
     check_records(input);
     return;
   }
-  ByteVector room(input.size() + 1);
-  Writer out(room);
+  ByteVector buffer(input.size() + 1);
+  Writer out(buffer);
   std::visit([&](const auto& body) { encode(message->header, body, out); }, message->body);
   CHECK(out.ok());
   // The fixed parts may have had bytes after them, which are dropped.

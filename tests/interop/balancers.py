@@ -117,15 +117,15 @@ def follow(stage, ports, start_balancer):
     return f"last request {late:+.2f} s after the agent knew, {len(load.answers)} answered"
 
 
-def moved(text, address, folder):
+def moved(text, address, directory):
     """An example's file with its addresses replaced."""
-    return text.replace("127.0.0.1", address).replace("/etc/nginx", str(folder))
+    return text.replace("127.0.0.1", address).replace("/etc/nginx", str(directory))
 
 
 def start_haproxy(stage, address):
     haproxy = consumers.program("haproxy", "usr/sbin/haproxy")
-    file = stage.folder / "haproxy.cfg"
-    file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), address, stage.folder))
+    file = stage.directory / "haproxy.cfg"
+    file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), address, stage.directory))
     stage.spawn([haproxy.path, "-db", "-f", str(file)], "haproxy.log", env=haproxy.environment)
 
 
@@ -144,23 +144,23 @@ def quick_load_balancer(stage):
     server, beside = re.findall(r"```json\n(.*?)```", page, re.DOTALL)
     WebServer(stage, "web", back, 8080)
     for address, text in ((front, beside), (back, server)):
-        stage.started("starling", address=address, config=json.loads(moved(text, address, stage.folder)), handle="")
-    file = stage.folder / "haproxy.cfg"
-    file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), front, stage.folder))
+        stage.started("starling", address=address, config=json.loads(moved(text, address, stage.directory)), handle="")
+    file = stage.directory / "haproxy.cfg"
+    file.write_text(moved((EXAMPLES / "haproxy/haproxy.cfg").read_text(), front, stage.directory))
     stage.spawn([haproxy.path, "-db", "-f", str(file)], "haproxy.log", env=haproxy.environment)
     load = Load(stage, front, 8000, clients=1)
     stage.wait("the server gets requests", lambda: (load.since(0) == {"web"}, load.failures[-1:]), 30)
 
 
 def start_nginx(stage, nginx, configuration):
-    """In a folder of its own; returns the command for `-t` and `-s reload`."""
-    folder = stage.folder / "nginx"
+    """In a directory of its own; returns the command for `-t` and `-s reload`."""
+    directory = stage.directory / "nginx"
     for part in ("conf.d", "logs"):
-        (folder / part).mkdir(parents=True, exist_ok=True)
-    temporary = "".join(f"    {kind}_temp_path {folder}/{kind};\n" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (directory / part).mkdir(parents=True, exist_ok=True)
+    temporary = "".join(f"    {kind}_temp_path {directory}/{kind};\n" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     text = re.sub(r"^http \{\n", f"http {{\n{temporary}", configuration, flags=re.MULTILINE)
-    (folder / "nginx.conf").write_text(f"pid {folder}/pid;\nerror_log {folder}/error.log;\n{text}")
-    command = [nginx.path, "-p", str(folder), "-e", str(folder / "error.log"), "-c", str(folder / "nginx.conf")]
+    (directory / "nginx.conf").write_text(f"pid {directory}/pid;\nerror_log {directory}/error.log;\n{text}")
+    command = [nginx.path, "-p", str(directory), "-e", str(directory / "error.log"), "-c", str(directory / "nginx.conf")]
     process = stage.spawn([*command, "-g", "daemon off;"], "nginx.log", env=nginx.environment)
     stage.at_end(lambda: os.killpg(process.pid, signal.SIGKILL))  # its workers outlive it
     return command
@@ -171,7 +171,7 @@ def nginx_follows_the_cluster(stage):
     """By addresses: all servers have one port."""
     nginx = consumers.program("nginx", "usr/sbin/nginx")
     configuration = (EXAMPLES / "nginx/nginx.conf").read_text()
-    return follow(stage, [8080, 8080, 8080], lambda _, address: start_nginx(stage, nginx, moved(configuration, address, stage.folder)))
+    return follow(stage, [8080, 8080, 8080], lambda _, address: start_nginx(stage, nginx, moved(configuration, address, stage.directory)))
 
 
 @check(60)
@@ -182,9 +182,9 @@ def a_broken_template_leaves_nginx_as_it_was(stage):
     two = stage.started("starling", "web-2", join=[one], args=["-service=web:8082"], handle="")
     stage.expect_all_alive([one, two, stage.started("starling", "without-port", join=[one], tags={"role": "web"}, handle="")])
     servers = [WebServer(stage, agent.name, agent.address, port) for agent, port in ((one, 8081), (two, 8082))]
-    folder = stage.folder / "nginx"
-    (folder / "conf.d").mkdir(parents=True)
-    made, template = folder / "conf.d/web.conf", folder / "upstream.mustache"
+    directory = stage.directory / "nginx"
+    (directory / "conf.d").mkdir(parents=True)
+    made, template = directory / "conf.d/web.conf", directory / "upstream.mustache"
     template.write_text((EXAMPLES / "nginx/upstream.mustache").read_text())
     address = stage.addresses.take()
     wanted = ["render", "-strict", "-service=web", f"-template={template}", f"-out={made}"]
@@ -192,7 +192,7 @@ def a_broken_template_leaves_nginx_as_it_was(stage):
     command = start_nginx(stage, nginx, f"""events {{}}
 http {{
     access_log off;
-    include {folder}/conf.d/*.conf;
+    include {directory}/conf.d/*.conf;
     server {{ listen {address}:8000; location / {{ proxy_pass http://web; }} }}
 }}
 """)
@@ -223,7 +223,7 @@ def services_by_dig(stage):
     """What dig says of services, their ports, members and strangers' names, by UDP and TCP; a serf member takes part by its tag."""
     dig = consumers.program("bind9-dnsutils", "usr/bin/dig")
     one = stage.agent("starling", "one", args=["-service=web:8080"], handle="", config={"services": [
-        {"name": "db", "port": 5432, "check": {"script": f"test -e {stage.folder}/db-is-well", "interval": "200ms"}}]})
+        {"name": "db", "port": 5432, "check": {"script": f"test -e {stage.directory}/db-is-well", "interval": "200ms"}}]})
     one.command.append(f"-dns-addr={one.address}:8600")
     one.start()
     two = stage.started("serf", "two", join=[one], tags={"svc.web": "8081", "role": "cache"}, handle="")
@@ -250,6 +250,6 @@ def services_by_dig(stage):
 
     expect_equal(short("db.service.starling"), [], "who has not passed its check")
     one.expect_logged("Service db is not up yet: exit status 1")
-    (pathlib.Path(stage.folder) / "db-is-well").write_text("")
+    (pathlib.Path(stage.directory) / "db-is-well").write_text("")
     stage.wait("the check counts", lambda: ((seen := short("db.service.starling")) == [one.address], seen), 15)
     return json.dumps(sorted(places))

@@ -283,7 +283,7 @@ def keyring_files(stage, first, second):
     shared, own = new_key(), new_key(16)
     agents = []
     for name, kind, keys in (("one", first, [shared]), ("two", second, [shared, own]), ("three", first, [shared])):
-        ring = stage.folder / f"{name}.keyring"
+        ring = stage.directory / f"{name}.keyring"
         ring.write_text(json.dumps(keys))
         agents.append(stage.started(kind, name, join=agents[:1], args=[f"-keyring-file={ring}"]))
     stage.expect_all_alive(agents)
@@ -308,7 +308,7 @@ def keys_rotate(stage, asker, bytes_count):
     old, new = new_key(bytes_count), new_key(bytes_count)
     agents = []
     for name, kind in (("one", asker), ("two", OTHER[asker]), ("three", OTHER[asker])):
-        ring = stage.folder / f"{name}.keyring"
+        ring = stage.directory / f"{name}.keyring"
         ring.write_text(json.dumps([old]))
         agents.append(stage.started(kind, name, join=agents[:1], args=[f"-keyring-file={ring}"]))
     stage.expect_all_alive(agents)
@@ -329,7 +329,7 @@ def keys_rotate(stage, asker, bytes_count):
     change_keys(stage, one, "-remove", old)
     expect_keys(new)
     for agent in agents:
-        expect_equal(json.loads((stage.folder / f"{agent.name}.keyring").read_text()), [new], f"keyring file of {agent.name}")
+        expect_equal(json.loads((stage.directory / f"{agent.name}.keyring").read_text()), [new], f"keyring file of {agent.name}")
     agents[1].do("event", "-coalesce=false", "after", "rotation")
     expect_events_once(stage, agents, [("after", "rotation;")])
 
@@ -340,7 +340,7 @@ def keys_rotate_under_load(stage, asker):
     old, new = new_key(32), new_key(32)
     agents = []
     for name, kind in (("one", asker), ("two", OTHER[asker]), ("three", asker), ("four", OTHER[asker])):
-        ring = stage.folder / f"{name}.keyring"
+        ring = stage.directory / f"{name}.keyring"
         ring.write_text(json.dumps([old]))
         agents.append(stage.started(kind, name, join=agents[:1], args=[f"-keyring-file={ring}"]))
     stage.expect_all_alive(agents)

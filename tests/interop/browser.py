@@ -1,6 +1,6 @@
 """The agent's web page in a real browser: real agents, made-up ones by the million, hostile names.
 
-Pictures are kept with the logs (scripts/interop --keep-logs FOLDER --only page).
+Pictures are kept with the logs (scripts/interop --keep-logs DIRECTORY --only page).
 """
 import json
 import os
@@ -25,7 +25,7 @@ CONTROLS = {"button", "textbox", "searchbox", "combobox", "link", "image"}
 
 def browser_for(stage, prefix=()):
     program = consumers.program("chromium-headless-shell", "usr/lib/chromium/chromium-headless-shell")
-    browser = chromium.Browser(stage.folder / "browser", program.path, program.environment, prefix)
+    browser = chromium.Browser(stage.directory / "browser", program.path, program.environment, prefix)
     stage.at_end(lambda: browser.__exit__())
     return browser
 
@@ -45,7 +45,7 @@ def pictures(stage, page, name):
     for look, how in LOOKS.items():
         page.look(**how)
         page.listen(0.5)
-        page.picture(stage.folder / f"{name}-{look}.png", full=how["width"] < 600)
+        page.picture(stage.directory / f"{name}-{look}.png", full=how["width"] < 600)
     page.look(**LOOKS["wide-light"])
 
 
@@ -131,7 +131,7 @@ def page_stays_true_while_a_cluster_grows(stage):
     page.open(address)
     says(stage, page, "one is alone.", 20)
     expect(page.wait("axes.length"), "distances are never looked at")
-    pid_file = stage.folder / "pid"
+    pid_file = stage.directory / "pid"
 
     def start_west():
         process = stage.spawn(["sleep", "300"], "west.log")
@@ -139,7 +139,7 @@ def page_stays_true_while_a_cluster_grows(stage):
         return process
     west = start_west()
     for zone, more in (("east", {}), ("west", {"pid_file": str(pid_file)})):
-        file = stage.folder / f"{zone}.json"
+        file = stage.directory / f"{zone}.json"
         file.write_text(json.dumps([{"name": f"{zone}-{number}", "tags": {"zone": zone}} | more for number in range(15)]))
         stage.started("starling", zone, join=[one], args=[f"-host-members={file}"], handle="")
     says(stage, page, "All 33 members are alive.", 30)

@@ -28,11 +28,11 @@ def program():
 class Browser:
     """The process. A context manager."""
 
-    def __init__(self, folder, binary=None, env=None, prefix=()):
+    def __init__(self, directory, binary=None, env=None, prefix=()):
         to_us, from_browser = os.pipe()
         to_browser, from_us = os.pipe()
         command = [*prefix, binary or program(), "--headless", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                   "--disable-background-networking", "--no-first-run", "--hide-scrollbars", f"--user-data-dir={folder}"]
+                   "--disable-background-networking", "--no-first-run", "--hide-scrollbars", f"--user-data-dir={directory}"]
         # It reads from descriptor 3 and writes to 4, by way of two that no other file has.
         script = 'exec "$@" 3<&%d 4>&%d' % (to_browser, from_browser)
         self._process = subprocess.Popen(["bash", "-c", script, "-", *command], pass_fds=(to_browser, from_browser),

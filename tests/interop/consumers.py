@@ -28,9 +28,9 @@ class Program:
     environment: dict
 
 
-def _run(command, folder="/"):
+def _run(command, directory="/"):
     try:
-        done = subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=DOWNLOAD_SECONDS,
+        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=DOWNLOAD_SECONDS,
                               env=os.environ | {"LC_ALL": "C.UTF-8"}, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise Skip(f"{command[0]}: {error}") from None
@@ -48,31 +48,31 @@ def _alone():
         yield
 
 
-def _fetch(package, folder):
+def _fetch(package, directory):
     # What installing it would bring along, without doing so.
     plan = _run(["apt-get", "install", "-s", "-q", "--no-install-recommends", "-o", "Debug::NoLocking=1", package])
     wanted = re.findall(r"^Inst (\S+)", plan, re.MULTILINE) or [package]
-    fresh = folder.with_name(folder.name + ".new")
+    fresh = directory.with_name(directory.name + ".new")
     shutil.rmtree(fresh, ignore_errors=True)
     (fresh / "packages").mkdir(parents=True)
     _run(["apt-get", "download", "-q", *wanted], fresh / "packages")
     for file in sorted((fresh / "packages").glob("*.deb")):
         _run(["dpkg-deb", "-x", str(file), str(fresh)])
     shutil.rmtree(fresh / "packages")
-    fresh.rename(folder)
+    fresh.rename(directory)
 
 
 def program(package, path):
     """`path` as the package has it, e.g. "usr/sbin/haproxy"."""
     if os.access(f"/{path}", os.X_OK):
         return Program(f"/{path}", pathlib.Path("/"), dict(os.environ))
-    folder = CACHE / package
+    directory = CACHE / package
     with _alone():
-        if not folder.exists():
-            _fetch(package, folder)
-    if not os.access(folder / path, os.X_OK):
+        if not directory.exists():
+            _fetch(package, directory)
+    if not os.access(directory / path, os.X_OK):
         raise Skip(f"the package {package} has no {path}")
-    libraries = sorted({str(file.parent) for top in ("usr/lib", "lib") for file in (folder / top).rglob("*.so*") if file.is_file()})
+    libraries = sorted({str(file.parent) for top in ("usr/lib", "lib") for file in (directory / top).rglob("*.so*") if file.is_file()})
     known = os.environ.get("LD_LIBRARY_PATH")
-    return Program(str(folder / path), folder,
+    return Program(str(directory / path), directory,
                    os.environ | {"LD_LIBRARY_PATH": ":".join([*libraries, *([known] if known else [])])})

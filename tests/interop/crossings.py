@@ -213,7 +213,7 @@ def monitor_output(stage, kind):
         nonlocal greetings
         greetings += 1
         two.do("event", "-coalesce=false", "hello")
-        texts = [(stage.folder / f"monitor-{by}").read_text() for by in KINDS]
+        texts = [(stage.directory / f"monitor-{by}").read_text() for by in KINDS]
         return all("[" in text and 'Name: "hello"' in text for text in texts), texts
     stage.wait("both monitors show the agent's log and its events", ready, 10)
     two.do("event", "-coalesce=false", "deploy", "p")
@@ -229,7 +229,7 @@ def monitor_output(stage, kind):
 
     def shown():
         missing = [f"{what} at {by}" for by in KINDS for what, lines in wanted.items()
-                   if not any(lines <= block for block in blocks((stage.folder / f"monitor-{by}").read_text()))]
+                   if not any(lines <= block for block in blocks((stage.directory / f"monitor-{by}").read_text()))]
         return not missing, missing
     stage.wait("both monitors show every event", shown, 12)
     for by, process in monitors.items():
@@ -237,7 +237,7 @@ def monitor_output(stage, kind):
         expect_equal(process.wait(timeout=60), 0, f"exit status of {by} monitor")
 
     def comparable(by):
-        return sorted(sorted(block) for block in blocks((stage.folder / f"monitor-{by}").read_text())
+        return sorted(sorted(block) for block in blocks((stage.directory / f"monitor-{by}").read_text())
                       if not any("member-" in line or "hello" in line for line in block))
     expect_equal(comparable("starling"), comparable("serf"), "events shown")
     # An agent that goes away ends a monitor with status 1.
@@ -245,12 +245,12 @@ def monitor_output(stage, kind):
 
     def shows_events():
         two.do("event", "-coalesce=false", "hello")
-        text = (stage.folder / "monitor-last").read_text()
+        text = (stage.directory / "monitor-last").read_text()
         return 'Name: "hello"' in text, text
     stage.wait("the monitor is there", shows_events, 8)
     three.kill()
     expect_equal(last.wait(timeout=60), 1, "exit status of a monitor whose agent crashed")
-    expect("Remote side ended the monitor!" in (stage.folder / "monitor-last").read_text(), "the monitor says why it ended")
+    expect("Remote side ended the monitor!" in (stage.directory / "monitor-last").read_text(), "the monitor says why it ended")
 
 
 @check(45, EACH_KIND)

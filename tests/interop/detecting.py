@@ -1,5 +1,5 @@
 """Members with a detection time: how soon their failure is known, and what must not look like one. Starlings watch, real serf
-agents are watched, sit on juries and hear of it.
+agents are watched, sit on quorum_probes and hear of it.
 
 Agents have the wan profile, in which memberlist's own verdict takes more than half a minute: a failure that is known within
 seconds was found by those who watch. Where nothing is to happen, a real failure follows, to show that somebody had an eye on it.
@@ -27,7 +27,7 @@ class Logs:
     """What the logs of some agents say, from now on. Questions come through the logs since an agent's clients take long to start."""
 
     def __init__(self, agents):
-        self.paths = {agent.name: agent.stage.folder / agent.log_name for agent in agents}
+        self.paths = {agent.name: agent.stage.directory / agent.log_name for agent in agents}
         self._begin = {name: path.stat().st_size if path.exists() else 0 for name, path in self.paths.items()}
 
     def of(self, name):
@@ -95,7 +95,7 @@ def get_acquainted(stage, agents):
     """Until all starlings watch somebody. They begin to look a probe interval after their start."""
     for agent in agents:
         if agent.kind == "starling":
-            stage.wait(f"{agent.name} watches", lambda: (counter(agent, "watch_pings") > 0, "no pings"), 10)
+            stage.wait(f"{agent.name} watches", lambda: (counter(agent, "heartbeats_sent") > 0, "no pings"), 10)
     time.sleep(ACQUAINTED_SECONDS)
 
 
@@ -210,7 +210,7 @@ def detect_by_tether(stage):
     time.sleep(3)  # a quarter of that
     victim = agents[-2]
     took = time_to_fail(agents, [victim], victim.process.kill, SLOW_SECONDS)
-    expect(sum(counter(agent, "processes_ended") for agent in agents[:-2:2]) > 0, "nobody has seen its process end")
+    expect(sum(counter(agent, "process_exits_detected") for agent in agents[:-2:2]) > 0, "nobody has seen its process end")
     return f"known after {took:.2f} s"
 
 
@@ -218,7 +218,7 @@ def detect_by_tether(stage):
 def detect_applications(stage):
     """Two applications crash, and one is started again. One handler hears of both, one with a delay only of the other."""
     def make(kind, name, **options):
-        handlers = [f"-event-handler=member-failed{delay}=cut -f1 >> {stage.folder}/failed{delay}" for delay in ("", "+5s")]
+        handlers = [f"-event-handler=member-failed{delay}=cut -f1 >> {stage.directory}/failed{delay}" for delay in ("", "+5s")]
         return stage.agent(kind, name, args=handlers if name == "starling-1" else [], **options)
     agents = cluster(stage, ["starling", "serf", "starling"], make, within=None, profile="lan")
 
@@ -229,7 +229,7 @@ def detect_applications(stage):
         return process
 
     def handled(delay):
-        file = stage.folder / f"failed{delay}"
+        file = stage.directory / f"failed{delay}"
         return sorted(file.read_text().split()) if file.exists() else []
     processes = [start("web"), start("db")]
     logs = Logs(agents)
@@ -283,7 +283,7 @@ def detect_shortest_time(stage):
     get_acquainted(stage, [watcher])
     explained = watcher.do("explain", hasty.name)
     expect("within 20ms" in explained, f"explain says {explained}")
-    rate = counter(watcher, "watch_pings") / (time.monotonic() - start)
+    rate = counter(watcher, "heartbeats_sent") / (time.monotonic() - start)
     expect(rate <= 16 / 0.02, f"{rate:.0f} pings a second")  # as many as during a doubt
 
 
@@ -325,27 +325,27 @@ class Starved:
         name = f"starling-{secrets.token_hex(3)}"
         second, root = 1_000_000, pathlib.Path("/sys/fs/cgroup")
         old = (root / "cpu").is_dir()  # version 1 of control groups
-        self.folder = root / "cpu" / name if old else root / name
+        self.directory = root / "cpu" / name if old else root / name
         try:
-            self.folder.mkdir()
-            stage.at_end(self.folder.rmdir)
+            self.directory.mkdir()
+            stage.at_end(self.directory.rmdir)
             if old:
-                (self.folder / "cpu.cfs_period_us").write_text(str(second))
-                (self.folder / "cpu.cfs_quota_us").write_text(str(second // 20))
+                (self.directory / "cpu.cfs_period_us").write_text(str(second))
+                (self.directory / "cpu.cfs_quota_us").write_text(str(second // 20))
             else:
-                (self.folder / "cpu.max").write_text(f"{second // 20} {second}")
+                (self.directory / "cpu.max").write_text(f"{second // 20} {second}")
         except OSError as error:
             raise Skip(f"no control group for processor time: {error}") from None
 
     def add(self, process):
-        (self.folder / "cgroup.procs").write_text(str(process.pid))
+        (self.directory / "cgroup.procs").write_text(str(process.pid))
 
     def free(self):
-        limit = self.folder / "cpu.cfs_quota_us"
+        limit = self.directory / "cpu.cfs_quota_us"
         if limit.exists():
             limit.write_text("-1")
         else:
-            (self.folder / "cpu.max").write_text("max")
+            (self.directory / "cpu.max").write_text("max")
 
 
 @check(80, about_time=True)

@@ -69,9 +69,9 @@ def detect_equal_halves(stage):
     islands.heal()
     time.sleep(WITHIN)
     everything.expect_failed_only()
-    juries = sum(counter(agent, "juries") for agent in agents if agent.kind == "starling")
-    expect(juries > 0, "nobody has noticed the gap")
-    return f"{juries} juries were too small; " + expect_watched(agents, agents[-1])
+    quorum_probes = sum(counter(agent, "quorum_probes") for agent in agents if agent.kind == "starling")
+    expect(quorum_probes > 0, "nobody has noticed the gap")
+    return f"{quorum_probes} quorum_probes were too small; " + expect_watched(agents, agents[-1])
 
 
 @check(60, about_time=True)
@@ -106,9 +106,9 @@ def detect_broken_link(stage, both):
         switch.lose(victim, watcher)
     time.sleep(6 * WITHIN)
     everything.expect_failed_only()
-    juries = counter(watcher, "juries")
-    expect(juries > 0, f"{watcher.name} cannot reach {victim.name}, and asked nobody about it")
-    return f"{juries} juries in {6 * WITHIN:g} s; " + expect_watched(agents, victim)
+    quorum_probes = counter(watcher, "quorum_probes")
+    expect(quorum_probes > 0, f"{watcher.name} cannot reach {victim.name}, and asked nobody about it")
+    return f"{quorum_probes} quorum_probes in {6 * WITHIN:g} s; " + expect_watched(agents, victim)
 
 
 def lose_packets(switch, agent, percent, way="input"):

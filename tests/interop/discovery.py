@@ -51,18 +51,18 @@ class NameServer:
     def __init__(self, stage, timeout=20, attempts=2):
         space = Space(stage, "dns")
         # `ip netns exec` shows these files in the place of /etc's.
-        folder = pathlib.Path("/etc/netns") / space.name
-        folder.mkdir(parents=True)
-        stage.at_end(lambda: shutil.rmtree(folder))
-        (folder / "resolv.conf").write_text(f"nameserver {self.ADDRESS}\noptions timeout:{timeout} attempts:{attempts}\n")
-        (folder / "nsswitch.conf").write_text("hosts: files dns\n")
+        directory = pathlib.Path("/etc/netns") / space.name
+        directory.mkdir(parents=True)
+        stage.at_end(lambda: shutil.rmtree(directory))
+        (directory / "resolv.conf").write_text(f"nameserver {self.ADDRESS}\noptions timeout:{timeout} attempts:{attempts}\n")
+        (directory / "nsswitch.conf").write_text("hosts: files dns\n")
         self.prefix = space.prefix
-        self.zone = stage.folder / "zone.json"
+        self.zone = stage.directory / "zone.json"
         self.serve({})
         server = pathlib.Path(__file__).with_name("dns_server.py")
         stage.spawn([*self.prefix, sys.executable, str(server), self.ADDRESS, str(self.zone)], "name-server")
         # Whoever asks before the server has its port is refused at once, which ends an agent that starts.
-        said = stage.folder / "name-server"
+        said = stage.directory / "name-server"
         stage.wait("the name server has its port", lambda: ("ready" in said.read_text(), said.read_text()), 10)
 
     def serve(self, zone):

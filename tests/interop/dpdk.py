@@ -44,10 +44,10 @@ class Cable:
             owner = self.tap
         self.spaces["star"].ip(f"addr add {self.address['star']}/{PREFIX_BITS} dev {owner}")
 
-    def agent(self, side, dpdk, name=None, lanes=1, **options):
+    def agent(self, side, dpdk, name=None, shards=1, **options):
         extra = []
         if side == "star":
-            extra = ["-io=dpdk", f"-lanes={lanes}", "-dpdk-args=" + dpdk.format(iface=self.iface["star"], tap=self.tap)]
+            extra = ["-io=dpdk", f"-shards={shards}", "-dpdk-args=" + dpdk.format(iface=self.iface["star"], tap=self.tap)]
         return self.stage.agent("starling" if side == "star" else "serf", name or side, address=self.address[side],
                                 rpc="127.0.0.1:7373", prefix=self.spaces[side].prefix, args=extra, **options)
 
@@ -140,10 +140,10 @@ def af_packet_ipv6(stage):
 
 
 @check(120, {"qpairs-2": (AF_PACKET_PAIRS,), "qpairs-1": (AF_PACKET,)})
-def af_packet_two_lanes(stage, dpdk):
-    """Two lanes: each with a queue pair of its own, or both with the only one. An ack finds the lane that waits for it."""
-    star, serf = pair(stage, dpdk, "star", lanes=2)
-    layout = "2 receive queues for 2 lanes" if dpdk == AF_PACKET_PAIRS else "1 receive queue for 2 lanes"
+def af_packet_two_shards(stage, dpdk):
+    """Two shards: each with a queue pair of its own, or both with the only one. An ack finds the shard that waits for it."""
+    star, serf = pair(stage, dpdk, "star", shards=2)
+    layout = "2 receive queues for 2 shards" if dpdk == AF_PACKET_PAIRS else "1 receive queue for 2 shards"
     star.expect_logged(layout)
     probes_both_ways(stage, star, serf)
     star.do("tags", "-set", "role=star")
@@ -241,7 +241,7 @@ def af_xdp_with_tap(stage):
         try:
             star, serf = pair(stage, f"{AF_XDP} {TAP}", "star", tap=True)
         except Failure as failure:
-            log = (stage.folder / "star/log").read_text(errors="replace")
+            log = (stage.directory / "star/log").read_text(errors="replace")
             if "net_af_xdp" in log and "started" not in log and "Failed to start" in log:
                 raise Skip(f"AF_XDP: {log.strip().splitlines()[-1][:200]}") from None
             raise failure

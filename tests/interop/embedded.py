@@ -37,7 +37,7 @@ def an_appliance_follows_its_back_ends(stage):
     stage.expect_all_alive([starling, serf], names=["one", "two", "lamp"])
 
     def table():
-        lines = (stage.folder / "appliance").read_text().splitlines()
+        lines = (stage.directory / "appliance").read_text().splitlines()
         return lines[-1] if lines else ""
     both = (f"one={starling.address}:80", f"two={serf.address}:80")
     stage.wait("both are back ends", lambda: (all(each in table() for each in both), table()), 20)

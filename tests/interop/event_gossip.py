@@ -126,7 +126,7 @@ def event_gossip_from_a_file(stage):
             stage.wait(f"{name} travels by hops", by_hops, 5)
 
     def reload(rules, line):
-        path = one.folder / "config.json"
+        path = one.directory / "config.json"
         path.write_text(json.dumps(json.loads(path.read_text()) | {"event_gossip": rules}))
         one.signal(signal.SIGHUP)
         stage.wait(f"the agent says {line}", lambda: (line in one.log(), one.log_tail()), 10)

@@ -194,7 +194,7 @@ def name_taken(stage, kind):
 def snapshot_rejoins(stage, kind, writer_kind):
     """A member comes back through its snapshot alone, also through one that the other kind wrote."""
     peer = stage.started(OTHER[writer_kind], "peer")
-    snapshot = stage.folder / "member.snapshot"
+    snapshot = stage.directory / "member.snapshot"
     first = stage.started(writer_kind, "member", join=[peer], args=[f"-snapshot={snapshot}"])
     stage.expect_all_alive([peer, first])
     peer.do("event", "-coalesce=false", "once", "before the crash")
@@ -211,7 +211,7 @@ def snapshot_rejoins(stage, kind, writer_kind):
 def snapshot_changes_hands(stage, first_kind, second_kind):
     """A member is replaced by one of the other kind, with its snapshot, name and address, and then by the first kind again."""
     peer = stage.started("serf", "peer")
-    snapshot = stage.folder / "member.snapshot"
+    snapshot = stage.directory / "member.snapshot"
     options = {"args": [f"-snapshot={snapshot}"]}
     member = stage.started(first_kind, "member", join=[peer], **options)
     stage.expect_all_alive([peer, member])
@@ -231,7 +231,7 @@ def snapshot_changes_hands(stage, first_kind, second_kind):
 def snapshot_after_a_leave(stage, kind):
     """After a leave a snapshot does not bring a member back, unless -rejoin asks for it."""
     peer = stage.started(OTHER[kind], "peer")
-    snapshot = stage.folder / "member.snapshot"
+    snapshot = stage.directory / "member.snapshot"
     member = stage.started(kind, "member", join=[peer], args=[f"-snapshot={snapshot}"])
     stage.expect_all_alive([peer, member])
     expect_written(stage, snapshot, member, peer)
@@ -377,7 +377,7 @@ def terminated_demo(stage):
                        env=os.environ | {"STARLING": str(pathlib.Path(BINARIES["starling"]).resolve())})
 
     def agents():
-        started = re.search(r"starts at (127\.\d+\.\d+\.)", (stage.folder / "demo").read_text())
+        started = re.search(r"starts at (127\.\d+\.\d+\.)", (stage.directory / "demo").read_text())
         found = []
         for entry in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
             with contextlib.suppress(OSError):  # it has ended

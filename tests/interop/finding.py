@@ -43,7 +43,7 @@ def name_server_falls_silent(stage):
     stage.expect_all_alive([server, client])
     names.serve({"server.test": None})
     server.kill()
-    asked = stage.folder / "name-server"
+    asked = stage.directory / "name-server"
     stage.wait("the client looks for others", lambda: ("no answer about server.test" in asked.read_text(), client.log_tail()), 30)
     client.do("join", other.address)
 
@@ -75,13 +75,13 @@ def power_cut(stage):
                 space.ip(f"addr add {own}/24 dev cable")
             agents.append(stage.agent("starling", f"host{number}-{nth}", address=own, prefix=space.prefix,
                                       rpc=f"127.0.0.{nth}:7373",
-                                      args=[f"-snapshot={stage.folder}/host{number}-{nth}.snap", "-profile=local"]))
+                                      args=[f"-snapshot={stage.directory}/host{number}-{nth}.snap", "-profile=local"]))
     for agent in agents:
         agent.start(join=[agents[0]] if agent is not agents[0] else [])
     stage.expect_all_alive(agents)
     for agent in agents:
         def knows_all(agent=agent):
-            text = (stage.folder / f"{agent.name}.snap").read_text()
+            text = (stage.directory / f"{agent.name}.snap").read_text()
             return all(f"alive: {other.name} " in text for other in agents if other is not agent), text
         stage.wait(f"{agent.name} has written who is there", knows_all, 10)
     for agent in agents:
@@ -202,11 +202,11 @@ def two_with_one_address(stage):
 # ---- cores --------------------------------------------------------------------------------------------------------
 
 @check(30)
-def lanes_stay_where_they_may(stage):
-    """Lanes are pinned to cores that the agent was given, not to the machine's first ones."""
+def shards_stay_where_they_may(stage):
+    """Shards are pinned to cores that the agent was given, not to the machine's first ones."""
     cores = sorted(os.sched_getaffinity(0))
     needs(len(cores) > 1, "one core only")
-    agent = stage.started("starling", prefix=["taskset", "-c", str(cores[-1])], args=["-lanes=2", "-pin-lanes"])
+    agent = stage.started("starling", prefix=["taskset", "-c", str(cores[-1])], args=["-shards=2", "-pin-shards"])
     tasks = f"/proc/{agent.process.pid}/task"
     for task in os.listdir(tasks):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a thread that has ended meanwhile

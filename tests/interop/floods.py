@@ -241,10 +241,10 @@ def flood_of_names(stage):
     time.sleep(1)
     stage.wait("somebody is refused", lambda: ((seen := target.more("members_refused")) > 0, seen), 10)
     members = len(target.ask("members")["Members"])
-    # Each lane has its share of the table and some room beyond it, here as much as all.
-    lanes = next((int(argument[len("-lanes="):]) for argument in EVERY_STARLING if argument.startswith("-lanes=")), 1)
+    # Each shard has its share of the table and some room beyond it, here as much as all.
+    shards = next((int(argument[len("-shards="):]) for argument in EVERY_STARLING if argument.startswith("-shards=")), 1)
     # A row and its copies in the agent, with room for the suspicions and the coalescing of two thousand joins.
-    target.end("names", {"members": (members, 2000 * lanes), "rows of suspicion": (target.most["suspicions"], 2000 * lanes)}, 24 * MEBIBYTE)
+    target.end("names", {"members": (members, 2000 * shards), "rows of suspicion": (target.most["suspicions"], 2000 * shards)}, 24 * MEBIBYTE)
 
 
 @check(60)

@@ -34,8 +34,8 @@ def in_order(stage, first, last):
     one = stage.started(first, "one")
     two = stage.started("starling", "two", join=[one])
     three = stage.started(last, "three", join=[one])
-    lanes = stage.started("starling", "lanes", join=[one], args=["-lanes=2"])
-    stage.expect_all_alive([one, two, three, lanes])
+    shards = stage.started("starling", "shards", join=[one], args=["-shards=2"])
+    stage.expect_all_alive([one, two, three, shards])
     streamed = []
     listener = Rpc(two.rpc)
     for kind in ("user", "query"):
@@ -46,7 +46,7 @@ def in_order(stage, first, last):
         names = [f"{sender.name}-{number}" for number in range(12)]
         for number, name in enumerate(names):
             rpc.event(name, "x" * (number * 7 % 40))
-        for viewer in (two, lanes):
+        for viewer in (two, shards):
             stage.wait(f"{viewer.name} gets all events of {sender.name}",
                        lambda: (len(set(names) & set(orders_of(viewer, "user"))) == 12, orders_of(viewer, "user")), 35)
             expect_equal([name for name in orders_of(viewer, "user") if name in names], names, f"order at {viewer.name}")
@@ -73,7 +73,7 @@ def in_order(stage, first, last):
 @check(60, EACH_KIND)
 def left_running(stage, kind):
     """What a handler leaves running may go on talking."""
-    mark = stage.folder / "mark"
+    mark = stage.directory / "mark"
     one = stage.started(kind, args=[f"-event-handler=user:go=(sleep 1; echo hi; echo there; echo alive >>{mark}) &"])
     one.do("event", "-coalesce=false", "go")
     expect_text(stage, mark, "alive\n")
@@ -82,7 +82,7 @@ def left_running(stage, kind):
 @check(60, EACH_KIND)
 def long_handler(stage, kind):
     """A handler may take as long as it likes."""
-    mark = stage.folder / "mark"
+    mark = stage.directory / "mark"
     one = stage.started(kind, args=[f"-event-handler=user:deploy=sleep 33; echo done >>{mark}"])
     one.do("event", "-coalesce=false", "deploy")
     expect_text(stage, mark, "done\n", 45)
@@ -90,7 +90,7 @@ def long_handler(stage, kind):
 
 def ends_alone(stage, kind, signals, status, handler, event):
     """Stops an agent while `handler` runs; the handler comes to its end."""
-    mark, end = stage.folder / "mark", stage.folder / "end"
+    mark, end = stage.directory / "mark", stage.directory / "end"
     # Serf's handlers die of their first word when the agent has gone.
     words = "seq 100000; " if kind == "starling" else ""
     one = stage.started(kind, args=[
@@ -140,8 +140,8 @@ def query_ends_when_all_have_answered(stage):
 @check(60)
 def slow_query_handler(stage):
     """While one handler takes its time other queries are answered."""
-    mark = stage.folder / "mark"
-    slow = f"echo begun >>{mark}; {waits_for(stage, stage.folder / 'end')}"
+    mark = stage.directory / "mark"
+    slow = f"echo begun >>{mark}; {waits_for(stage, stage.directory / 'end')}"
     one = stage.started("starling", "one", args=[f"-event-handler=query:slow={slow}; echo slow", f"-event-handler=user:slow={slow}"])
     two = stage.started("serf", "two", join=[one])
     stage.expect_all_alive([one, two])
@@ -163,9 +163,9 @@ def tags_survive_reload(stage):
     two = stage.started("serf", "two", join=[one])
     stage.expect_all_alive([one, two])
     one.do("tags", "-set", "version=42", "-set", "role=db")
-    settings = json.loads((one.folder / "config.json").read_text())
+    settings = json.loads((one.directory / "config.json").read_text())
     settings["tags"]["dc"] = "west"
-    (one.folder / "config.json").write_text(json.dumps(settings))
+    (one.directory / "config.json").write_text(json.dumps(settings))
     one.signal(signal.SIGHUP)
     wanted = {"role": "db", "dc": "west", "version": "42"}
     for viewer in (one, two):
@@ -174,7 +174,7 @@ def tags_survive_reload(stage):
     # Tags that do not fit are refused, and come with the next reload when there is room.
     one.do("tags", "-set", "filling=" + "x" * 400)
     settings["tags"]["rack"] = "r" * 200
-    (one.folder / "config.json").write_text(json.dumps(settings))
+    (one.directory / "config.json").write_text(json.dumps(settings))
     one.signal(signal.SIGHUP)
     one.expect_logged("Failed to update tags")
     one.do("tags", "-delete", "filling")
@@ -185,16 +185,16 @@ def tags_survive_reload(stage):
 def children_of(pid):
     """(pid, state) of each."""
     children = []
-    for folder in os.listdir("/proc"):
-        if not folder.isdigit():
+    for directory in os.listdir("/proc"):
+        if not directory.isdigit():
             continue
         try:
-            with open(f"/proc/{folder}/stat", encoding="utf-8", errors="replace") as file:
+            with open(f"/proc/{directory}/stat", encoding="utf-8", errors="replace") as file:
                 state, parent = file.read().rsplit(")", 1)[1].split()[:2]
         except OSError:
             continue
         if int(parent) == pid:
-            children.append((int(folder), state))
+            children.append((int(directory), state))
     return children
 
 
@@ -203,7 +203,7 @@ def first_process(stage):
     """As process 1 of a container the agent takes leave of orphans, and its handlers keep their status."""
     if os.geteuid() != 0:
         raise Skip("namespaces need root")
-    end = stage.folder / "end"  # of the orphans, while a handler runs
+    end = stage.directory / "end"  # of the orphans, while a handler runs
     one = stage.agent("starling", "one", args=[
         f"-event-handler=user:go=for i in 1 2 3 4 5; do ({waits_for(stage, end)}) >/dev/null 2>&1 & done",
         f"-event-handler=query:late=touch {end}; sleep 1.5; echo late"])
@@ -236,23 +236,23 @@ def mounted_files(stage, kind):
     contents = {"keys": json.dumps([key]), "tags": "{}", "snapshot": ""}
     mounts = []
     for name, text in contents.items():
-        for folder in ("volume", "agent"):
-            (stage.folder / folder).mkdir(exist_ok=True)
-            (stage.folder / folder / name).write_text(text)
-        mounts.append(f"mount --bind {stage.folder}/volume/{name} {stage.folder}/agent/{name}")
-    inside = stage.folder / "agent"
+        for directory in ("volume", "agent"):
+            (stage.directory / directory).mkdir(exist_ok=True)
+            (stage.directory / directory / name).write_text(text)
+        mounts.append(f"mount --bind {stage.directory}/volume/{name} {stage.directory}/agent/{name}")
+    inside = stage.directory / "agent"
     one = stage.agent(kind, "one", args=[f"-keyring-file={inside}/keys", f"-tags-file={inside}/tags",
                                          f"-snapshot={inside}/snapshot"])
-    settings = json.loads((one.folder / "config.json").read_text())
+    settings = json.loads((one.directory / "config.json").read_text())
     del settings["tags"]
-    (one.folder / "config.json").write_text(json.dumps(settings))
+    (one.directory / "config.json").write_text(json.dumps(settings))
     one.command = ["unshare", "--mount", "sh", "-c", " && ".join([*mounts, "exec \"$@\""]), "sh", *one.command]
     one.start()
     one.do("keys", "-install", fresh)
     one.do("tags", "-set", "role=web")
-    expect_equal(sorted(json.loads((stage.folder / "volume/keys").read_text())), sorted([key, fresh]), "keys in the file")
-    expect_equal(json.loads((stage.folder / "volume/tags").read_text()), {"role": "web"}, "tags in the file")
-    expect_equal(sorted(os.listdir(inside)), sorted(contents), "files in the folder")
+    expect_equal(sorted(json.loads((stage.directory / "volume/keys").read_text())), sorted([key, fresh]), "keys in the file")
+    expect_equal(json.loads((stage.directory / "volume/tags").read_text()), {"role": "web"}, "tags in the file")
+    expect_equal(sorted(os.listdir(inside)), sorted(contents), "files in the directory")
 
 
 @check(60)
@@ -266,11 +266,11 @@ def few_descriptors(stage):
         begun = time.monotonic()
 
         def runs():
-            return time.monotonic() > begun + 0.7 and "will now stream in" in text_of(stage.folder / f"limit-{limit}")
+            return time.monotonic() > begun + 0.7 and "will now stream in" in text_of(stage.directory / f"limit-{limit}")
         while agent.poll() is None and not runs() and stage.remaining() > 0:
             time.sleep(0.02)
         if agent.poll() is None:
             agent.terminate()
             agent.wait(timeout=60)
         expect(agent.returncode in (1, 127), f"with {limit} descriptors it ended with {agent.returncode}: "
-               f"{text_of(stage.folder / f'limit-{limit}')[-300:]}")
+               f"{text_of(stage.directory / f'limit-{limit}')[-300:]}")

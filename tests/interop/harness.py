@@ -105,15 +105,15 @@ class Addresses:
 class Stage:
     """One check's agents, files and time limit. Used by the check's own thread only."""
 
-    def __init__(self, addresses, folder, seconds):
+    def __init__(self, addresses, directory, seconds):
         self.addresses = addresses
         self.closed = False
         self._seconds = seconds
-        self._begin(pathlib.Path(folder))
+        self._begin(pathlib.Path(directory))
 
-    def _begin(self, folder):
-        self.folder = folder
-        self.folder.mkdir(parents=True, exist_ok=True)
+    def _begin(self, directory):
+        self.directory = directory
+        self.directory.mkdir(parents=True, exist_ok=True)
         self.patience = PATIENCE_SECONDS
         self.deadline = time.monotonic() + 4 * self._seconds + 60  # so that it ends at all
         self._processes = []
@@ -121,9 +121,9 @@ class Stage:
         self._names = 0
 
     def begin_again(self):
-        """Ends everything; what follows has a folder of its own."""
+        """Ends everything; what follows has a directory of its own."""
         self._end()
-        self._begin(self.folder.with_name(f"{self.folder.name}-again"))
+        self._begin(self.directory.with_name(f"{self.directory.name}-again"))
 
     @contextlib.contextmanager
     def about_time(self, patience=PATIENCE_SECONDS):
@@ -160,7 +160,7 @@ class Stage:
 
     def spawn(self, command, log_name, **options):
         """A process whose output goes to a file; it is ended with the stage."""
-        log = open(self.folder / log_name, "ab")
+        log = open(self.directory / log_name, "ab")
         try:
             process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
                                        start_new_session=True, **options)
@@ -257,18 +257,18 @@ class Agent:
         self.prefix = list(prefix)
         self.environment = os.environ | (environment or {})
         self.process = None
-        folder = stage.folder / name
-        folder.mkdir(parents=True, exist_ok=True)
-        self.folder = folder
-        self.event_file = folder / "events"
+        directory = stage.directory / name
+        directory.mkdir(parents=True, exist_ok=True)
+        self.directory = directory
+        self.event_file = directory / "events"
         self.log_name = f"{name}/log"
         settings = {"reconnect_interval": "2s", "tags": tags or {}} | (config or {})
-        (folder / "config.json").write_text(json.dumps(settings))
+        (directory / "config.json").write_text(json.dumps(settings))
         self.command = [
             *self.prefix, BINARIES[kind], "agent", f"-node={name}", f"-bind={self.address}:7946", f"-rpc-addr={self.rpc}",
-            f"-profile={profile}", "-log-level=debug", f"-config-file={folder / 'config.json'}"]
+            f"-profile={profile}", "-log-level=debug", f"-config-file={directory / 'config.json'}"]
         if handle:
-            handler = folder / "handler"
+            handler = directory / "handler"
             handler.write_text(
                 # In one piece: several queries are handled at the same time.
                 "#!/bin/sh\ntext=$(tr '\\n' ';')\nprintf '%s|%s|%s|%s\\n' \"$SERF_EVENT\" \"$SERF_USER_EVENT$SERF_QUERY_NAME\" "
@@ -370,7 +370,7 @@ class Agent:
             raise Failure(f"{self.name} ended with {code}, not {status}: {self.log_tail()}")
 
     def log(self):
-        return (self.stage.folder / self.log_name).read_text(errors="replace")
+        return (self.stage.directory / self.log_name).read_text(errors="replace")
 
     def expect_logged(self, text, seconds=10):
         """A thread writes the log: lines come later than what they tell of, and an agent that ends waits a second for them."""
@@ -475,5 +475,5 @@ BOTH_WAYS = {"starling-serf": ("starling", "serf"), "serf-starling": ("serf", "s
 EACH_KIND = {"starling": ("starling",), "serf": ("serf",)}
 
 
-def temporary_folder():
+def temporary_directory():
     return tempfile.mkdtemp(prefix="starling-interop-")

@@ -21,13 +21,13 @@ def blob(archive, entry):
 def image_in_an_empty_root(stage):
     """An agent of the image joins, answers from its root, and leaves when the container is to stop; the image is the same each time."""
     needs(os.geteuid() == 0, "only root can change the root")
-    files = [stage.folder / name for name in ("one.tar", "two.tar")]
+    files = [stage.directory / name for name in ("one.tar", "two.tar")]
     for file in files:
         made = stage.run([ROOT / "scripts/image", BINARIES["starling"], file], 60)
         expect_equal((made.returncode, made.stderr), (0, ""), "scripts/image")
     expect(files[0].read_bytes() == files[1].read_bytes(), "two images of one program differ")
 
-    root = stage.folder / "root"
+    root = stage.directory / "root"
     with tarfile.open(files[0]) as archive:
         index = json.load(archive.extractfile("index.json"))
         manifest = json.loads(blob(archive, index["manifests"][0]))

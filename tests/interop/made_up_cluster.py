@@ -261,7 +261,7 @@ class Server(http.server.ThreadingHTTPServer):
         return f"http://127.0.0.1:{self.server_address[1]}/"
 
 
-def draw_pictures(folder):
+def draw_pictures(directory):
     """The page as the README shows it, light and dark."""
     import chromium  # pylint: disable=import-outside-toplevel  (nothing else here needs a browser)
     import consumers  # pylint: disable=import-outside-toplevel
@@ -278,7 +278,7 @@ def draw_pictures(folder):
             for row, state in ((ill, ALIVE), (ill, FAILED), (cluster.draw.randrange(members), LEFT)):
                 cluster.change(row, state)
                 page.listen(1.5)
-            page.picture(pathlib.Path(folder) / f"{name}.png")
+            page.picture(pathlib.Path(directory) / f"{name}.png")
         server.shutdown()
 
 
@@ -288,7 +288,7 @@ def main():
     parser.add_argument("--scene", choices=("quiet", "trouble", "outage", "hostile"), default="quiet")
     parser.add_argument("--changes", type=int, default=0, help="a second")
     parser.add_argument("--port", type=int, default=7380)
-    parser.add_argument("--pictures", metavar="FOLDER")
+    parser.add_argument("--pictures", metavar="DIRECTORY")
     options = parser.parse_args()
     if options.pictures:
         return draw_pictures(options.pictures)

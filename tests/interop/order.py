@@ -16,7 +16,7 @@ import time
 import urllib.request
 
 import rpc
-from doors import socket_folder
+from servers import socket_directory
 from failures import Islands
 from harness import BINARIES, SLACK_SECONDS, check, expect, expect_equal, needs
 
@@ -53,7 +53,7 @@ class Members:
 
     def __init__(self, stage):
         self.stage = stage
-        self.doors = socket_folder(stage)
+        self.doors = socket_directory(stage)
 
     def agent(self, name, handle=None, **options):
         return self.stage.agent("starling", name, handle=handle, rpc=str(self.doors / name), **options)
@@ -65,8 +65,8 @@ class Members:
         return make(f"{side}-{number}", *arguments, address=address, prefix=islands.spaces[side].prefix)
 
     def sequencer(self, name, journal=None, topics="all", config=None, **options):
-        """Without a journal it gets a folder for one."""
-        ordering = {"sequencer": topics, "journal": journal or str(self.stage.folder / "journal")}
+        """Without a journal it gets a directory for one."""
+        ordering = {"sequencer": topics, "journal": journal or str(self.stage.directory / "journal")}
         return self.agent(name, config=ordering | (config or {}), **options)
 
     def start(self, agents, others=()):
@@ -121,7 +121,7 @@ class Etcd:
         address, prefix = self.places[number]
         cluster = ",".join(f"e{other}=http://{place}:2380" for other, (place, _) in enumerate(self.places))
         self.processes[number] = self.stage.spawn(
-            [*prefix, "etcd", f"--name=e{number}", f"--data-dir={self.stage.folder}/etcd-{number}", f"--initial-cluster={cluster}",
+            [*prefix, "etcd", f"--name=e{number}", f"--data-dir={self.stage.directory}/etcd-{number}", f"--initial-cluster={cluster}",
              f"--listen-client-urls=http://{address}:2379", f"--advertise-client-urls=http://{address}:2379",
              f"--listen-peer-urls=http://{address}:2380", f"--initial-advertise-peer-urls=http://{address}:2380"],
             f"etcd-{number}.log")
@@ -161,7 +161,7 @@ class Record:
         self.followers = {}  # agent -> a process
 
     def file(self, agent):
-        return agent.folder / f"told-{self.topic}"
+        return agent.directory / f"told-{self.topic}"
 
     def follow(self, agents, *options):
         """Members are owed what is published from now on. Again for one that was killed and has come back."""
@@ -254,7 +254,7 @@ class Record:
             self.stage.wait(f"{agent.name} is told all", complete, seconds)
         lines = self.published + [line | {"member": agent.name} for agent in self.followers for line in self.told(agent)]
         expect_equal([line for line in lines if line["event"] == "gap"], [], "announced gaps")
-        file = self.stage.folder / f"record-{self.topic}"
+        file = self.stage.directory / f"record-{self.topic}"
         file.write_text("".join(json.dumps(line) + "\n" for line in lines))
         done = self.stage.run(["sh", "-c", 'exec "$0" < "$1"', ORDER_CHECK, file])
         expect(done.returncode == 0, f"order_check: {(done.stdout + done.stderr)[:600]}")
@@ -379,7 +379,7 @@ def order_across_a_partition(stage):
 @check(60)
 def handlers_of_a_topic(stage):
     """A handler runs for the events of its topic only, and finds out where each stands."""
-    script, seen = stage.folder / "ordered.sh", stage.folder / "seen"
+    script, seen = stage.directory / "ordered.sh", stage.directory / "seen"
     script.write_text("#!/bin/sh\nread -r payload\n"
                       "echo \"$SERF_EVENT|$SERF_USER_EVENT|$STARLING_TOPIC|$STARLING_ORDER|$STARLING_SENDER|$STARLING_ID|$payload\""
                       f" >> '{seen}'\n")

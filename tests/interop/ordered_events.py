@@ -51,7 +51,7 @@ def ids(agent, count):
 @check(90)
 def a_newcomer_finds_a_quiet_topic(stage):
     """Members compare the heads of topics. A newcomer learns of one that has no more events, and is told nothing of its past."""
-    first = stage.started("starling", "starling-1", config={"sequencer": "all", "journal": str(stage.folder / "journal")})
+    first = stage.started("starling", "starling-1", config={"sequencer": "all", "journal": str(stage.directory / "journal")})
     first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "past")
     time.sleep(3)  # what was sent just before a member joined may be told
     newcomer = stage.started("starling", "starling-2", join=[first])
@@ -68,9 +68,9 @@ def a_newcomer_finds_a_quiet_topic(stage):
 def one_order_for_all(stage):
     """A sequencer is killed and started again while three starlings publish: one order everywhere, and nothing that was acknowledged is missing."""
     serf = stage.started("serf", "serf-1")
-    folder = stage.folder / "journal"
-    first = stage.started("starling", "starling-1", join=[serf], config={"sequencer": "all", "journal": str(folder)})
-    others = [stage.started("starling", f"starling-{number}", join=[first], args=[f"-snapshot={stage.folder}/snapshot-{number}"])
+    directory = stage.directory / "journal"
+    first = stage.started("starling", "starling-1", join=[serf], config={"sequencer": "all", "journal": str(directory)})
+    others = [stage.started("starling", f"starling-{number}", join=[first], args=[f"-snapshot={stage.directory}/snapshot-{number}"])
               for number in (2, 3)]
     stage.expect_all_alive([serf, first, *others])
 
@@ -121,7 +121,7 @@ def sequencers_take_over(stage):
     needs(shutil.which("etcd"), "etcd is not installed")
     place = stage.addresses.take()
     store, peers = f"http://{place}:2379", f"http://{place}:2380"
-    stage.spawn(["etcd", "--name=one", f"--data-dir={stage.folder}/etcd", f"--listen-client-urls={store}", f"--advertise-client-urls={store}",
+    stage.spawn(["etcd", "--name=one", f"--data-dir={stage.directory}/etcd", f"--listen-client-urls={store}", f"--advertise-client-urls={store}",
                  f"--listen-peer-urls={peers}", f"--initial-advertise-peer-urls={peers}", f"--initial-cluster=one={peers}"], "etcd.log")
     reader = stage.started("starling", "reader")
     able = [stage.started("starling", f"sequencer-{number}", join=[reader], config={"sequencer": "all", "journal": f"etcd:{store}"})

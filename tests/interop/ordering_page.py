@@ -29,21 +29,21 @@ def ordering_page(stage):
     # A network that neither the page's reader nor another check has: theirs begin at 127.16.
     draw = random.SystemRandom()
     network = f"127.{draw.randint(2, 15)}.{draw.randint(0, 255)}."
-    script = stage.folder / "page.sh"
+    script = stage.directory / "page.sh"
     script.write_text("exec 2>errors\n" + (setup + publish + kill + end).replace("127.0.0.", network))
 
-    programs = stage.folder / "programs"
+    programs = stage.directory / "programs"
     programs.mkdir()
     (programs / "starling").symlink_to(BINARIES["starling"])
-    environment = os.environ | {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(stage.folder)}
-    shell = stage.spawn(["bash", script.name], "page.log", cwd=stage.folder, env=environment)
+    environment = os.environ | {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(stage.directory)}
+    shell = stage.spawn(["bash", script.name], "page.log", cwd=stage.directory, env=environment)
 
     def end_all():  # what the shell has started is in its group; an etcd server's data takes 120 MB
         with contextlib.suppress(ProcessLookupError):
             os.killpg(shell.pid, signal.SIGKILL)
-        for data in stage.folder.glob("tmp.*/etcd-?"):
+        for data in stage.directory.glob("tmp.*/etcd-?"):
             shutil.rmtree(data, ignore_errors=True)
     stage.at_end(end_all)
-    log = stage.folder / "page.log"
+    log = stage.directory / "page.log"
     stage.wait("the page's commands end", lambda: (shell.poll() is not None, log.read_text()[-300:]), 400)
     expect_equal(without_ids(log.read_text()), without_ids(published + killed), "what they print")

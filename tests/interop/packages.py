@@ -1,7 +1,7 @@
 """The Debian packages as users have them: installed into a Debian 12 of their own with systemd, started, removed and purged.
 
 The Debian is fetched once (mmdebstrap, 250 MB on the disk) and kept in ~/.cache/starling-debian for a week. It runs in a
-container without a network (systemd-nspawn). PACKAGES names a folder with packages to try; without it they are made of the
+container without a network (systemd-nspawn). PACKAGES names a directory with packages to try; without it they are made of the
 programs under test.
 """
 import contextlib
@@ -29,7 +29,7 @@ def fresh_root(stage, packages):
         if made.returncode != 0:
             raise Skip(f"no Debian could be fetched: {made.stderr.strip()[-200:]}")
         image.with_suffix(".new.tar").rename(image)
-    root = stage.folder / "root"
+    root = stage.directory / "root"
     root.mkdir()
     stage.at_end(lambda: shutil.rmtree(root, ignore_errors=True))
     expect_equal(stage.run(["tar", "-xf", image, "-C", root], 60).returncode, 0, "unpacking Debian")
@@ -58,7 +58,7 @@ class Machine:
 
         def booted():
             if nspawn.poll() is not None:
-                raise Skip(f"systemd does not run in a container here: {(stage.folder / 'machine').read_text()[-200:]}")
+                raise Skip(f"systemd does not run in a container here: {(stage.directory / 'machine').read_text()[-200:]}")
             self.pid = next(iter(children.read_text().split()), None)  # its first child is soon followed by another
             said = self.run("systemctl is-system-running").stdout.strip() if self.pid else ""
             return said in ("running", "degraded"), said
@@ -97,14 +97,14 @@ class Machine:
 def ours(root):
     """What has our name, but in what dpkg, apt and systemd keep for themselves."""
     found = set()
-    for folder, folders, files in os.walk(root):
-        place = "/" + os.path.relpath(folder, root)
+    for directory, directories, files in os.walk(root):
+        place = "/" + os.path.relpath(directory, root)
         if re.match(r"/(proc|sys|run|dev|tmp|packages|var/(lib/(dpkg|apt|systemd)|cache|log))(/|$)", place):
-            folders.clear()
+            directories.clear()
             continue
-        found |= {f"{place}/{name}" for name in folders + files if "starling" in name}
+        found |= {f"{place}/{name}" for name in directories + files if "starling" in name}
         if "starling" in os.path.basename(place):
-            folders.clear()
+            directories.clear()
     return found
 
 
@@ -118,12 +118,12 @@ def packages(stage):
     security = stage.run(["systemd-analyze", "security", "--offline=true", "--no-pager", "--threshold=20", unit])
     expect(security.returncode == 0, f"systemd thinks that the unit is exposed: {security.stdout[-100:]}")
 
-    folder = pathlib.Path(os.environ.get("PACKAGES") or stage.folder / "packages")
+    directory = pathlib.Path(os.environ.get("PACKAGES") or stage.directory / "packages")
     if "PACKAGES" not in os.environ:
         built = pathlib.Path(BINARIES["starling"]).resolve().parents[1]
-        made = stage.run([ROOT / "scripts/package", built], 200, env=os.environ | {"PACKAGE_DIR": str(folder)})
+        made = stage.run([ROOT / "scripts/package", built], 200, env=os.environ | {"PACKAGE_DIR": str(directory)})
         expect(made.returncode == 0, f"scripts/package: {(made.stdout + made.stderr)[-500:]}")
-    packages = sorted(folder.glob("starling_*.deb"))
+    packages = sorted(directory.glob("starling_*.deb"))
     root = fresh_root(stage, packages)
     before = ours(root)
     machine = Machine(stage, root)

@@ -31,10 +31,10 @@ def text_of(path):
 
 def with_programs(stage):
     """What the examples call `starling` is the program under test."""
-    programs = stage.folder / "programs"
+    programs = stage.directory / "programs"
     programs.mkdir()
     (programs / "starling").symlink_to(BINARIES["starling"])
-    return {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(stage.folder)}
+    return {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(stage.directory)}
 
 
 @check(60)
@@ -47,15 +47,15 @@ def quick_data_centre(stage):
     key = new_key()
     servers = []
     for number, name in enumerate(("one", "two", "three"), 11):
-        folder = stage.folder / f"etc-{name}"
-        state = stage.folder / f"state-{name}"
-        folder.mkdir()
+        directory = stage.directory / f"etc-{name}"
+        state = stage.directory / f"state-{name}"
+        directory.mkdir()
         state.mkdir()
         (state / "keyring.json").write_text(json.dumps([key]))
-        (folder / "agent.json").write_text(json.dumps(settings("debian/agent.json", {"/var/lib/starling": state})))
-        (folder / "local.json").write_text((EXAMPLES / "data-center/local.json").read_text())
+        (directory / "agent.json").write_text(json.dumps(settings("debian/agent.json", {"/var/lib/starling": state})))
+        (directory / "local.json").write_text((EXAMPLES / "data-center/local.json").read_text())
         server = stage.agent("starling", name, address=f"127.0.0.{number}", prefix=names.prefix,
-                             args=[f"-config-dir={folder}", f"-http-addr=127.0.0.{number}:7380"])
+                             args=[f"-config-dir={directory}", f"-http-addr=127.0.0.{number}:7380"])
         server.start()
         servers.append(server)
     stage.expect_all_alive(servers)
@@ -75,26 +75,26 @@ def quick_data_centre(stage):
 def quick_edge(stage):
     """Devices behind a gateway are members while they answer, for a hub that runs serf as well."""
     hub = stage.started("serf", "hub")
-    devices = stage.folder / "devices.json"
-    devices.write_text((EXAMPLES / "edge/devices.json").read_text().replace("/run", str(stage.folder / "run")))
+    devices = stage.directory / "devices.json"
+    devices.write_text((EXAMPLES / "edge/devices.json").read_text().replace("/run", str(stage.directory / "run")))
     pid_files = {device["name"]: device["pid_file"] for device in json.loads(devices.read_text())}
-    runtime = stage.folder / "run/starling"  # the unit's: it is removed when the agent stops
+    runtime = stage.directory / "run/starling"  # the unit's: it is removed when the agent stops
     runtime.mkdir(parents=True)
     config = settings("examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices})
     del config["profile"]  # the harness gives one
     gateway = stage.started("starling", "gateway", config=config, profile="wan")
     names = ["crane-1", "gate-1"]
     for name in names:  # a device answers while its file is there
-        (stage.folder / name).touch()
-        watcher = stage.spawn([EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.folder / name], f"{name}.log",
+        (stage.directory / name).touch()
+        watcher = stage.spawn([EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.directory / name], f"{name}.log",
                               env=os.environ | {"PAUSE": "0.2"})
-        stage.at_end((stage.folder / name).unlink)
+        stage.at_end((stage.directory / name).unlink)
     stage.expect_all_alive([hub, gateway], names=["hub", "gateway", *names])
     expect_equal(list(runtime.iterdir()), [], "what a restart of the agent would lose")
-    (stage.folder / "crane-1").rename(stage.folder / "away")
+    (stage.directory / "crane-1").rename(stage.directory / "away")
     stage.expect_status([gateway, hub], "crane-1", "failed", 10)
     expect_equal(gateway.members()["gate-1"]["status"], "alive", "the other device")
-    (stage.folder / "away").rename(stage.folder / "crane-1")
+    (stage.directory / "away").rename(stage.directory / "crane-1")
     stage.expect_status([gateway, hub], "crane-1", "alive", 10)
     watcher.kill()  # without it nobody knows whether the gate is there
     watcher.wait()
@@ -106,19 +106,19 @@ def an_old_pid_file_names_no_stranger(stage):
     """A crash has left it, and later another process gets the number: in a namespace, where one can say which is next."""
     needs(stage.run(["unshare", "--pid", "--fork", "sh", "-c", "echo 9 >/proc/sys/kernel/ns_last_pid"]).returncode == 0,
           "numbers of processes cannot be chosen here")
-    folder = stage.folder
-    (folder / "old.pid").write_text("5000")
-    (folder / "first.pid").write_text("1")
-    (folder / "devices.json").write_text(json.dumps([{"name": name, "pid_file": f"{folder}/{name}.pid"} for name in ("old", "first", "recent")]))
-    gateway = stage.agent("starling", args=[f"-host-members={folder}/devices.json"], handle="")
+    directory = stage.directory
+    (directory / "old.pid").write_text("5000")
+    (directory / "first.pid").write_text("1")
+    (directory / "devices.json").write_text(json.dumps([{"name": name, "pid_file": f"{directory}/{name}.pid"} for name in ("old", "first", "recent")]))
+    gateway = stage.agent("starling", args=[f"-host-members={directory}/devices.json"], handle="")
     gateway.command[:0] = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", f'''"$@" &
-        until [ -e {folder}/go ]; do sleep 0.1; done
-        echo 4999 >/proc/sys/kernel/ns_last_pid; sleep 300 & echo $! >{folder}/recent.pid; wait''', "sh"]
+        until [ -e {directory}/go ]; do sleep 0.1; done
+        echo 4999 >/proc/sys/kernel/ns_last_pid; sleep 300 & echo $! >{directory}/recent.pid; wait''', "sh"]
     gateway.start()
     stage.expect_status([gateway], "first", "alive", 10)
-    (folder / "go").touch()
+    (directory / "go").touch()
     stage.expect_status([gateway], "recent", "alive", 10)
-    expect_equal((folder / "recent.pid").read_text(), "5000\n", "the stranger's number")
+    expect_equal((directory / "recent.pid").read_text(), "5000\n", "the stranger's number")
     expect("old" not in gateway.members(), "a stranger keeps a member alive")
 
 
@@ -127,11 +127,11 @@ class Provider:
 
     def __init__(self, stage, keeper):
         self.stage, self.keeper = stage, keeper
-        self.orders = stage.folder / "orders"
+        self.orders = stage.directory / "orders"
         self.done = 0
         self.instances = {}
         for word in ("start", "stop"):
-            command = stage.folder / f"{word}-instance"
+            command = stage.directory / f"{word}-instance"
             command.write_text(f"#!/bin/sh\necho {word} \"$@\" >>{self.orders}\n")
             command.chmod(0o755)
 
@@ -159,12 +159,12 @@ class Provider:
 @check(90)
 def quick_autoscaling(stage):
     """As many instances as the shared map says; who fails is replaced, and the balancer's file follows all of it."""
-    file = stage.folder / "web.cfg"
+    file = stage.directory / "web.cfg"
     keeper = stage.agent("starling", "keeper", handle="", environment=with_programs(stage))
     provider = Provider(stage, keeper)
     config = settings("examples/autoscaling/keeper.json", {
-        "/usr/share/doc/starling/examples": EXAMPLES, "/run/starling/web.cfg": file, "/usr/local/bin": stage.folder, "+30s": "+3s"})
-    (keeper.folder / "config.json").write_text(json.dumps(config))
+        "/usr/share/doc/starling/examples": EXAMPLES, "/run/starling/web.cfg": file, "/usr/local/bin": stage.directory, "+30s": "+3s"})
+    (keeper.directory / "config.json").write_text(json.dumps(config))
     keeper.environment["SERF_RPC_ADDR"] = keeper.rpc
     keeper.start()
     keeper.do("kv", "set", "web/instances", "3")
@@ -178,10 +178,10 @@ def quick_autoscaling(stage):
     provider.expect_backend(file, ["web-1", "web-3", "web-4"], 20)
 
     # Every member can write to the map. What is no number runs nothing, and stops nobody.
-    for value in (f"names[$(touch {stage.folder}/ran)0]", "", "1-1"):
+    for value in (f"names[$(touch {stage.directory}/ran)0]", "", "1-1"):
         keeper.do("kv", "set", "web/instances", value)
         done = stage.run([EXAMPLES / "autoscaling/keep-instances", "web", "echo", "echo"], 30, env=keeper.environment)
-        expect_equal((done.returncode, done.stdout, (stage.folder / "ran").exists()), (1, "", False), f"what {value!r} does")
+        expect_equal((done.returncode, done.stdout, (stage.directory / "ran").exists()), (1, "", False), f"what {value!r} does")
 
     keeper.do("kv", "set", "web/instances", "1")
     keeper.do("event", "instances")
@@ -192,8 +192,8 @@ def quick_autoscaling(stage):
         keeper.do("host", "-tag", "role=odd", "--", name)
     keeper.do("kv", "set", "odd/instances", "0")
     stage.wait("all four are members", lambda: ((seen := keeper.do("members")).count("role=odd") == 4, seen), 10)
-    stage.run([EXAMPLES / "autoscaling/write-backend", "odd", "80", stage.folder / "odd.cfg"], 30, env=keeper.environment)
-    expect_equal(text_of(stage.folder / "odd.cfg"), f"backend odd\n  server {keeper.address} {keeper.address}:80 check\n", "the file")
+    stage.run([EXAMPLES / "autoscaling/write-backend", "odd", "80", stage.directory / "odd.cfg"], 30, env=keeper.environment)
+    expect_equal(text_of(stage.directory / "odd.cfg"), f"backend odd\n  server {keeper.address} {keeper.address}:80 check\n", "the file")
     done = stage.run([EXAMPLES / "autoscaling/keep-instances", "odd", "echo", "echo"], 30, env=keeper.environment)
     expect_equal(done.stdout, "plain\n", "who is stopped")
     return f"a killed instance was out of the balancer's file after {gone:.1f} s"
@@ -215,15 +215,15 @@ def kubernetes_statefulset(stage):
     full = f"{service['metadata']['name']}.default.svc.cluster.local"
     names.serve({f"_serf._tcp.{full}": {"SRV": [[0, 33, ports["serf"], f"{pod}.{full}"] for pod in places]}}
                 | {f"{pod}.{full}": {"A": [address]} for pod, address in places.items()})
-    secrets = stage.folder / "secrets"
+    secrets = stage.directory / "secrets"
     secrets.mkdir()
     (secrets / "token").write_text("a token\n")
     (secrets / "secrets.json").write_text(json.dumps({"encrypt_key": new_key(), "http_auth_file": str(secrets / "token")}))
     agents = []
     for pod, address in places.items():
         agent = stage.agent("starling", pod, address=address, prefix=names.prefix)
-        # Pods have a loopback interface each, and a folder for their state.
-        own = {"$(POD_NAME)": pod, "$(POD_IP)": address, "0.0.0.0": address, "/var/lib/starling": str(agent.folder), "/etc/starling": str(secrets)}
+        # Pods have a loopback interface each, and a directory for their state.
+        own = {"$(POD_NAME)": pod, "$(POD_IP)": address, "0.0.0.0": address, "/var/lib/starling": str(agent.directory), "/etc/starling": str(secrets)}
         arguments = container["args"]
         for old, new in own.items():
             expect(any(old in argument for argument in arguments), f"no argument has {old}")
@@ -254,10 +254,10 @@ def the_demo_stays_up(stage):
     stage.at_end(end)
 
     def page():
-        said = text_of(stage.folder / "demo")
+        said = text_of(stage.directory / "demo")
         expect(demo.poll() is None, f"the demo has ended: {said[-300:]}")
         return re.search(r"http://(\S+):7380/ +its page", said)
-    stage.wait("the demo names its page", lambda: (page() is not None, text_of(stage.folder / "demo")[-300:]), 80)
+    stage.wait("the demo names its page", lambda: (page() is not None, text_of(stage.directory / "demo")[-300:]), 80)
     address = (page()[1], 7380)
     with socket.create_connection(address, 10) as browser:
         browser.sendall(f"GET / HTTP/1.0\r\nHost: {address[0]}:7380\r\n\r\n".encode())

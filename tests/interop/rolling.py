@@ -137,10 +137,10 @@ class Rolling:
         self.leaves_missed = collections.Counter()      # (viewer, name): leaves of serf that looked like failures
         self.downtimes = collections.defaultdict(list)  # name: seconds of each abrupt stop
         for name in NAMES:
-            folder = stage.folder / name
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / "keyring").write_text(json.dumps([self.key]))
-            (folder / "tags").write_text(json.dumps({"role": "web", "member": name}))
+            directory = stage.directory / name
+            directory.mkdir(parents=True, exist_ok=True)
+            (directory / "keyring").write_text(json.dumps([self.key]))
+            (directory / "tags").write_text(json.dumps({"role": "web", "member": name}))
             self.agents[name] = self.made(kind, name)
         for name, agent in self.agents.items():
             agent.start(join=[self.agents["one"]] if name != "one" else [])
@@ -151,19 +151,19 @@ class Rolling:
         self.traffic = Traffic(list(self.agents.values()))
 
     def made(self, kind, name, rejoin=False):
-        folder = self.stage.folder / name
+        directory = self.stage.directory / name
         address = self.agents[name].address if name in self.agents else None
         # In the shell that runs the handler and no further process: sixty of them a second.
-        note = f"read -r number; echo $number >> '{folder}/%s'"
-        args = [f"-keyring-file={folder}/keyring", f"-snapshot={folder}/snapshot", f"-tags-file={folder}/tags",
+        note = f"read -r number; echo $number >> '{directory}/%s'"
+        args = [f"-keyring-file={directory}/keyring", f"-snapshot={directory}/snapshot", f"-tags-file={directory}/tags",
                 f"-event-handler=user:mark={note % 'mark'}",
                 f"-event-handler=query:count={note % 'count'}; echo {name} has $number"]
         agent = self.stage.agent(kind, name, address=address, args=args + (["-rejoin"] if rejoin else []),
                                  handle="member-join,member-leave,member-failed,member-update")
         # Tags come from the file that the agent keeps, so the configuration has none.
-        config = json.loads((folder / "config.json").read_text())
+        config = json.loads((directory / "config.json").read_text())
         del config["tags"]
-        (folder / "config.json").write_text(json.dumps(config))
+        (directory / "config.json").write_text(json.dumps(config))
         return agent
 
     def listen(self, agent):
@@ -171,7 +171,7 @@ class Rolling:
         Rpc(agent.rpc).send("stream", {"Type": "user"}, lambda body: self.heard[agent.name].append(int(body["Payload"])))
 
     def numbers(self, name, file):
-        path = self.stage.folder / name / file
+        path = self.stage.directory / name / file
         return [int(line) for line in path.read_text().split()] if path.exists() else []
 
     def replace(self, name, kind, how):
@@ -323,7 +323,7 @@ class Rolling:
                            f"it was away for {self.downtimes[name]}")
 
     def note(self, what, figures):
-        path = self.stage.folder / "figures.json"
+        path = self.stage.directory / "figures.json"
         notes = json.loads(path.read_text()) if path.exists() else {}
         path.write_text(json.dumps(notes | {what: figures}, indent=1))
 
@@ -375,7 +375,7 @@ def roll(stage, kinds):
                 if members[name]["tags"] != traffic.tags[name] or members[name]["status"] != "alive"]
     stage.wait("everybody sees the last tags of everybody, alive", lambda: ((seen := differing()) == [], seen), 2 * PUSH_PULL_SECONDS)
     for name in NAMES:
-        keyring = json.loads((stage.folder / name / "keyring").read_text())
+        keyring = json.loads((stage.directory / name / "keyring").read_text())
         expect_equal(keyring, [rolling.key], f"keyring file of {name}")
     # The run must have had the traffic that it is about, on a slow machine as well.
     span = traffic.sent[-1] - traffic.sent[0]

@@ -357,7 +357,7 @@ def replay_keys(stage):
     keys = ["ZmVkY2JhOTg3NjU0MzIxMA==", "MDEyMzQ1Njc4OWFiY2RlZg=="]
     agents = []
     for name in ("k1", "k2"):
-        ring = stage.folder / f"{name}.keys"
+        ring = stage.directory / f"{name}.keys"
         ring.write_text(json.dumps(keys[::-1]))
         agents.append(stage.started("starling", name, join=agents[:1], handle="", args=[f"-keyring-file={ring}"]))
     stage.expect_all_alive(agents)

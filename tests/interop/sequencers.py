@@ -1,6 +1,6 @@
 """Who may give total order, and how members know that it was given by one who may.
 
-Sequencers with a folder each do not replace each other: a second order would begin where the first one may only be cut off.
+Sequencers with a directory each do not replace each other: a second order would begin where the first one may only be cut off.
 """
 import contextlib
 import json
@@ -14,8 +14,8 @@ from order import Members, Record, ask, publish
 RETURN_SECONDS = 13
 
 
-def folder_of(stage, name):
-    return stage.folder / f"journal-{name}"
+def directory_of(stage, name):
+    return stage.directory / f"journal-{name}"
 
 
 def state(agent):
@@ -24,13 +24,13 @@ def state(agent):
 
 
 @check(90)
-def sequencers_with_a_folder_each(stage):
+def sequencers_with_a_directory_each(stage):
     """Three pairs start together: one of each orders events. In one pair it leaves, and the other goes on; in one it is killed, and nobody does."""
     members = Members(stage)
     reader = members.agent("reader")
     members.start([reader])
     records = {topic: Record(stage, topic) for topic in "abc"}
-    pairs = {topic: [members.sequencer(f"{topic}-{number}", str(folder_of(stage, f"{topic}-{number}")), topics=topic)
+    pairs = {topic: [members.sequencer(f"{topic}-{number}", str(directory_of(stage, f"{topic}-{number}")), topics=topic)
                      for number in (1, 2)] for topic in records}
     with contextlib.ExitStack() as publishing:
         for record in records.values():
@@ -45,7 +45,7 @@ def sequencers_with_a_folder_each(stage):
     for topic, pair in pairs.items():
         working[topic] = members.working(pair)
         idle[topic] = next(agent for agent in pair if agent is not working[topic])
-        expect(not list(folder_of(stage, idle[topic].name).glob("*.journal")), f"both agents have ordered events of {topic}")
+        expect(not list(directory_of(stage, idle[topic].name).glob("*.journal")), f"both agents have ordered events of {topic}")
 
     working["a"].do("leave")
     working["b"].kill()
@@ -60,17 +60,17 @@ def sequencers_with_a_folder_each(stage):
 
 
 @check(90)
-def a_sequencer_with_a_folder_is_cut_off(stage):
-    """It orders events on its side. Another with a folder of its own must not do so on the other side: one order after healing."""
+def a_sequencer_with_a_directory_is_cut_off(stage):
+    """It orders events on its side. Another with a directory of its own must not do so on the other side: one order after healing."""
     islands = Islands(stage)
     members = Members(stage)
-    first, second = (members.placed(islands, side, 1, members.sequencer, str(folder_of(stage, side))) for side in "ab")
+    first, second = (members.placed(islands, side, 1, members.sequencer, str(directory_of(stage, side))) for side in "ab")
     near, far = (members.placed(islands, side, 2, members.agent) for side in "ab")
     members.start([first, near, far])
     members.working([first])
     second.start(wait=False)
     members.expect_alive([second])
-    members.working([second])  # alone it is one, and has opened its folder
+    members.working([second])  # alone it is one, and has opened its directory
     second.do("join", first.address)
     members.expect_alive([first, second, near, far])
     stage.wait("the younger one gives way", lambda: (state(second) is None, state(second)), 20)
@@ -96,9 +96,9 @@ def a_sequencer_with_a_folder_is_cut_off(stage):
 
 @check(180)
 def a_new_sequencer_hears_who_has_failed(stage):
-    """The sequencer is killed, and a machine that has never seen it starts with a folder of its own. It orders nothing until a person says that the first one is gone for good."""
+    """The sequencer is killed, and a machine that has never seen it starts with a directory of its own. It orders nothing until a person says that the first one is gone for good."""
     members = Members(stage)
-    first, late = (members.sequencer(name, str(folder_of(stage, name))) for name in ("first", "late"))
+    first, late = (members.sequencer(name, str(directory_of(stage, name))) for name in ("first", "late"))
     reader = members.agent("reader")
     members.start([first, reader])
     members.working([first])
@@ -124,7 +124,7 @@ def sequencers_that_sign(stage):
     key = new_key()
     members = Members(stage)
     signer = members.sequencer("signer", config=known | {"sequencer_key": pair["sequencer_key"]}, key=key)
-    forger = members.sequencer("forger", str(folder_of(stage, "forger")), topics="web", key=key)
+    forger = members.sequencer("forger", str(directory_of(stage, "forger")), topics="web", key=key)
     reader = members.agent("reader", config=known | {"order_verified": ["bill"]}, key=key)
     stranger = members.agent("stranger", config={"order_public_keys": [other["order_public_key"]]}, key=key)
     members.start([signer, forger, reader, stranger])

@@ -174,7 +174,7 @@ def metrics_are_serfs(stage):
     collectors, subjects = {}, []
     for kind in KINDS:
         collectors[kind] = Collector(stage, "statsd")
-        snapshot = stage.folder / f"snapshot-{kind}"
+        snapshot = stage.directory / f"snapshot-{kind}"
         snapshot.write_text(LONG_SNAPSHOT)
         subjects.append(stage.agent(kind, f"a-{kind}", handle=None, config=collectors[kind].setting(),
                                     args=[f"-snapshot={snapshot}", "-event-handler=query:load=echo yes",
@@ -274,12 +274,12 @@ mount --rbind "$0" /dev && exec "$@"
 
 
 def own_devices(stage, name):
-    """A folder that stands for /dev, and what makes it so for a command."""
-    folder = stage.folder / name
-    folder.mkdir()
+    """A directory that stands for /dev, and what makes it so for a command."""
+    directory = stage.directory / name
+    directory.mkdir()
     for device in ("null", "zero", "random", "urandom"):
-        (folder / device).touch()  # something to mount the device on
-    return folder, ["unshare", "--mount", "sh", "-c", OWN_DEV, str(folder)]
+        (directory / device).touch()  # something to mount the device on
+    return directory, ["unshare", "--mount", "sh", "-c", OWN_DEV, str(directory)]
 
 
 class SystemLog:
@@ -291,7 +291,7 @@ class SystemLog:
             raise Skip("needs busybox, whose syslogd is used")
         if os.geteuid() != 0:
             raise Skip("needs root for a mount namespace")
-        self.file = stage.folder / "messages"
+        self.file = stage.directory / "messages"
         self.devices, self.prefix = own_devices(stage, "dev")
         done = stage.run([*self.prefix, "true"])
         if done.returncode != 0:
@@ -329,7 +329,7 @@ def the_system_log_gets_lines(stage, kind):
     expect({line[1] for line in lines} <= {"notice", "warn", "err"}, f"levels above the log's: {lines}")
     expect(not any(re.search(r"\[(INFO|WARN|ERR|DEBUG)\]|^\d{4}/", line[2]) for line in lines), f"level or time in the text: {lines}")
 
-    settings = one.folder / "config.json"
+    settings = one.directory / "config.json"
     settings.write_text(json.dumps(json.loads(settings.read_text()) | {"log_level": "debug"}))
     one.signal(signal.SIGHUP)
 

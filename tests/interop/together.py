@@ -27,7 +27,7 @@ CROWD_SECONDS = 30 + CROWD / 5000
 DETECT = {"detect": f"{WITHIN:g}s"}
 
 # Datagrams that look sealed, so that each key is tried on them. The kernel cuts a send into 60 (UDP_SEGMENT): that is faster than
-# a lane reads. In waves, which leave the processor to other checks.
+# a shard reads. In waves, which leave the processor to other checks.
 FLOOD = """
 import socket, sys, time
 sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -56,7 +56,7 @@ def overrun(stage, agent):
 
 @check(120)
 def together_order_while_cut_off(stage):
-    """Events are ordered while a part of the cluster is cut off, the key is replaced on both sides, and lanes are overrun.
+    """Events are ordered while a part of the cluster is cut off, the key is replaced on both sides, and shards are overrun.
 
     So that part has to catch up on events whose tokens were made with a key that nobody has any more.
     """
@@ -64,13 +64,13 @@ def together_order_while_cut_off(stage):
     old, new = new_key(), new_key()
     sequencer = members.placed(islands, "b", 1, members.sequencer)
     near = members.placed(islands, "b", 2, members.agent)
-    far = members.placed(islands, "a", 1, functools.partial(members.agent, args=["-lanes=2"]))
+    far = members.placed(islands, "a", 1, functools.partial(members.agent, args=["-shards=2"]))
     reader = members.placed(islands, "a", 2, members.agent)
     serfs = [islands.agent(side, 3, "serf", profile="lan", handle=None) for side in "ab"]
     starlings = [sequencer, near, far, reader]
     for agent in starlings + serfs:
-        (agent.folder / "keys").write_text(json.dumps([old]))
-        agent.command.append(f"-keyring-file={agent.folder / 'keys'}")
+        (agent.directory / "keys").write_text(json.dumps([old]))
+        agent.command.append(f"-keyring-file={agent.directory / 'keys'}")
     start_all(starlings + serfs)
     members.working([sequencer])
     record = Record(stage)
@@ -82,7 +82,7 @@ def together_order_while_cut_off(stage):
         def obeyed():
             for agent in near, serfs[0]:
                 agent.cli("keys", step, key)
-            behind = [agent.name for agent in starlings + serfs if re.findall(r'"(.+?)"', (agent.folder / "keys").read_text()) != wanted]
+            behind = [agent.name for agent in starlings + serfs if re.findall(r'"(.+?)"', (agent.directory / "keys").read_text()) != wanted]
             return not behind, behind
         stage.wait(f"all do keys {step}", obeyed, 20)
         record.goes_on(f"events are ordered after keys {step}")
@@ -152,7 +152,7 @@ def together_gateway_replaced(stage, same_address):
     """
     dig = consumers.program("bind9-dnsutils", "usr/bin/dig")
     ports = {f"meter-{number:02}": str(5000 + number) for number in range(12)}
-    devices = stage.folder / "devices.json"
+    devices = stage.directory / "devices.json"
     devices.write_text(json.dumps([{"name": name, "tags": {"svc.meter": port}} for name, port in ports.items()]))
     options = {"args": [f"-host-members={devices}"], "tags": DETECT, "handle": None}
     viewers = [stage.agent(kind, handle=None) for kind in ["starling", "serf"] * 2]
@@ -203,7 +203,7 @@ def together_in_a_crowd(stage):
     page = browser_for(stage, space.prefix).page()
     swarm = stage.spawn([*space.prefix, BINARIES["starling"], "swarm", f"-members={CROWD}", "-engines=4", "-threads=1", "-port=sockets",
                          f"-period={max(5, CROWD // 20_000)}s", "-acts=wait 1h", "-no-view"], "swarm.log")
-    said = stage.folder / "swarm.log"
+    said = stage.directory / "swarm.log"
     stage.wait("the swarm is built up", lambda: ("wait 1h" in said.read_text(), said.read_text()[-300:]), CROWD_SECONDS)
     members = Members(stage)
     options = {"prefix": space.prefix, "args": [f"-members-max={CROWD + 64}", "-retry-join=127.77.0.1", "-retry-interval=1s", "-log-level=warn"]}
@@ -256,7 +256,7 @@ def together_in_a_crowd(stage):
     speaker.kill()
     says(stage, page, "speaker has failed.", 10)
     note("a crash shown in")
-    page.picture(stage.folder / "crowd.png")
+    page.picture(stage.directory / "crowd.png")
     expect_clean(page, address)
     expect(swarm.poll() is None, f"the swarm has ended: {said.read_text()[-300:]}")
     return f"{CROWD} members: " + ", ".join(times)

@@ -42,7 +42,7 @@ class Door:
 
 def with_door(stage, config=None, **options):
     address = stage.addresses.take()
-    token = stage.folder / "http-token"
+    token = stage.directory / "http-token"
     token.write_text(TOKEN + "\n")
     settings = {"http_addr": f"{address}:7380", "http_auth_file": str(token)} | (config or {})
     agent = stage.agent("starling", address=address, config=settings, **options)
@@ -90,9 +90,9 @@ def curl_follows_and_acts(stage):
                 log, env=door.curl.environment)
 
     def told(text, seconds=15):
-        stage.wait(f"the stream tells {text!r}", lambda: (text in (seen := (stage.folder / log).read_text()), seen[-200:]), seconds)
+        stage.wait(f"the stream tells {text!r}", lambda: (text in (seen := (stage.directory / log).read_text()), seen[-200:]), seconds)
     told("event: listed")
-    expect_equal((stage.folder / log).read_text().count("event: member\n"), 3, "members in the list")
+    expect_equal((stage.directory / log).read_text().count("event: member\n"), 3, "members in the list")
     event = {"name": "deploy", "payload": "v42"}
     other.post("/v1/event", event)
     told('"name": "deploy"')
@@ -162,9 +162,9 @@ def prometheus_watches_a_cluster(stage):
         agent, door = with_door(stage, {"propagation_interval": "1s"})
         agent.start(join=agents[:1])
         agents.append(agent)
-        doors.append(door)
+        servers.append(door)
     stage.expect_all_alive(agents)
-    page = stage.folder / "metrics"
+    page = stage.directory / "metrics"
     # An agent that has just begun has no figures yet.
     stage.wait("the first figures", lambda: (doors[0].ask("/metrics")[0] == 200, "none"), 5)
     page.write_text(doors[0].get("/metrics"))
@@ -174,9 +174,9 @@ def prometheus_watches_a_cluster(stage):
     expect_equal((done.returncode, done.stdout + done.stderr), (0, ""), "what promtool says of the metrics")
     expect("serf_agent_" in doors[0].get("/metrics?names=serf"), "Serf's names are there")
 
-    folder = stage.folder / "prometheus"
-    folder.mkdir()
-    (folder / "alerts.yml").write_text((EXAMPLES / "alerts.yml").read_text())
+    directory = stage.directory / "prometheus"
+    directory.mkdir()
+    (directory / "alerts.yml").write_text((EXAMPLES / "alerts.yml").read_text())
     example = (EXAMPLES / "prometheus.yml").read_text()
     config = example.replace('"127.0.0.1:7380"', ", ".join(f'"{door.address}"' for door in doors)).replace("15s", "1s")
     expect(config != example, "the example has the usual address")
@@ -184,10 +184,10 @@ def prometheus_watches_a_cluster(stage):
     job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)[1]
     config += job.replace("127.0.0.1:7380", doors[0].address).replace("9100", "7380")
     config += "    metric_relabel_configs: [{action: drop}]\n"
-    (folder / "prometheus.yml").write_text(config)
-    tool("check", "config", str(folder / "prometheus.yml"))
+    (directory / "prometheus.yml").write_text(config)
+    tool("check", "config", str(directory / "prometheus.yml"))
     listen = f"{stage.addresses.take()}:9090"
-    stage.spawn([prometheus.path, f"--config.file={folder / 'prometheus.yml'}", f"--storage.tsdb.path={folder / 'data'}",
+    stage.spawn([prometheus.path, f"--config.file={directory / 'prometheus.yml'}", f"--storage.tsdb.path={directory / 'data'}",
                  f"--web.listen-address={listen}"], "prometheus.log", env=prometheus.environment)
 
     def query(expression):

@@ -11,11 +11,11 @@ namespace starling::io {
 
 namespace {
 
-PortOptions at(std::string_view text) {
+TransportOptions at(std::string_view text) {
   return {.bind = endpoint_from(text, 0)->endpoint};
 }
 
-PortOptions impatient(const Endpoint& taken) {
+TransportOptions impatient(const Endpoint& taken) {
   return {.bind = taken, .bind_patience = Duration::zero()};
 }
 
@@ -42,7 +42,7 @@ TEST(Bind, SaysWhatIsTaken) {
 TEST(Bind, WaitsForAnAddressThatIsGivenUpSoon) {
   auto first = bind_sockets({.bind = loopback_v4()});
   ASSERT_TRUE(first);
-  PortOptions same;
+  TransportOptions same;
   same.bind = first->bound;
   EXPECT_GE(same.bind_patience, std::chrono::seconds(1));
   same.bind_patience = patience;  // who leaves may be held up

@@ -30,22 +30,22 @@ bool forbid_uring() {
          ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
 }
 
-PortOptions loopback(PortChoice choice) {
+TransportOptions loopback(TransportChoice choice) {
   return {.bind = {IpAddress::v4(127, 0, 0, 1), 0}, .choice = choice};
 }
 
 TEST(Open, SocketsWhenAskedFor) {
-  const auto opened = open_ports(loopback(PortChoice::sockets));
+  const auto opened = open_transport(loopback(TransportChoice::sockets));
   ASSERT_TRUE(opened) << opened.error();
-  EXPECT_EQ(opened->ports->name(), "sockets");
+  EXPECT_EQ(opened->transport->name(), "sockets");
   EXPECT_EQ(opened->reason, "sockets: asked for");
-  EXPECT_NE(opened->ports->bound().port, 0);
+  EXPECT_NE(opened->transport->bound().port, 0);
 }
 
 TEST(Open, AutomaticAlwaysOpensAndSaysWhatItTook) {
-  const auto opened = open_ports(loopback(PortChoice::automatic));
+  const auto opened = open_transport(loopback(TransportChoice::automatic));
   ASSERT_TRUE(opened) << opened.error();
-  EXPECT_TRUE(opened->reason.starts_with(std::string(opened->ports->name()) + ": "))
+  EXPECT_TRUE(opened->reason.starts_with(std::string(opened->transport->name()) + ": "))
       << opened->reason;
 }
 
@@ -57,9 +57,9 @@ TEST(Open, AContainerThatForbidsUringGetsSockets) {
     if (!forbid_uring()) ::_exit(no_filter);
     constexpr std::string_view why =
         "io_uring_setup: operation not permitted (switched off by the system or the container)";
-    const auto automatic = open_ports(loopback(PortChoice::automatic));
-    const auto uring = open_ports(loopback(PortChoice::uring));
-    const bool right = automatic && automatic->ports->name() == "sockets" &&
+    const auto automatic = open_transport(loopback(TransportChoice::automatic));
+    const auto uring = open_transport(loopback(TransportChoice::uring));
+    const bool right = automatic && automatic->transport->name() == "sockets" &&
                        automatic->reason == "sockets: " + std::string(why) && !uring &&
                        uring.error() == why;
     ::_exit(right ? fine : wrong);
@@ -72,13 +72,13 @@ TEST(Open, AContainerThatForbidsUringGetsSockets) {
 }
 
 TEST(Open, ATakenAddressIsAnErrorForEveryChoice) {
-  const auto first = open_ports(loopback(PortChoice::sockets));
+  const auto first = open_transport(loopback(TransportChoice::sockets));
   ASSERT_TRUE(first);
-  for (const PortChoice choice : {PortChoice::sockets, PortChoice::automatic}) {
-    PortOptions same = loopback(choice);
-    same.bind = first->ports->bound();
+  for (const TransportChoice choice : {TransportChoice::sockets, TransportChoice::automatic}) {
+    TransportOptions same = loopback(choice);
+    same.bind = first->transport->bound();
     same.bind_patience = Duration::zero();
-    const auto second = open_ports(same);
+    const auto second = open_transport(same);
     ASSERT_FALSE(second);
     EXPECT_EQ(second.error(), "bind tcp " + to_text(same.bind) + ": address already in use");
   }
@@ -90,23 +90,23 @@ TEST(Open, TheAddressOfAProcessThatWasKilledIsThereForTheNext) {
   const pid_t child = ::fork();
   ASSERT_GE(child, 0);
   if (child == 0) {
-    const auto opened = open_ports(loopback(PortChoice::automatic));
+    const auto opened = open_transport(loopback(TransportChoice::automatic));
     if (!opened) ::_exit(1);
-    opened->ports->wait(std::chrono::milliseconds(1));
-    const std::uint16_t port = opened->ports->bound().port;
+    opened->transport->wait(std::chrono::milliseconds(1));
+    const std::uint16_t port = opened->transport->bound().port;
     if (::write(ends[1], &port, sizeof port) != sizeof port) ::_exit(1);
-    for (int i = 0; i < 60; ++i) opened->ports->wait(std::chrono::seconds(1));
+    for (int i = 0; i < 60; ++i) opened->transport->wait(std::chrono::seconds(1));
     ::_exit(0);
   }
   ::close(ends[1]);
-  PortOptions same = loopback(PortChoice::automatic);
+  TransportOptions same = loopback(TransportChoice::automatic);
   const bool told = ::read(ends[0], &same.bind.port, sizeof same.bind.port) > 0;
   ::close(ends[0]);
   ::kill(child, SIGKILL);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
   ASSERT_TRUE(told);
   same.bind_patience = std::chrono::minutes(1);  // the kernel, too, may be busy
-  const auto next = open_ports(same);
+  const auto next = open_transport(same);
   EXPECT_TRUE(next) << next.error();
 }
 

@@ -25,8 +25,8 @@ std::string_view text_of(StreamEvent::Kind kind) {
   return names[static_cast<std::size_t>(kind)];
 }
 
-// Plays the lane and the port of a table for two streams of each kind.
-class StreamRowsTest : public testing::Test, public StreamPort::Sink {
+// Plays the shard and the port of a table for two streams of each kind.
+class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
  protected:
   static constexpr StreamId dialled{7};
 
@@ -51,7 +51,7 @@ class StreamRowsTest : public testing::Test, public StreamPort::Sink {
     }
     return all;
   }
-  // "connected, written": what the lane hears.
+  // "connected, written": what the shard hears.
   std::string events() {
     said.clear();
     const std::size_t reported = rows.deliver(now, *this);
@@ -171,7 +171,7 @@ TEST_F(StreamRowsTest, LingeringHasAnEnd) {
   EXPECT_EQ(tasks(), "end output 0, end output 1");
   EXPECT_EQ(rows.next_due(), now + milliseconds(600));
   now = rows.next_due();
-  EXPECT_EQ(events(), "closed");  // the lane still knows that one
+  EXPECT_EQ(events(), "closed");  // the shard still knows that one
   EXPECT_EQ(tasks(), "let go 0");
   now = rows.next_due();
   EXPECT_EQ(events(), "");
@@ -213,7 +213,7 @@ TEST_F(StreamRowsTest, DialsBeyondTheLimitAreRefusedUnlessTheyWereClosed) {
   EXPECT_EQ(last, StreamId{2});
 }
 
-TEST_F(StreamRowsTest, TheOldestThatLingersMakesRoom) {
+TEST_F(StreamRowsTest, TheOldestThatLingersMakesBuffer) {
   for (int i = 0; i < 3; ++i) {
     ASSERT_TRUE(rows.accepted(peer));
     ASSERT_EQ(events(), "accepted");
@@ -224,10 +224,10 @@ TEST_F(StreamRowsTest, TheOldestThatLingersMakesRoom) {
 }
 
 TEST_F(StreamRowsTest, PeersBeyondTheLimitAreNotAccepted) {
-  EXPECT_EQ(rows.room(), 2U);
+  EXPECT_EQ(rows.space(), 2U);
   ASSERT_TRUE(rows.accepted(peer));
   ASSERT_TRUE(rows.accepted(peer));
-  EXPECT_EQ(rows.room(), 0U);
+  EXPECT_EQ(rows.space(), 0U);
   EXPECT_FALSE(rows.accepted(peer));
 }
 
@@ -248,8 +248,8 @@ TEST_F(StreamRowsTest, NewsOfAStreamThatIsOverChangeNothing) {
   EXPECT_NE(rows[0].serial, serial);
 }
 
-// A lane and a kernel that do whatever they may, in any order.
-class Dice : public StreamPort::Sink {
+// A shard and a kernel that do whatever they may, in any order.
+class Dice : public StreamTransport::Sink {
  public:
   explicit Dice(unsigned seed) : draw_(seed) {}
 
@@ -273,7 +273,7 @@ class Dice : public StreamPort::Sink {
 
   void step() {
     now_ += milliseconds(pick(300));
-    pick(3) == 0 ? kernel() : lane();
+    pick(3) == 0 ? kernel() : shard();
     while (const auto task = rows_.next_task()) {
       if (task->kind == StreamRows::Task::Kind::let_go) rows_.free(task->row);
     }
@@ -293,7 +293,7 @@ class Dice : public StreamPort::Sink {
     }
     for (std::size_t row = 0; row < rows_.size(); ++row) EXPECT_EQ(rows_[row].phase, Phase::free);
     EXPECT_TRUE(rows_.idle());
-    EXPECT_EQ(rows_.room(), streams_max);
+    EXPECT_EQ(rows_.space(), streams_max);
   }
 
  private:
@@ -307,7 +307,7 @@ class Dice : public StreamPort::Sink {
     rows_.submit({.kind = kind, .stream = id, .to = {}, .bytes = bytes}, now_);
   }
 
-  void lane() {
+  void shard() {
     if (known_.empty() || pick(4) == 0) {
       const StreamId id{next_id_++};
       known_[id] = {};
@@ -335,8 +335,8 @@ class Dice : public StreamPort::Sink {
     const std::size_t row = pick(static_cast<unsigned>(rows_.size()));
     const StreamRows::Stream& stream = rows_[row];
     if (stream.phase == Phase::free) {
-      const bool room = rows_.room() > 0;
-      EXPECT_EQ(rows_.accepted({}).has_value(), room);
+      const bool space = rows_.space() > 0;
+      EXPECT_EQ(rows_.accepted({}).has_value(), space);
     } else if (pick(8) == 0) {
       rows_.failed(row, ECONNRESET);
     } else if (stream.phase == Phase::connecting) {

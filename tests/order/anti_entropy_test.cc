@@ -8,22 +8,22 @@ namespace {
 using namespace std::chrono_literals;
 using Positions = AntiEntropy::Positions;
 
-struct Comparing : testing::Test, Post {
+struct Comparing : testing::Test, DirectSender {
   void send(std::string_view, Bytes) override { ADD_FAILURE(); }
-  void answer(const Asker&, Bytes) override { ADD_FAILURE(); }
+  void answer(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
   void send_to_anybody(Bytes note) override { sent.emplace_back(note.begin(), note.end()); }
 
   // What a member that has come so far says to one that has not proven its address.
   Positions further(const Positions& here, const Positions& there) {
     for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [&] { return here; });
-    std::vector<std::byte> room(sent.back().size());
-    Writer out(room);
-    put_heads(std::get<HeadsWanted>(*decode_order_note(sent.back())), there, out);
-    const auto has = [&](std::string_view topic, Mark mark) {
+    std::vector<std::byte> buffer(sent.back().size());
+    Writer out(buffer);
+    put_heads(std::get<HeadsRequest>(*decode_order_message(sent.back())), there, out);
+    const auto has = [&](std::string_view topic, Hlc mark) {
       return std::ranges::any_of(
           here, [&](const auto& head) { return head.first == topic && head.second >= mark; });
     };
-    rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0, has);
+    rounds.take(now, std::get<Heads>(*decode_order_message(out.written())), 2s, 0, has);
     EXPECT_EQ(rounds.turn(now += 4s, [&] { return here; }), Positions{}) << "gossip may bring it";
     return rounds.turn(now += 1s, [&] { return here; });
   }
@@ -42,43 +42,43 @@ TEST_F(Comparing, GoesOnEveryTenSecondsOrSo) {
 
 TEST_F(Comparing, ShowsWhatGossipShouldHaveBrought) {
   const std::string unknown(topic_bytes_max, 'u');
-  const Positions here{{"ahead", Mark{9}}, {"behind", Mark{5}}};
-  const Positions there{{"ahead", Mark{8}}, {"behind", Mark{7}}, {unknown, Mark{6}}};
-  EXPECT_EQ(further(here, there), (Positions{{"behind", Mark{7}}, {unknown, Mark{6}}}));
+  const Positions here{{"ahead", Hlc{9}}, {"behind", Hlc{5}}};
+  const Positions there{{"ahead", Hlc{8}}, {"behind", Hlc{7}}, {unknown, Hlc{6}}};
+  EXPECT_EQ(further(here, there), (Positions{{"behind", Hlc{7}}, {unknown, Hlc{6}}}));
 }
 
 TEST_F(Comparing, ComesToAnOldTopicAmongThousands) {
   Positions here;
-  for (int i = 0; i < 4'096; ++i) here.emplace_back("t" + std::to_string(i), Mark{9});
+  for (int i = 0; i < 4'096; ++i) here.emplace_back("t" + std::to_string(i), Hlc{9});
   Positions there = here;
-  here[4'000].second = Mark{1};
-  there[4'000].second = Mark{2};
+  here[4'000].second = Hlc{1};
+  there[4'000].second = Hlc{2};
   Positions found;
   for (int round = 0; round < 130 && found.empty(); ++round) found = further(here, there);
   EXPECT_EQ(found, Positions{there[4'000]});
 }
 
 TEST_F(Comparing, AHeadThatHasComeShutsOutNoNewerOne) {
-  std::array<std::byte, note_bytes_max> room;
+  std::array<std::byte, direct_message_bytes_max> buffer;
   // Gossip is so slow that the first is still awaited when the second is told.
-  for (const Mark head : {Mark{8}, Mark{9}}) {
+  for (const Hlc head : {Hlc{8}, Hlc{9}}) {
     for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [] { return Positions{}; });
-    Writer out(room);
-    begin_heads(NoteKind::heads, out);
+    Writer out(buffer);
+    begin_heads(DirectMessageKind::heads, out);
     put(TopicHead{.topic = "bill", .last = head}, out);
-    rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 1min, 0,
-                [&](std::string_view, Mark mark) { return mark < head; });
+    rounds.take(now, std::get<Heads>(*decode_order_message(out.written())), 1min, 0,
+                [&](std::string_view, Hlc mark) { return mark < head; });
   }
-  EXPECT_EQ(rounds.turn(now + 2min, [] { return Positions{}; }), (Positions{{"bill", Mark{9}}}));
+  EXPECT_EQ(rounds.turn(now + 2min, [] { return Positions{}; }), (Positions{{"bill", Hlc{9}}}));
 }
 
 TEST_F(Comparing, TakesNoAnswerToNothing) {
-  std::array<std::byte, note_bytes_max> room;
-  Writer out(room);
-  begin_heads(NoteKind::heads, out);
-  put(TopicHead{.topic = "bill", .last = Mark{9}}, out);
-  rounds.take(now, std::get<Heads>(*decode_order_note(out.written())), 2s, 0,
-              [](std::string_view, Mark) { return false; });
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_heads(DirectMessageKind::heads, out);
+  put(TopicHead{.topic = "bill", .last = Hlc{9}}, out);
+  rounds.take(now, std::get<Heads>(*decode_order_message(out.written())), 2s, 0,
+              [](std::string_view, Hlc) { return false; });
   EXPECT_EQ(rounds.next_due(), Instant::max());
 }
 

@@ -17,18 +17,18 @@ struct Entry {
 
 // The next batch behind what the archive has, as a sequencer makes it.
 Journal::Content batch_of(const Archive& archive, const std::vector<Entry>& entries) {
-  std::vector<std::byte> room(batch_bytes_max);
-  Writer out(room);
+  std::vector<std::byte> buffer(batch_bytes_max);
+  Writer out(buffer);
   archive.begin_batch(out);
   for (const Entry& entry : entries) {
-    std::array<std::byte, stamp_bytes_max> stamp_room;
-    Writer stamp(stamp_room);
+    std::array<std::byte, stamp_bytes_max> stamp_buffer;
+    Writer stamp(stamp_buffer);
     encode_stamp({.order = Order::total,
                   .topic = entry.topic,
                   .sender = entry.sender,
-                  .mark = Mark{entry.mark},
-                  .before = Mark{entry.before},
-                  .submitted = Mark{entry.submitted}},
+                  .mark = Hlc{entry.mark},
+                  .before = Hlc{entry.before},
+                  .submitted = Hlc{entry.submitted}},
                  stamp);
     put_item(StampedEvent{.name = "e",
                           .payload = as_bytes(entry.payload),
@@ -44,8 +44,8 @@ Journal::Content batch_of(const Archive& archive, const std::vector<Entry>& entr
 std::vector<std::uint64_t> marks_between(const Archive& archive, std::uint64_t after,
                                          std::uint64_t until) {
   std::vector<std::uint64_t> marks;
-  archive.visit(Mark{after}, Mark{until},
-                [&](const MarkedEvent& event) { marks.push_back(to_number(event.mark)); });
+  archive.visit(Hlc{after}, Hlc{until},
+                [&](const SequencedEvent& event) { marks.push_back(to_number(event.mark)); });
   return marks;
 }
 
@@ -54,21 +54,21 @@ TEST(Archives, FindEventsByTopicAndBySubmission) {
   ASSERT_TRUE(archive.add(batch_of(archive, {{"web", "a", 5, 100}, {"db", "a", 5, 101}})));
   ASSERT_TRUE(archive.add(batch_of(archive, {{"web", "b", 7, 102, 100}})));
 
-  EXPECT_EQ(archive.last(), Mark{102});
+  EXPECT_EQ(archive.last(), Hlc{102});
   const Archive::Topic* const web = archive.topic("web");
   ASSERT_NE(web, nullptr);
   ASSERT_EQ(web->events.size(), 2u);
-  EXPECT_EQ(web->events[1]->before, Mark{100});
+  EXPECT_EQ(web->events[1]->before, Hlc{100});
   EXPECT_EQ(archive.topic("mail"), nullptr);
 
-  const MarkedEvent* const found = archive.find("db", "a", Mark{5});
+  const SequencedEvent* const found = archive.find("db", "a", Hlc{5});
   ASSERT_NE(found, nullptr);
-  EXPECT_EQ(found->mark, Mark{101});
+  EXPECT_EQ(found->mark, Hlc{101});
   EXPECT_EQ(found->name, "e");
   EXPECT_TRUE(equal(found->payload, as_bytes("p")));
   EXPECT_TRUE(found->coalesce);
-  EXPECT_EQ(archive.find("db", "a", Mark{6}), nullptr);
-  EXPECT_EQ(archive.find("db", "b", Mark{5}), nullptr);
+  EXPECT_EQ(archive.find("db", "a", Hlc{6}), nullptr);
+  EXPECT_EQ(archive.find("db", "b", Hlc{5}), nullptr);
 
   EXPECT_EQ(marks_between(archive, 0, 1'000), (std::vector<std::uint64_t>{100, 101, 102}));
   EXPECT_EQ(marks_between(archive, 100, 101), (std::vector<std::uint64_t>{101}));
@@ -77,13 +77,13 @@ TEST(Archives, FindEventsByTopicAndBySubmission) {
 
 TEST(Archives, KnowTheLastOfASender) {
   Archive archive({});
-  EXPECT_EQ(archive.last_submitted("web", "a"), Mark{});
+  EXPECT_EQ(archive.last_submitted("web", "a"), Hlc{});
   ASSERT_TRUE(archive.add(batch_of(archive, {{"web", "b", 50, 100}, {"web", "b", 60, 101, 100}})));
-  EXPECT_EQ(archive.last_submitted("web", "b"), Mark{60});
-  EXPECT_EQ(archive.last_submitted("web", "a"), Mark{});
-  EXPECT_EQ(archive.last_submitted("web", "c"), Mark{});
-  EXPECT_EQ(archive.last_submitted("we", "b"), Mark{});
-  EXPECT_EQ(archive.forgotten(), Mark{});
+  EXPECT_EQ(archive.last_submitted("web", "b"), Hlc{60});
+  EXPECT_EQ(archive.last_submitted("web", "a"), Hlc{});
+  EXPECT_EQ(archive.last_submitted("web", "c"), Hlc{});
+  EXPECT_EQ(archive.last_submitted("we", "b"), Hlc{});
+  EXPECT_EQ(archive.forgotten(), Hlc{});
 }
 
 // Whoever is unknown after something was forgotten may have been marked then.
@@ -103,24 +103,24 @@ TEST(Archives, KeepTheNewestAndRememberThatThereWasMore) {
   EXPECT_LE(kept.size(), 9u);
   EXPECT_EQ(kept.back(), 149u);
   EXPECT_EQ(archive.topic("web")->events.size(), kept.size());
-  EXPECT_EQ(archive.find("web", "n100", Mark{50}), nullptr);
-  EXPECT_EQ(archive.forgotten(), Mark{kept.front() - 51}) << "the last forgotten";
-  EXPECT_EQ(archive.last_submitted("web", "n149"), Mark{99});
+  EXPECT_EQ(archive.find("web", "n100", Hlc{50}), nullptr);
+  EXPECT_EQ(archive.forgotten(), Hlc{kept.front() - 51}) << "the last forgotten";
+  EXPECT_EQ(archive.last_submitted("web", "n149"), Hlc{99});
 
   // The same from a journal that has only the last batches.
   Archive restarted({});
   for (auto batch = all.end() - 3; batch != all.end(); ++batch) ASSERT_TRUE(restarted.add(*batch));
-  EXPECT_EQ(restarted.forgotten(), Mark{96});
-  EXPECT_EQ(restarted.last(), Mark{149});
+  EXPECT_EQ(restarted.forgotten(), Hlc{96});
+  EXPECT_EQ(restarted.last(), Hlc{149});
 }
 
 TEST(Archives, HeadsOutliveTheEventsOfAQuietTopic) {
   Archive archive({});
   std::vector<Journal::Content> all{batch_of(archive, {{"quiet", "a", 1, 100}})};
   ASSERT_TRUE(archive.add(all.back()));
-  EXPECT_EQ(archive.needed(), Mark{100});
+  EXPECT_EQ(archive.needed(), Hlc{100});
   const std::string large(60'000, 'x');
-  for (std::uint64_t mark = 101; archive.needed() == Mark{100}; ++mark) {
+  for (std::uint64_t mark = 101; archive.needed() == Hlc{100}; ++mark) {
     ASSERT_LT(mark, 1'000u);
     all.push_back(batch_of(archive, {{"web", "a", mark, mark, mark == 101 ? 0 : mark - 1, large}}));
     ASSERT_TRUE(archive.add(all.back()));
@@ -128,24 +128,24 @@ TEST(Archives, HeadsOutliveTheEventsOfAQuietTopic) {
   Archive restarted({});
   ASSERT_TRUE(restarted.add(all.back()));  // the only one that is needed
   ASSERT_NE(restarted.topic("quiet"), nullptr);
-  EXPECT_EQ(restarted.topic("quiet")->last, Mark{100});
+  EXPECT_EQ(restarted.topic("quiet")->last, Hlc{100});
   EXPECT_TRUE(restarted.topic("quiet")->events.empty());
 }
 
 TEST(Archives, TakeOverWhatOthersKnow) {
   Archive archive({});
   ASSERT_TRUE(archive.add(batch_of(archive, {{"web", "a", 1, 100}})));
-  archive.level("web", Mark{90});
-  EXPECT_EQ(archive.topic("web")->last, Mark{100});
-  archive.level("web", Mark{500});
-  archive.level("db", Mark{400});
-  EXPECT_EQ(archive.last(), Mark{500});
+  archive.level("web", Hlc{90});
+  EXPECT_EQ(archive.topic("web")->last, Hlc{100});
+  archive.level("web", Hlc{500});
+  archive.level("db", Hlc{400});
+  EXPECT_EQ(archive.last(), Hlc{500});
   // The next batch says so, for the next start.
   const Journal::Content next = batch_of(archive, {{"web", "a", 2, 501, 500}});
   Archive restarted({});
   ASSERT_TRUE(restarted.add(next));
-  EXPECT_EQ(restarted.topic("db")->last, Mark{400});
-  EXPECT_EQ(restarted.needed(), Mark{501});
+  EXPECT_EQ(restarted.topic("db")->last, Hlc{400});
+  EXPECT_EQ(restarted.needed(), Hlc{501});
 }
 
 TEST(Archives, ForgetTheQuietestOfTooManyTopics) {
@@ -168,16 +168,16 @@ TEST(Archives, RefuseWhatIsNoBatch) {
       batch_of(archive, {{"web", "a", 1, 100}, {"web", "a", 2, 101, 100}});
   ASSERT_TRUE(archive.add(good));
   EXPECT_FALSE(archive.add(good)) << "its marks were there";
-  EXPECT_EQ(archive.last(), Mark{101});
+  EXPECT_EQ(archive.last(), Hlc{101});
   // Cut off anywhere, it is refused, or it is a shorter batch.
   for (std::size_t size = 0; size < good->size(); ++size) {
     Archive other({});
     const auto cut = std::make_shared<const std::vector<std::byte>>(
         good->begin(), good->begin() + static_cast<std::ptrdiff_t>(size));
     if (other.add(cut)) {
-      EXPECT_EQ(other.last(), Mark{100});
+      EXPECT_EQ(other.last(), Hlc{100});
     } else {
-      EXPECT_EQ(other.last(), Mark{});
+      EXPECT_EQ(other.last(), Hlc{});
       EXPECT_TRUE(other.topics().empty());
     }
   }

@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "core/base/rng.h"
-#include "order/outbox.h"
+#include "order/stamper.h"
 #include "sim/order_checker.h"
 
 namespace starling::order {
@@ -18,8 +18,8 @@ using namespace std::chrono_literals;
 constexpr Instant begin{1h};
 constexpr std::string_view sender = "a";
 
-Mark clock_at(Instant now) {
-  return Mark{static_cast<std::uint64_t>((now - Instant{}) / 1us)};
+Hlc clock_at(Instant now) {
+  return Hlc{static_cast<std::uint64_t>((now - Instant{}) / 1us)};
 }
 
 // The payload of an event is the number of its life and its own in it.
@@ -27,11 +27,11 @@ std::string life_of(std::string_view payload) {
   return "life " + std::string(payload.substr(0, 1));
 }
 
-class LifeReader final : public Inbox::Reader {
+class LifeReader final : public HoldbackQueue::Reader {
  public:
   LifeReader(std::string name, sim::OrderChecker& checker)
       : name_(std::move(name)), checker_(&checker) {
-    inbox.joined(clock_at(begin));
+    holdback.joined(clock_at(begin));
     checker_->lives(name_, 0);
   }
   void on_event(const OrderedEvent& event) override {
@@ -43,7 +43,7 @@ class LifeReader final : public Inbox::Reader {
   }
   void on_gap(const Gap&) override { ADD_FAILURE() << "nothing is lost"; }
 
-  Inbox inbox{{}, *this};
+  HoldbackQueue holdback{{}, *this};
 
  private:
   std::string name_;
@@ -70,24 +70,24 @@ std::vector<std::string> told_wrong(std::uint64_t seed, bool keeps_chain) {
     readers.push_back(std::make_unique<LifeReader>(name, checker));
   }
   LifeReader itself("a", checker);
-  std::optional<Outbox> outbox;
+  std::optional<Stamper> stamper;
   std::vector<Sent> sent;
   std::vector<Arrival> arrivals;
   Instant now = begin;
-  Mark first{};
+  Hlc first{};
   for (int life = 1; life <= 3; ++life) {
-    outbox.emplace(std::string(sender), static_cast<std::uint16_t>(rng.below(65'536)));
+    stamper.emplace(std::string(sender), static_cast<std::uint16_t>(rng.below(65'536)));
     for (int number = 0; number < 10; ++number) {
       now += 1ms * (1 + rng.below(50));
-      auto stamp = outbox->stamp(Order::fifo, "web", clock_at(now), itself.inbox);
+      auto stamp = stamper->stamp(Order::fifo, "web", clock_at(now), itself.holdback);
       EXPECT_TRUE(stamp);
-      if (first == Mark{}) first = stamp->mark;
+      if (first == Hlc{}) first = stamp->mark;
       if (keeps_chain) {
         stamp->first = first;
-        if (stamp->before == Mark{} && stamp->mark != first) stamp->before = first;
+        if (stamp->before == Hlc{} && stamp->mark != first) stamp->before = first;
       }
-      std::array<std::byte, stamp_bytes_max> room;
-      Writer out(room);
+      std::array<std::byte, stamp_bytes_max> buffer;
+      Writer out(buffer);
       encode_stamp(*stamp, out);
       const std::string payload = std::to_string(life) + "." + std::to_string(number);
       const auto at = static_cast<std::uint64_t>((now - begin) / 1us);
@@ -107,14 +107,15 @@ std::vector<std::string> told_wrong(std::uint64_t seed, bool keeps_chain) {
   std::ranges::sort(arrivals);
   for (const Arrival& arrival : arrivals) {
     const Sent& event = sent[arrival.event];
-    Inbox& inbox = arrival.reader < readers.size() ? readers[arrival.reader]->inbox : itself.inbox;
+    HoldbackQueue& holdback =
+        arrival.reader < readers.size() ? readers[arrival.reader]->holdback : itself.holdback;
     const auto stamp = decode_stamp(event.stamp);
     EXPECT_TRUE(stamp);
-    inbox.take(arrival.at, clock_at(arrival.at),
-               {.raw_stamp = event.stamp,
-                .stamp = *stamp,
-                .name = "e",
-                .payload = as_bytes(event.payload)});
+    holdback.take(arrival.at, clock_at(arrival.at),
+                  {.raw_stamp = event.stamp,
+                   .stamp = *stamp,
+                   .name = "e",
+                   .payload = as_bytes(event.payload)});
   }
   return checker.broken();
 }

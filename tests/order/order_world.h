@@ -11,8 +11,8 @@
 #include <random>
 #include <set>
 
-#include "order/inbox.h"
-#include "order/outbox.h"
+#include "order/holdback_queue.h"
+#include "order/stamper.h"
 
 namespace starling::order {
 
@@ -28,21 +28,21 @@ class OrderWorld {
   struct Sent {
     std::string topic, sender;
     Order order{};
-    Mark mark{}, before{};
+    Hlc mark{}, before{};
     Instant at{};
     std::set<std::size_t> seen;  // causal: what its sender had delivered in the topic before
     std::vector<std::byte> raw;
   };
 
-  class Member : public Inbox::Reader {
+  class Member : public HoldbackQueue::Reader {
    public:
     Member(OrderWorld& world, std::string called, std::int64_t clock_skew,
-           const InboxLimits& limits)
+           const HoldbackLimits& limits)
         : world_(world),
           name(std::move(called)),
           skew(clock_skew),
-          inbox(limits, *this),
-          outbox(name, static_cast<std::uint16_t>(skew & 0xffff)) {}
+          holdback(limits, *this),
+          stamper(name, static_cast<std::uint16_t>(skew & 0xffff)) {}
 
     void on_event(const OrderedEvent& event) override { world_.on_event(*this, event); }
     void on_gap(const Gap& gap) override {
@@ -56,8 +56,8 @@ class OrderWorld {
    public:
     std::string name;
     std::int64_t skew;
-    Inbox inbox;
-    Outbox outbox;
+    HoldbackQueue holdback;
+    Stamper stamper;
     Instant joined{};
     std::vector<std::size_t> delivered;  // numbers of events, in order
     std::set<std::size_t> has;
@@ -66,7 +66,7 @@ class OrderWorld {
     std::uint64_t gaps = 0;
   };
 
-  OrderWorld(std::uint64_t seed, const Weather& weather, const InboxLimits& limits = {})
+  OrderWorld(std::uint64_t seed, const Weather& weather, const HoldbackLimits& limits = {})
       : weather_(weather), limits_(limits), dice_(seed) {}
 
   std::size_t add_member() {
@@ -74,7 +74,7 @@ class OrderWorld {
     const auto skew = weather_.skew_us == 0 ? 0 : between(-weather_.skew_us, weather_.skew_us);
     members_.push_back(std::make_unique<Member>(*this, name, skew, limits_));
     members_.back()->joined = now_;
-    members_.back()->inbox.joined(clock_of(*members_.back()));
+    members_.back()->holdback.joined(clock_of(*members_.back()));
     return members_.size() - 1;
   }
   Member& member(std::size_t index) { return *members_[index]; }
@@ -84,10 +84,10 @@ class OrderWorld {
 
   void publish(std::size_t from, Order order, const std::string& topic) {
     Member& sender = *members_[from];
-    const auto stamp = sender.outbox.stamp(order, topic, clock_of(sender), sender.inbox);
+    const auto stamp = sender.stamper.stamp(order, topic, clock_of(sender), sender.holdback);
     if (!stamp) return;
-    std::array<std::byte, stamp_bytes_max> room;
-    Writer out(room);
+    std::array<std::byte, stamp_bytes_max> buffer;
+    Writer out(buffer);
     encode_stamp(*stamp, out);
     Sent event{.topic = topic,
                .sender = sender.name,
@@ -125,7 +125,7 @@ class OrderWorld {
     const Instant end = now_ + length;
     while (true) {
       Instant next = under_way_.empty() ? Instant::max() : under_way_.top().at;
-      for (const auto& member : members_) next = std::min(next, member->inbox.next_due());
+      for (const auto& member : members_) next = std::min(next, member->holdback.next_due());
       if (next > end) break;
       now_ = std::max(now_, next);
       while (!under_way_.empty() && under_way_.top().at <= now_) {
@@ -134,8 +134,8 @@ class OrderWorld {
         arrive(arrival.to, arrival.event);
       }
       for (const auto& member : members_) {
-        member->inbox.turn(now_, clock_of(*member));
-        EXPECT_LE(member->inbox.held_bytes(), limits_.held_bytes_max);
+        member->holdback.turn(now_, clock_of(*member));
+        EXPECT_LE(member->holdback.held_bytes(), limits_.held_bytes_max);
       }
     }
     now_ = end;
@@ -164,9 +164,9 @@ class OrderWorld {
     bool operator<(const Arrival& other) const { return at > other.at; }
   };
 
-  Mark clock_of(const Member& member) const {
+  Hlc clock_of(const Member& member) const {
     const auto us = std::chrono::duration_cast<std::chrono::microseconds>(now_.time_since_epoch());
-    return Mark{static_cast<std::uint64_t>(1'700'000'000'000'000 + us.count() + member.skew)};
+    return Hlc{static_cast<std::uint64_t>(1'700'000'000'000'000 + us.count() + member.skew)};
   }
 
   void arrive(std::size_t to, std::size_t number) {
@@ -174,7 +174,7 @@ class OrderWorld {
     Member& member = *members_[to];
     const auto stamp = decode_stamp(event.raw);
     ASSERT_TRUE(stamp);
-    member.inbox.take(
+    member.holdback.take(
         now_, clock_of(member),
         {.raw_stamp = event.raw, .stamp = *stamp, .name = "e", .payload = as_bytes(event.topic)});
   }
@@ -193,7 +193,7 @@ class OrderWorld {
       EXPECT_TRUE(member.gap_topics.contains(sent.topic))
           << member.name << " got " << number << " before " << other << ", and was told of no gap";
     };
-    if (sent.order != Order::time && sent.before != Mark{}) {
+    if (sent.order != Order::time && sent.before != Hlc{}) {
       for (std::size_t other = 0; other < sent_.size(); ++other) {
         if (sent_[other].sender == sent.sender && sent_[other].order == sent.order &&
             sent_[other].topic == sent.topic && sent_[other].mark <= sent.before) {
@@ -213,7 +213,7 @@ class OrderWorld {
   }
 
   Weather weather_;
-  InboxLimits limits_;
+  HoldbackLimits limits_;
   std::mt19937_64 dice_;
   Instant now_ = Instant{} + std::chrono::seconds(100);
   std::vector<std::unique_ptr<Member>> members_;

@@ -13,13 +13,13 @@ using namespace std::chrono_literals;
 constexpr Instant begin_at{1h};
 
 // The owner and the way out of a publisher, both written down.
-class PublisherDesk final : public Post, public Publisher::Owner {
+class PublisherFixture final : public DirectSender, public Publisher::Delegate {
  public:
   struct Sent {
     std::string to;
     std::vector<std::byte> note;
     std::vector<std::uint64_t> marks() const {
-      const auto read = decode_order_note(note);
+      const auto read = decode_order_message(note);
       std::vector<std::uint64_t> marks;
       for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
         marks.push_back(to_number(event.mark));
@@ -32,12 +32,12 @@ class PublisherDesk final : public Post, public Publisher::Owner {
     sent.push_back({std::string(member), {note.begin(), note.end()}});
   }
   void send_to_anybody(Bytes) override { ADD_FAILURE() << "it asks nobody else"; }
-  void answer(const Asker&, Bytes) override { ADD_FAILURE() << "nobody asks it"; }
+  void answer(const ReplyTo&, Bytes) override { ADD_FAILURE() << "nobody asks it"; }
 
   std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
     return sequencers.empty() ? std::string_view() : sequencers[attempt % sequencers.size()];
   }
-  void on_marked(std::uint64_t token, const StampedEvent& event) override {
+  void on_sequenced(std::uint64_t token, const StampedEvent& event) override {
     const auto stamp = decode_stamp(event.stamp);
     ASSERT_TRUE(stamp);
     EXPECT_EQ(stamp->order, Order::total);
@@ -52,19 +52,19 @@ class PublisherDesk final : public Post, public Publisher::Owner {
 
   // The answer to the last submission: its events get marks from `mark` on.
   std::vector<std::byte> accepted(std::uint64_t mark) const {
-    std::array<std::byte, note_bytes_max> room;
-    Writer out(room);
-    const auto read = decode_order_note(sent.back().note);
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    const auto read = decode_order_message(sent.back().note);
     begin_accepted(std::get<Submission>(*read).topic, out);
     for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
-      EXPECT_TRUE(put(AcceptedEvent{.submitted = event.mark, .mark = Mark{mark++}}, out));
+      EXPECT_TRUE(put(AcceptedEvent{.submitted = event.mark, .mark = Hlc{mark++}}, out));
     }
     EXPECT_LE(out.size(), sent.back().note.size()) << "the question is at least as long";
     return {out.written().begin(), out.written().end()};
   }
-  static std::vector<std::byte> refusal(Mark event, Refusal why, std::string_view sequencer = "") {
-    std::array<std::byte, note_bytes_max> room;
-    Writer out(room);
+  static std::vector<std::byte> refusal(Hlc event, Refusal why, std::string_view sequencer = "") {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
     put_refused({.topic = "web", .submitted = event, .why = why, .sequencer = sequencer}, out);
     return {out.written().begin(), out.written().end()};
   }
@@ -83,15 +83,15 @@ class Publishers : public testing::Test {
                                                .topic = "web",
                                                .name = "go",
                                                .payload = as_bytes(payload),
-                                               .mark = Mark{mark}});
+                                               .mark = Hlc{mark}});
     ASSERT_TRUE(taken) << taken.error();
   }
   void answer(Instant now, const std::vector<std::byte>& note) {
-    EXPECT_TRUE(publisher.on_note(now, note));
+    EXPECT_TRUE(publisher.on_direct_message(now, note));
     publisher.turn(now);
   }
 
-  PublisherDesk desk;
+  PublisherFixture desk;
   Publisher publisher{{.self = "me"}, desk, desk};
 };
 
@@ -146,12 +146,13 @@ TEST_F(Publishers, TryAnotherSequencerAfterAWhileOfSilence) {
 TEST_F(Publishers, GoWhereTheyAreSent) {
   publish(5);
   publisher.turn(begin_at);
-  answer(begin_at, PublisherDesk::refusal(Mark{5}, Refusal::elsewhere, "s9"));
+  answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, "s9"));
   ASSERT_EQ(desk.sent.size(), 2u);
   EXPECT_EQ(desk.sent[1].to, "s9");
   // Members that name each other are not believed for ever.
   for (int i = 0; i < 10; ++i) {
-    answer(begin_at, PublisherDesk::refusal(Mark{5}, Refusal::elsewhere, i % 2 == 0 ? "s0" : "s9"));
+    answer(begin_at,
+           PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, i % 2 == 0 ? "s0" : "s9"));
   }
   EXPECT_LE(desk.sent.size(), 4u);
   EXPECT_TRUE(desk.marked.empty());
@@ -166,7 +167,7 @@ TEST_F(Publishers, SayWhetherAnEventMayStillCome) {
 
   publish(6, "p", begin_at + 5s);
   publisher.turn(begin_at + 5s);
-  answer(begin_at + 6s, PublisherDesk::refusal(Mark{6}, Refusal::full));
+  answer(begin_at + 6s, PublisherFixture::refusal(Hlc{6}, Refusal::full));
   publisher.turn(begin_at + 10s);
   EXPECT_EQ(desk.unknown, (Marks{5, 6}));
   EXPECT_EQ(desk.reason, to_text(Refusal::full));
@@ -183,16 +184,16 @@ TEST_F(Publishers, TakeAFinalRefusalForWhatItIs) {
   publish(5);
   publish(6);
   publisher.turn(begin_at);
-  answer(begin_at, PublisherDesk::refusal(Mark{5}, Refusal::too_large));
+  answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::too_large));
   EXPECT_EQ(desk.refused, (Marks{5}));
   ASSERT_EQ(desk.sent.size(), 2u) << "the other one goes on at once";
   EXPECT_EQ(desk.sent[1].marks(), (Marks{6}));
-  answer(begin_at, PublisherDesk::refusal(Mark{6}, Refusal::forgotten));
+  answer(begin_at, PublisherFixture::refusal(Hlc{6}, Refusal::forgotten));
   EXPECT_EQ(desk.unknown, (Marks{6})) << "it may have been marked long ago";
 }
 
 TEST_F(Publishers, AreBounded) {
-  const std::string large(event_room("web", "me") + 1, 'x');
+  const std::string large(event_buffer("web", "me") + 1, 'x');
   const auto too_large = publisher.publish(begin_at, {.topic = "web", .payload = as_bytes(large)});
   EXPECT_EQ(too_large.error(), to_text(Refusal::too_large));
   EXPECT_FALSE(publisher.publish(begin_at, {.topic = std::string(topic_bytes_max + 1, 't')}));
@@ -200,7 +201,7 @@ TEST_F(Publishers, AreBounded) {
   const std::string payload(900, 'x');
   std::uint64_t mark = 0;
   while (publisher.publish(begin_at,
-                           {.topic = "web", .payload = as_bytes(payload), .mark = Mark{++mark}})) {
+                           {.topic = "web", .payload = as_bytes(payload), .mark = Hlc{++mark}})) {
     ASSERT_LT(mark, 10'000u);
   }
   EXPECT_LT(publisher.waiting_bytes(), (4u << 20) + 2'000);
@@ -208,19 +209,20 @@ TEST_F(Publishers, AreBounded) {
   EXPECT_EQ(publisher.waiting_bytes(), 0u);
   EXPECT_EQ(desk.refused.size(), mark - 1);
 
-  for (mark = 0; publisher.publish(begin_at, {.topic = std::to_string(mark), .mark = Mark{1}});) {
+  for (mark = 0; publisher.publish(begin_at, {.topic = std::to_string(mark), .mark = Hlc{1}});) {
     ASSERT_LT(++mark, 10'000u);
   }
   EXPECT_EQ(mark, 1'024u);
 }
 
 TEST_F(Publishers, LeaveOtherNotesToOthers) {
-  std::array<std::byte, note_bytes_max> room;
-  Writer out(room);
-  put_after({.topic = "web", .mark = Mark{1}}, out);
-  EXPECT_FALSE(publisher.on_note(begin_at, out.written()));
-  EXPECT_FALSE(publisher.on_note(begin_at, as_bytes("garbage")));
-  EXPECT_FALSE(publisher.on_note(begin_at, PublisherDesk::refusal(Mark{}, Refusal::starting)))
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  put_after({.topic = "web", .mark = Hlc{1}}, out);
+  EXPECT_FALSE(publisher.on_direct_message(begin_at, out.written()));
+  EXPECT_FALSE(publisher.on_direct_message(begin_at, as_bytes("garbage")));
+  EXPECT_FALSE(
+      publisher.on_direct_message(begin_at, PublisherFixture::refusal(Hlc{}, Refusal::starting)))
       << "the answer to a question for events";
 }
 

@@ -1,6 +1,6 @@
 #include "order/sequencer.h"
 
-#include "tests/order/sequencer_desk.h"
+#include "tests/order/sequencer_fixture.h"
 
 namespace starling::order {
 namespace {
@@ -8,14 +8,14 @@ namespace {
 TEST_F(Sequencers, GiveMarksOnceTheJournalHasThem) {
   begin_serving();
   submit(submission("web", "a", {5, 6}));
-  EXPECT_TRUE(door.appending());
+  EXPECT_TRUE(handle.appending());
   EXPECT_TRUE(desk.answers.empty());
   finish(Result::durable);
   const auto accepted = desk.accepted();
   ASSERT_EQ(accepted.size(), 2u);
-  EXPECT_EQ(accepted[0].submitted, Mark{5});
+  EXPECT_EQ(accepted[0].submitted, Hlc{5});
   EXPECT_EQ(accepted[0].mark, after_start(1s));
-  EXPECT_EQ(accepted[0].before, Mark{});
+  EXPECT_EQ(accepted[0].before, Hlc{});
   EXPECT_EQ(accepted[1].mark, after_start(1s + 1us));
   EXPECT_EQ(accepted[1].before, accepted[0].mark);
 }
@@ -25,14 +25,14 @@ TEST_F(Sequencers, GiveARepeatedEventTheSameMark) {
   submit(submission("web", "a", {5}));
   submit(submission("web", "a", {5, 6}));  // while the first is being written
   finish(Result::durable);
-  const Mark first = desk.accepted().at(0).mark;
+  const Hlc first = desk.accepted().at(0).mark;
   finish(Result::durable);
   const auto accepted = desk.accepted();
   ASSERT_EQ(accepted.size(), 2u);
   EXPECT_EQ(accepted[0].mark, first);
   EXPECT_EQ(accepted[1].before, first);
   submit(submission("web", "a", {5, 6}));
-  EXPECT_FALSE(door.appending());
+  EXPECT_FALSE(handle.appending());
   EXPECT_EQ(desk.accepted().at(1).mark, accepted[1].mark);
 
   // Another one knows them from the journal.
@@ -49,7 +49,7 @@ TEST_F(Sequencers, DoNotLetAnOldEventOvertakeALaterOne) {
   finish(Result::durable);
   desk.answers.clear();
   submit(submission("web", "a", {5}));  // given up by its sender, and late
-  EXPECT_FALSE(door.appending());
+  EXPECT_FALSE(handle.appending());
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::forgotten);
 }
 
@@ -67,8 +67,8 @@ TEST_F(Sequencers, TakeASenderWhoseClockWasAhead) {
   submit(submission("web", "a", {now + 3'600'000'000}));
   finish(Result::durable);
   finish(Result::durable);
-  EXPECT_FALSE(door.appending());
-  std::set<Mark> marks;
+  EXPECT_FALSE(handle.appending());
+  std::set<Hlc> marks;
   for (const AcceptedEvent& event : desk.accepted()) marks.insert(event.mark);
   EXPECT_EQ(marks.size(), 4u);
   EXPECT_EQ(sequencer->archive().topic("web")->events.size(), 5u);
@@ -85,7 +85,7 @@ TEST_F(Sequencers, WriteInOneBatchWhatComesMeanwhile) {
   EXPECT_EQ(desk.accepted().size(), 257u);
   finish(Result::durable);
   EXPECT_EQ(desk.accepted().size(), 44u);
-  EXPECT_FALSE(door.appending());
+  EXPECT_FALSE(handle.appending());
   EXPECT_EQ(journal.batches().size(), 3u);
 }
 
@@ -120,8 +120,8 @@ TEST_F(Sequencers, StopWhereAnotherOneWrites) {
   begin_serving();
   submit(submission("web", "a", {5}));
   journal.depose();
-  sim::MemoryJournal::Door other(journal, "s1");
-  SequencerDesk other_desk;
+  sim::MemoryJournal::Handle other(journal, "s1");
+  SequencerFixture other_desk;
   Sequencer successor({}, other, other_desk, other_desk, keys, start);
   submit(submission("web", "b", {5}));
   finish(Result::durable);  // the journal does not let it
@@ -137,9 +137,10 @@ TEST_F(Sequencers, OutliveAWrongClock) {
   restart({.archive = {.bytes_max = 4'000}});
   begin_serving();
   const auto mark_at = [&](Duration clock, std::string_view sender, std::uint64_t submitted) {
-    EXPECT_TRUE(sequencer->on_note(start + 1s, proven, submission("web", sender, {submitted})));
+    EXPECT_TRUE(
+        sequencer->on_direct_message(start + 1s, proven, submission("web", sender, {submitted})));
     sequencer->turn(start + 1s, after_start(clock));
-    door.finish(Result::durable);
+    handle.finish(Result::durable);
     sequencer->turn(start + 1s, after_start(clock));
     const auto accepted = desk.accepted();
     return accepted.size() == 1 ? to_number(accepted[0].mark) : 0;
@@ -154,7 +155,7 @@ TEST_F(Sequencers, GossipWhatItsSenderDoesNot) {
   begin_serving();
   submit(submission("web", "a", {5}));
   finish(Result::durable);
-  const Mark mark = desk.accepted().at(0).mark;
+  const Hlc mark = desk.accepted().at(0).mark;
   desk.everything_arrives = false;
   EXPECT_EQ(sequencer->next_due(), start + 2s);
   turn(1'999ms);
@@ -171,7 +172,7 @@ TEST_F(Sequencers, MarkOnlyTheirTopics) {
   submit(submission("web", "a", {5}));
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::elsewhere);
   submit(submission("orders/eu", "a", {5}));
-  EXPECT_TRUE(door.appending());
+  EXPECT_TRUE(handle.appending());
 }
 
 class Repairs : public Sequencers {
@@ -187,20 +188,20 @@ class Repairs : public Sequencers {
   }
   struct Answer {
     Numbers marks;
-    Mark until{}, last{};
+    Hlc until{}, last{};
   };
   // What comes of a question; each note goes on where the one before has ended.
-  Answer ask(Mark after, const Asker& asker = proven, std::size_t bytes = 0) {
-    std::array<std::byte, note_bytes_max> room;
-    Writer out(room);
+  Answer ask(Hlc after, const ReplyTo& asker = proven, std::size_t bytes = 0) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
     put_after({.topic = "web", .mark = after}, out);
     pad_to(bytes, out);
     desk.answers.clear();
-    EXPECT_TRUE(sequencer->on_note(start + 1s, asker, out.written()));
+    EXPECT_TRUE(sequencer->on_direct_message(start + 1s, asker, out.written()));
     Answer all{.until = after};
     std::size_t came = 0;
     for (const auto& note : desk.answers) {
-      const auto read = decode_order_note(note);
+      const auto read = decode_order_message(note);
       const auto& events = std::get<Events>(*read);
       EXPECT_EQ(events.after, all.until);
       for (const StampedEvent& event : events.events) {
@@ -222,33 +223,33 @@ class Repairs : public Sequencers {
 
 TEST_F(Repairs, GiveWhatFollowsAMark) {
   fill();
-  const Answer all = ask(Mark{});
+  const Answer all = ask(Hlc{});
   EXPECT_EQ(all.marks.size(), 25u);
-  EXPECT_EQ(all.last, Mark{marks[48]});
-  EXPECT_EQ(all.until, Mark{marks[48]});
-  EXPECT_EQ(ask(Mark{marks[44]}).marks, (Numbers{marks[46], marks[48]}));
-  EXPECT_TRUE(ask(Mark{marks[48]}).marks.empty());
+  EXPECT_EQ(all.last, Hlc{marks[48]});
+  EXPECT_EQ(all.until, Hlc{marks[48]});
+  EXPECT_EQ(ask(Hlc{marks[44]}).marks, (Numbers{marks[46], marks[48]}));
+  EXPECT_TRUE(ask(Hlc{marks[48]}).marks.empty());
 }
 
 TEST_F(Repairs, SendStrangersNoMoreThanTheySent) {
   fill();
-  const Answer first = ask(Mark{}, unproven);
+  const Answer first = ask(Hlc{}, unproven);
   EXPECT_TRUE(first.marks.empty());
-  EXPECT_EQ(first.until, Mark{}) << "nothing is claimed";
-  EXPECT_EQ(first.last, Mark{marks[48]}) << "but there is more";
-  const Answer second = ask(Mark{}, unproven, note_bytes_max);
+  EXPECT_EQ(first.until, Hlc{}) << "nothing is claimed";
+  EXPECT_EQ(first.last, Hlc{marks[48]}) << "but there is more";
+  const Answer second = ask(Hlc{}, unproven, direct_message_bytes_max);
   EXPECT_GE(second.marks.size(), 3u);
-  EXPECT_EQ(second.until, Mark{second.marks.back()});
+  EXPECT_EQ(second.until, Hlc{second.marks.back()});
 }
 
 TEST_F(Repairs, SayWhatIsGone) {
   restart({.archive = {.bytes_max = 4'000}});
   fill();
-  const Answer all = ask(Mark{marks[0]});
+  const Answer all = ask(Hlc{marks[0]});
   EXPECT_LT(all.marks.size(), 10u);
   EXPECT_GT(all.marks.size(), 2u);
   EXPECT_GT(all.marks.front(), marks[2]);
-  EXPECT_EQ(all.until, Mark{marks[48]}) << "so what is not among them is kept no longer";
+  EXPECT_EQ(all.until, Hlc{marks[48]}) << "so what is not among them is kept no longer";
 }
 
 // It has opened the journal, and another one writes it by now: it does not know that yet.
@@ -258,29 +259,29 @@ TEST_F(Repairs, CallNothingGoneThatAnotherMayHaveMarked) {
   restart();
   turn(0s);
   const std::uint64_t last = marks[48] + 100;
-  std::array<std::byte, note_bytes_max> room;
-  Writer heads(room);
-  begin_heads(NoteKind::heads, heads);
-  put(TopicHead{.topic = "web", .last = Mark{last}}, heads);
-  EXPECT_TRUE(sequencer->on_note(start, proven, heads.written()));
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer heads(buffer);
+  begin_heads(DirectMessageKind::heads, heads);
+  put(TopicHead{.topic = "web", .last = Hlc{last}}, heads);
+  EXPECT_TRUE(sequencer->on_direct_message(start, proven, heads.written()));
   turn(1s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::serving);
 
-  const Answer known = ask(Mark{marks[44]});
-  EXPECT_EQ(known.until, Mark{marks[48]});
-  EXPECT_EQ(known.last, Mark{last});
-  ask(Mark{marks[48]});
+  const Answer known = ask(Hlc{marks[44]});
+  EXPECT_EQ(known.until, Hlc{marks[48]});
+  EXPECT_EQ(known.last, Hlc{last});
+  ask(Hlc{marks[48]});
   EXPECT_TRUE(desk.answers.empty()) << "who asks again comes to another one";
-  EXPECT_EQ(ask(Mark{last}).last, Mark{last});
+  EXPECT_EQ(ask(Hlc{last}).last, Hlc{last});
   // The journal takes its batch, so there is no other: the disk is an old copy.
   submit(submission("db", "a", {100}));
   finish(Result::durable);
-  EXPECT_EQ(ask(Mark{marks[48]}).until, Mark{last});
+  EXPECT_EQ(ask(Hlc{marks[48]}).until, Hlc{last});
 }
 
 TEST_F(Sequencers, HaveNamesForTheirStates) {
   EXPECT_EQ(to_text(Sequencer::State::waiting), "waiting");
-  EXPECT_EQ(to_text(Sequencer::State::levelling), "levelling");
+  EXPECT_EQ(to_text(Sequencer::State::recovering), "levelling");
   EXPECT_EQ(to_text(Sequencer::State::serving), "serving");
 }
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "tests/support/vectors.h"
-#include "wire/notes.h"
+#include "wire/direct_message.h"
 
 namespace starling::order {
 namespace {
@@ -22,9 +22,9 @@ Keyring ring_of(std::initializer_list<char> keys) {
 const Stamp third{.order = Order::total,
                   .topic = "web",
                   .sender = "n1",
-                  .mark = Mark{300},
-                  .before = Mark{200},
-                  .submitted = Mark{100}};
+                  .mark = Hlc{300},
+                  .before = Hlc{200},
+                  .submitted = Hlc{100}};
 
 // Whether `checker` takes what `maker` has made of an event.
 bool passes(TokenKeys& maker, TokenKeys& checker) {
@@ -48,9 +48,9 @@ void change_each_field(const Token& token, Expect&& expect) {
   };
   changed([](Stamp& stamp) { stamp.topic = "we"; });
   changed([](Stamp& stamp) { stamp.sender = "n2"; });
-  changed([](Stamp& stamp) { stamp.mark = Mark{301}; });
-  changed([](Stamp& stamp) { stamp.before = Mark{}; });
-  changed([](Stamp& stamp) { stamp.submitted = Mark{101}; });
+  changed([](Stamp& stamp) { stamp.mark = Hlc{301}; });
+  changed([](Stamp& stamp) { stamp.before = Hlc{}; });
+  changed([](Stamp& stamp) { stamp.submitted = Hlc{101}; });
   changed([](Stamp& stamp) { ++stamp.key; });
   changed([](Stamp& stamp) { stamp.token = stamp.token.first(stamp.token.size() - 1); });
   changed([](Stamp& stamp) { stamp.token = {}; });
@@ -141,7 +141,7 @@ TEST(Signatures, ProveEveryFieldOfAnEvent) {
 
 TEST(Tokens, WhatNoNoteCanCarryHasNone) {
   TokenKeys keys;
-  const std::string large(note_bytes_max + 1, 'x');
+  const std::string large(direct_message_bytes_max + 1, 'x');
   const Token token = keys.make(third, large, {});
   EXPECT_TRUE(token.view().empty());
   EXPECT_FALSE(keys.check(third, large, {}));

@@ -18,12 +18,12 @@
 #include <vector>
 
 #include "core/base/rng.h"
-#include "order/outbox.h"
 #include "order/publisher.h"
 #include "order/sequencer.h"
-#include "sim/follower.h"
+#include "order/stamper.h"
 #include "sim/memory_journal.h"
 #include "sim/order_checker.h"
+#include "sim/subscriber.h"
 
 namespace starling::order {
 
@@ -83,7 +83,7 @@ class TotalOrderWorld {
     check_members();
   }
 
-  std::size_t marked() const { return marked_count_; }
+  std::size_t marked() const { return sequenced_count_; }
   std::size_t gaps() const { return checker_.gaps(); }
   // The rules that were broken, by the journal and in what members were told.
   const std::set<std::string>& broken() const { return broken_; }
@@ -97,11 +97,11 @@ class TotalOrderWorld {
   struct Published {
     std::string topic, sender, payload;
     Instant at{}, ended{};
-    Mark submitted{};
+    Hlc submitted{};
     Fate fate = Fate::open;
     bool forgotten = false;  // by its publisher
-    Mark mark{};             // as its publisher was told
-    Mark known_before{};  // the greatest mark that anybody had been told of when it was published
+    Hlc mark{};              // as its publisher was told
+    Hlc known_before{};  // the greatest mark that anybody had been told of when it was published
   };
   struct Datagram {
     Instant due{};
@@ -115,7 +115,7 @@ class TotalOrderWorld {
   };
 
   // One member: its way out, and the owner of what runs on it.
-  struct Member final : Post, Publisher::Owner, Sequencer::Owner {
+  struct Member final : DirectSender, Publisher::Delegate, Sequencer::Delegate {
     Member(TotalOrderWorld& all, std::size_t self)
         : world(&all),
           number(self),
@@ -127,49 +127,49 @@ class TotalOrderWorld {
     void send_to_anybody(Bytes note) override {
       world->send(number, (number + 1 + world->rng_.below(members - 1)) % members, note);
     }
-    void answer(const Asker& asker, Bytes note) override {
+    void answer(const ReplyTo& asker, Bytes note) override {
       world->send(number, number_of(asker), note);
     }
     std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
       return attempt % 2 == 0 ? "0" : "1";
     }
-    void on_marked(std::uint64_t token, const StampedEvent& event) override {
-      world->on_marked(number, token, event);
+    void on_sequenced(std::uint64_t token, const StampedEvent& event) override {
+      world->on_sequenced(number, token, event);
     }
     void on_failure(std::uint64_t token, Publisher::Failure failure, std::string_view) override {
       world->end(token, failure == Publisher::Failure::refused ? Fate::refused : Fate::unknown);
     }
     Duration spread_time() override { return std::chrono::milliseconds(100); }
-    bool has(std::string_view topic, Mark mark) override {
-      return follower.inbox().has(topic, mark);
+    bool has(std::string_view topic, Hlc mark) override {
+      return follower.holdback().has(topic, mark);
     }
     void gossip(const StampedEvent& event) override { world->gossip(number, event); }
     void on_state(Sequencer::State, std::string_view) override {}
 
     TotalOrderWorld* world;
     std::size_t number;
-    sim::Follower follower;
-    std::optional<sim::MemoryJournal::Door> door;
+    sim::Subscriber follower;
+    std::optional<sim::MemoryJournal::Handle> handle;
     std::optional<Sequencer> sequencer;
     std::optional<Publisher> publisher;
-    std::optional<Outbox> outbox;
+    std::optional<Stamper> stamper;
   };
 
   static std::string name_of(std::size_t member) { return std::to_string(member); }
   // Who somebody is on the wire.
-  static Asker member_at(std::size_t number, bool proven) {
+  static ReplyTo member_at(std::size_t number, bool proven) {
     return {.at = {IpAddress::v4(10, 0, 0, static_cast<std::uint8_t>(number + 1)), 7946},
             .proven = proven};
   }
-  static std::size_t number_of(const Asker& asker) {
+  static std::size_t number_of(const ReplyTo& asker) {
     return std::to_integer<std::size_t>(asker.at.address.bytes()[3]) - 1;
   }
 
   void require(bool holds, const char* rule) {
     if (!holds) broken_.insert(rule);
   }
-  Mark clock_of(std::size_t member) const {  // they differ by milliseconds
-    return Mark{to_us(now_) + 3'000 * member};
+  Hlc clock_of(std::size_t member) const {  // they differ by milliseconds
+    return Hlc{to_us(now_) + 3'000 * member};
   }
   static std::uint64_t to_us(Instant at) {
     return static_cast<std::uint64_t>((at - Instant{}) / std::chrono::microseconds(1));
@@ -187,21 +187,21 @@ class TotalOrderWorld {
     Member& at = *members_[number];
     at.follower.start(clock_of(number));
     if (number >= sequencers) {
-      at.outbox.emplace(name_of(number), static_cast<std::uint16_t>(rng_.below(65'536)));
+      at.stamper.emplace(name_of(number), static_cast<std::uint16_t>(rng_.below(65'536)));
       at.publisher.emplace(Publisher::Options{.self = name_of(number)}, at, at);
       return;
     }
     at.sequencer.reset();
-    at.door.reset();
-    at.door.emplace(journal_, name_of(number));
-    Sequencer::Options options{.asked = 2, .levelling = std::chrono::milliseconds(50)};
+    at.handle.reset();
+    at.handle.emplace(journal_, name_of(number));
+    Sequencer::Options options{.asked = 2, .recovering = std::chrono::milliseconds(50)};
     if (faults_.old_copy) {
       // All are asked: what only one member has seen counts, too.
       options.asked = faults_.nobody_asked ? 0 : static_cast<std::uint32_t>(members - 1);
-      options.levelling = std::chrono::seconds(10);
+      options.recovering = std::chrono::seconds(10);
     }
     if (faults_.forgetful) options.archive.bytes_max = 4'000;
-    at.sequencer.emplace(options, *at.door, at, at, keys_, now_);
+    at.sequencer.emplace(options, *at.handle, at, at, keys_, now_);
   }
 
   void storm() {
@@ -248,7 +248,7 @@ class TotalOrderWorld {
     leave_one_behind();
     for (std::size_t i = 0; i < sequencers; ++i) {
       members_[i]->sequencer.reset();
-      members_[i]->door.reset();
+      members_[i]->handle.reset();
     }
     restored_ = true;
     journal_.restore(rng_.below(journal_.batches().size()));
@@ -259,7 +259,7 @@ class TotalOrderWorld {
   void publish(std::size_t publisher, std::size_t topic, Duration timeout) {
     Member& at = *members_[sequencers + publisher];
     const std::string name(topics[topic]);
-    const Mark mark = at.outbox->mark(name, clock_of(at.number), at.follower.inbox());
+    const Hlc mark = at.stamper->mark(name, clock_of(at.number), at.follower.holdback());
     published_.push_back({.topic = name,
                           .sender = name_of(at.number),
                           .payload = std::to_string(published_.size()),
@@ -291,11 +291,11 @@ class TotalOrderWorld {
       if (member->sequencer) turn_sequencer(*member);
       if (member->publisher) member->publisher->turn(now_);
       member->follower.turn(
-          now_, clock_of(member->number), [&](std::uint32_t attempt, const After& after) {
-            std::array<std::byte, note_bytes_max> room;
-            Writer out(room);
+          now_, clock_of(member->number), [&](std::uint32_t attempt, const FetchRequest& after) {
+            std::array<std::byte, direct_message_bytes_max> buffer;
+            Writer out(buffer);
             put_after(after, out);
-            pad_to(note_bytes_max, out);
+            pad_to(direct_message_bytes_max, out);
             member->send(member->sequencer_of(after.topic, attempt), out.written());
           });
     }
@@ -306,18 +306,18 @@ class TotalOrderWorld {
   }
 
   void turn_sequencer(Member& at) {
-    if (!journal_.has_writer()) at.door->try_to_open();
+    if (!journal_.has_writer()) at.handle->try_to_open();
     // An append takes some steps.
-    if (at.door->appending() && rng_.chance(0.7)) {
+    if (at.handle->appending() && rng_.chance(0.7)) {
       const double chance = rng_.uniform();
       if (chance < faults_.full) {
-        at.door->finish(Journal::Result::full);
+        at.handle->finish(Journal::Result::full);
       } else if (chance < faults_.full + faults_.failed) {
-        at.door->finish(Journal::Result::failed, rng_.chance(0.5));
+        at.handle->finish(Journal::Result::failed, rng_.chance(0.5));
       } else if (chance > 1 - faults_.lies) {
-        at.door->lie();
+        at.handle->lie();
       } else {
-        at.door->finish(Journal::Result::durable);
+        at.handle->finish(Journal::Result::durable);
       }
     }
     at.sequencer->turn(now_, clock_of(at.number));
@@ -326,7 +326,7 @@ class TotalOrderWorld {
   // ---- the wire ---------------------------------------------------------------------------------
 
   void send(std::size_t from, std::size_t to, Bytes content, bool gossip = false) {
-    require(content.size() <= note_bytes_max, "notes fit into a datagram");
+    require(content.size() <= direct_message_bytes_max, "notes fit into a datagram");
     if (rng_.chance(faults_.loss) || from == cut_off_ || to == cut_off_) return;
     const int copies = rng_.chance(faults_.repeats) ? 2 : 1;
     for (int i = 0; i < copies; ++i) {
@@ -341,8 +341,8 @@ class TotalOrderWorld {
 
   void gossip(std::size_t from, const StampedEvent& event) {
     members_[from]->follower.take(now_, clock_of(from), event);
-    std::array<std::byte, note_bytes_max> room;
-    Writer out(room);
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
     put_item(event, out);
     for (std::size_t to = 0; to < members; ++to) {
       if (to != from) send(from, to, out.written(), true);
@@ -351,25 +351,26 @@ class TotalOrderWorld {
 
   void receive(const Datagram& datagram) {
     Member& at = *members_[datagram.to];
-    const Mark clock = clock_of(at.number);
+    const Hlc clock = clock_of(at.number);
     if (datagram.gossip) {
       Reader in(datagram.content);
       StampedEvent event;
       require(take_item(in, event), "events are gossiped as they are");
       return at.follower.take(now_, clock, event);
     }
-    const auto read = decode_order_note(datagram.content);
+    const auto read = decode_order_message(datagram.content);
     require(read.has_value(), "notes can be read");
     if (const auto* const events = std::get_if<Events>(&*read)) {
       at.follower.take(now_, clock, *events);
-    } else if (const auto* const wanted = std::get_if<HeadsWanted>(&*read)) {
-      std::array<std::byte, note_bytes_max> room;
-      Writer out(room);
-      put_heads(*wanted, at.follower.inbox().heads(), out);
+    } else if (const auto* const wanted = std::get_if<HeadsRequest>(&*read)) {
+      std::array<std::byte, direct_message_bytes_max> buffer;
+      Writer out(buffer);
+      put_heads(*wanted, at.follower.holdback().heads(), out);
       send(datagram.to, datagram.from, out.written());
-    } else if (!at.publisher || !at.publisher->on_note(now_, datagram.content)) {
+    } else if (!at.publisher || !at.publisher->on_direct_message(now_, datagram.content)) {
       if (!at.sequencer) return;
-      at.sequencer->on_note(now_, member_at(datagram.from, rng_.chance(0.8)), datagram.content);
+      at.sequencer->on_direct_message(now_, member_at(datagram.from, rng_.chance(0.8)),
+                                      datagram.content);
     }
   }
 
@@ -379,14 +380,14 @@ class TotalOrderWorld {
     published_[token].fate = fate;
     published_[token].ended = now_;
   }
-  void on_marked(std::size_t publisher, std::uint64_t token, const StampedEvent& event) {
+  void on_sequenced(std::size_t publisher, std::uint64_t token, const StampedEvent& event) {
     const auto stamp = decode_stamp(event.stamp);
     require(stamp && keys_.check(*stamp, event.name, event.payload), "tokens are right");
     if (!stamp) return;
     end(token, Fate::marked);
     published_[token].mark = stamp->mark;
     told_ = std::max(told_, stamp->mark);
-    ++marked_count_;
+    ++sequenced_count_;
     gossip(publisher, event);
   }
   bool settled() const {
@@ -403,20 +404,20 @@ class TotalOrderWorld {
 
   // Everything is held against the journal's own sequence.
   void check_journal(std::size_t calm_from) {
-    std::map<std::string_view, Mark> last;
-    std::map<std::pair<std::string_view, std::string_view>, Mark> submitted;
-    Mark previous{};
-    all_.visit(Mark{}, Mark{UINT64_MAX}, [&](const MarkedEvent& event) {
+    std::map<std::string_view, Hlc> last;
+    std::map<std::pair<std::string_view, std::string_view>, Hlc> submitted;
+    Hlc previous{};
+    all_.visit(Hlc{}, Hlc{UINT64_MAX}, [&](const SequencedEvent& event) {
       require(event.mark > previous, "marks grow");
       require(event.before == last[event.topic], "an event names the one before it");
-      Mark& before = submitted[{event.topic, event.sender}];
+      Hlc& before = submitted[{event.topic, event.sender}];
       require(event.submitted > before, "a sender's events keep their order, and come once");
       previous = last[event.topic] = event.mark;
       before = event.submitted;
     });
     for (std::size_t i = 0; i < published_.size(); ++i) {
       const Published& event = published_[i];
-      const MarkedEvent* const found = all_.find(event.topic, event.sender, event.submitted);
+      const SequencedEvent* const found = all_.find(event.topic, event.sender, event.submitted);
       require(event.fate != Fate::marked || (found != nullptr && found->mark == event.mark),
               "what was acknowledged is there");
       require(event.fate != Fate::refused || found == nullptr, "what was refused is not");
@@ -460,8 +461,8 @@ class TotalOrderWorld {
   std::uint64_t datagrams_ = 0;
 
   std::vector<Published> published_;
-  std::size_t marked_count_ = 0;
-  Mark told_{};
+  std::size_t sequenced_count_ = 0;
+  Hlc told_{};
   std::set<std::string> broken_;
   std::vector<std::string> told_wrong_;
   Archive all_{{.bytes_max = SIZE_MAX}};  // what the journal ever had

@@ -28,7 +28,7 @@ class ChaosTest : public testing::Test {
   void run(Duration time) { world_.run_until(world_.now() + time); }
 
   World world_{{.seed = 1, .nodes = 3, .swim = {}, .serf = {}, .label = {}}};
-  Questions questions_{world_, Random(7)};
+  QueryWorkload questions_{world_, Random(7)};
 };
 
 TEST_F(ChaosTest, ProbabilitiesOfOverlappingEpisodesCombine) {

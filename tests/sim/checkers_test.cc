@@ -58,7 +58,7 @@ TEST_F(CheckersTest, RefusesConflictsAboutNamesThatNobodyClaimed) {
 TEST_F(CheckersTest, ComparesTheEnginesNumbersWithItsEvents) {
   say(trace(TraceKind::member_alive, "n001"));
   checkers_.owner().on_command(a, 5);
-  events::Stats stats{.token = 5, .stats = {}};
+  events::Stats stats{.request_id = 5, .stats = {}};
   stats.stats.nodes = 2;  // by its events it lists one
   say({.what = stats});
   ASSERT_EQ(checkers_.violations().count(), 1U);

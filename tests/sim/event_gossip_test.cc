@@ -33,7 +33,7 @@ class EventGossip : public testing::Test {
       if (answer != nullptr) told[index_of(node)] = answer->stats.counters;
     });
     for (const NodeId node : world_->all_nodes()) world_->command(node, commands::Stats{});
-    // Several lanes ask each other first, and owners are slow now and then.
+    // Several shards ask each other first, and owners are slow now and then.
     world_->run_until(world_->now() + milliseconds(20));
     world_->set_event_hook({});
     Counters sum;
@@ -67,7 +67,7 @@ class EventGossip : public testing::Test {
     World& world = start(options);
     constexpr int events = 10;
     const auto nodes = static_cast<double>(options.nodes);
-    const auto members = static_cast<std::uint32_t>(options.nodes + options.guests);
+    const auto members = static_cast<std::uint32_t>(options.nodes + options.hosted_members);
     const Counters before = counters();
     std::vector<Duration> times, times_counted;
     for (int i = 0; i < events; ++i) {
@@ -80,7 +80,7 @@ class EventGossip : public testing::Test {
     EXPECT_GE(copies / events, nodes - 1);
     const auto ids = static_cast<double>(after.event_ids_out - before.event_ids_out);
     // The sender tells the event itself.
-    EXPECT_NEAR(ids / events / (nodes - 1), rumour_fanout(members), 0.2);
+    EXPECT_NEAR(ids / events / (nodes - 1), event_fanout(members), 0.2);
     for (int i = 0; i < events; ++i) {
       times_counted.push_back(
           spread(NodeId{static_cast<std::uint16_t>(i)}, {.kind = StopKind::count}));
@@ -130,9 +130,9 @@ TEST_F(EventGossip, CrossesTheNetworkOnceForEachMemberAndAtOnce) {
   const WorldOptions usual = probed_world({.nodes = 64}, 1);
   std::vector<Cluster> clusters{{"usual", usual}, {"encrypted", usual}, {"hosting", usual}};
   clusters[1].options.encrypted = true;
-  clusters[2].options.guests = 64;
-  clusters.push_back({"two lanes", probed_world({.nodes = 32, .lanes = 2}, 1)});
-  clusters.push_back({"eight lanes", probed_world({.nodes = 16, .lanes = 8}, 1)});
+  clusters[2].options.hosted_members = 64;
+  clusters.push_back({"two shards", probed_world({.nodes = 32, .shards = 2}, 1)});
+  clusters.push_back({"eight shards", probed_world({.nodes = 16, .shards = 8}, 1)});
   for (const Cluster& cluster : clusters) {
     SCOPED_TRACE(cluster.name);
     expect_once_and_at_once(cluster.options);
@@ -161,16 +161,17 @@ TEST_F(EventGossip, EveryRuleReachesEverybodyThroughLoss) {
 
 // What `starling trace` shows is what has happened.
 TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
-  for (const ProbeOptions& cluster : {ProbeOptions{.nodes = 64}, {.nodes = 12, .lanes = 3}}) {
+  for (const ProbeOptions& cluster : {ProbeOptions{.nodes = 64}, {.nodes = 12, .shards = 3}}) {
     const int nodes = static_cast<int>(cluster.nodes);
     World& world = start(probed_world(cluster, 6));
     const Instant begin = world.now();
     const Duration took = spread(NodeId{0}, {});
     world.run_until(begin + seconds(2));
-    std::vector<events::EventTale> tales;
+    std::vector<events::DeliveryReport> reports;
     std::optional<std::uint64_t> asked;
     world.set_event_hook([&](Instant, NodeId, const Event& event) {
-      if (const auto* tale = event.as<events::EventTale>()) tales.push_back(*tale);
+      if (const auto* delivery_report = event.as<events::DeliveryReport>())
+        reports.push_back(*delivery_report);
       if (const auto* done = event.as<events::Done>()) asked = done->number;
     });
     const std::string name = "event-" + std::to_string(sent_ - 1);
@@ -178,26 +179,26 @@ TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
     ASSERT_TRUE(world.run_until(world.now() + seconds(5), [&] { return asked.has_value(); }));
     world.set_event_hook({});
     EXPECT_EQ(asked, cluster.nodes - 1);
-    ASSERT_EQ(tales.size(), cluster.nodes);
-    EXPECT_TRUE(tales.front().at.address.empty()) << "the own one first";
-    EXPECT_EQ(tales.front().members, cluster.nodes);
+    ASSERT_EQ(reports.size(), cluster.nodes);
+    EXPECT_TRUE(reports.front().at.address.empty()) << "the own one first";
+    EXPECT_EQ(reports.front().members, cluster.nodes);
     int copies = 0, answers = 0, senders = 0;
-    for (const events::EventTale& tale : tales) {
-      EXPECT_TRUE(tale.has);
-      EXPECT_GE(tale.came + tale.within + milliseconds(1), begin);
-      EXPECT_LE(tale.came - tale.within - milliseconds(1), begin + took);
-      answers += tale.account.answers;
-      if (tale.account.source == EventSource::here) {
+    for (const events::DeliveryReport& delivery_report : reports) {
+      EXPECT_TRUE(delivery_report.has);
+      EXPECT_GE(delivery_report.came + delivery_report.within + milliseconds(1), begin);
+      EXPECT_LE(delivery_report.came - delivery_report.within - milliseconds(1), begin + took);
+      answers += delivery_report.account.answers;
+      if (delivery_report.account.source == EventSource::here) {
         ++senders;
       } else {
-        copies += tale.account.copies;
+        copies += delivery_report.account.copies;
       }
     }
     EXPECT_EQ(senders, 1);
     EXPECT_GE(copies, nodes - 1);
     EXPECT_LE(copies, nodes + 2);
     EXPECT_GE(answers,
-              nodes - 1 - static_cast<int>(rumour_fanout(static_cast<std::uint32_t>(nodes))));
+              nodes - 1 - static_cast<int>(event_fanout(static_cast<std::uint32_t>(nodes))));
   }
 }
 

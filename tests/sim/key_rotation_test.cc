@@ -11,18 +11,18 @@ namespace {
 
 using std::chrono::seconds;
 
-WorldOptions cluster(bool encrypted, std::uint32_t lanes) {
+WorldOptions cluster(bool encrypted, std::uint32_t shards) {
   WorldOptions options;
   options.seed = 5;
   options.nodes = 3;
   options.encrypted = encrypted;
-  options.lanes = lanes;
+  options.shards = shards;
   return options;
 }
 
 TEST(KeyRotation, EverybodyEndsWithTheNewKey) {
-  for (const std::uint32_t lanes : {1u, 2u}) {
-    World world(cluster(true, lanes));
+  for (const std::uint32_t shards : {1u, 2u}) {
+    World world(cluster(true, shards));
     for (const NodeId node : world.all_nodes()) world.start(node);
     world.run_until(world.now() + seconds(3));
     const AesKey before = world.keys().keyring().primary();

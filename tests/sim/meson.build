@@ -9,21 +9,21 @@ sim_test = executable('sim_test',
   'event_order_test.cc',
   'faults_test.cc',
   'forger_test.cc',
-  'guests_test.cc',
-  'host_test.cc',
+  'hosted_members_test.cc',
+  'machine_test.cc',
   'key_rotation_test.cc',
   'links_test.cc',
-  'map_talk_test.cc',
+  'kv_workload_test.cc',
   'member_gossip_test.cc',
   'network_test.cc',
   'ordered_events_test.cc',
-  'ordered_talk_test.cc',
-  'owner_checker_test.cc',
-  'owner_post_test.cc',
+  'causal_order_workload_test.cc',
+  'api_checker_test.cc',
+  'application_sender_test.cc',
   'probe_test.cc',
   'process_test.cc',
   'query_checker_test.cc',
-  'questions_test.cc',
+  'query_workload_test.cc',
   'report_test.cc',
   'serf_checker_test.cc',
   'stalls_test.cc',
@@ -31,7 +31,7 @@ sim_test = executable('sim_test',
   'streams_test.cc',
   'summary_test.cc',
   'swim_checker_test.cc',
-  'total_talk_test.cc',
+  'total_order_workload_test.cc',
   'trace_test.cc',
   'violation_test.cc',
   'weak_links_test.cc',
@@ -43,7 +43,7 @@ order_rules_test = executable('order_rules_test', 'order_checker_test.cc', 'orde
   dependencies: [order_rules, gtest])
 test('order_rules', order_rules_test)
 
-# Apart from the others, as the folder is that they test.
+# Apart from the others, as the directory is that they test.
 lab_model_test = executable('lab_model_test',
   'lab/calendar_test.cc',
   'lab/engines_test.cc',
@@ -61,6 +61,6 @@ test('lab_model', lab_model_test, timeout: 120)
 whole = get_option('b_sanitize') == 'none'
 test('sim_smoke', starling_sim, timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
-# The same with nodes of several lanes.
-test('sim_smoke_lanes', starling_sim, timeout: 300,
-  args: ['--first', '101', '--quiet', '--lanes', '3', '--seeds', whole ? '25' : '10'])
+# The same with nodes of several shards.
+test('sim_smoke_shards', starling_sim, timeout: 300,
+  args: ['--first', '101', '--quiet', '--shards', '3', '--seeds', whole ? '25' : '10'])

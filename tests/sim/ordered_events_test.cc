@@ -5,30 +5,30 @@
 #include <map>
 #include <set>
 
-#include "order/inbox.h"
-#include "order/outbox.h"
+#include "order/holdback_queue.h"
+#include "order/stamper.h"
 #include "sim/probe.h"
 
 namespace starling::sim {
 namespace {
 
-using order::Inbox;
-using order::Outbox;
+using order::HoldbackQueue;
+using order::Stamper;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 struct StampedEvent {
   std::string sender;
   Order order{};
-  Mark mark{};
+  Hlc mark{};
   std::set<std::size_t> seen;  // that its sender had delivered
 };
 
 // The owner of one node.
-class OrderedNode : public Inbox::Reader {
+class OrderedNode : public HoldbackQueue::Reader {
  public:
   OrderedNode(std::vector<StampedEvent>& sent, const std::string& node_name)
-      : name(node_name), inbox({}, *this), outbox(node_name, 7), sent_(sent) {}
+      : name(node_name), holdback({}, *this), stamper(node_name, 7), sent_(sent) {}
 
   void on_event(const order::OrderedEvent& event) override {
     if (event.told) return;  // counted when it came without its stamp
@@ -39,23 +39,23 @@ class OrderedNode : public Inbox::Reader {
     ASSERT_NE(found, sent_.end());
     const auto number = static_cast<std::size_t>(found - sent_.begin());
     EXPECT_TRUE(delivered.insert(number).second) << "twice";
-    Mark& last = last_of[{found->sender, found->order}];
+    Hlc& last = last_of[{found->sender, found->order}];
     EXPECT_LT(last, found->mark) << name << " is told events of " << found->sender << " swapped";
     last = found->mark;
     for (const std::size_t earlier : found->seen) {
-      EXPECT_TRUE(delivered.contains(earlier) || told_early > 0)
+      EXPECT_TRUE(delivered.contains(earlier) || delivered_optimistic > 0)
           << name << " is told an answer before its question";
     }
   }
   void on_gap(const order::Gap&) override { ++gaps; }
 
   std::string name;
-  Inbox inbox;
-  Outbox outbox;
+  HoldbackQueue holdback;
+  Stamper stamper;
   std::set<std::size_t> delivered;
-  std::map<std::pair<std::string, Order>, Mark> last_of;
+  std::map<std::pair<std::string, Order>, Hlc> last_of;
   std::uint64_t gaps = 0;
-  std::size_t told_early = 0;  // as ordinary events, before they had their stamps
+  std::size_t delivered_optimistic = 0;  // as ordinary events, before they had their stamps
 
  private:
   std::vector<StampedEvent>& sent_;
@@ -64,23 +64,23 @@ class OrderedNode : public Inbox::Reader {
 struct OrderedCluster {
   std::uint64_t seed = 1;
   std::size_t nodes = 12;
-  std::uint32_t lanes = 1;
+  std::uint32_t shards = 1;
   double strangers = 0;
 };
 
 class OrderedEvents : public testing::TestWithParam<OrderedCluster> {
  protected:
-  Mark clock(const World& world) const {
-    return Mark{1'700'000'000'000'000 +
-                static_cast<std::uint64_t>(world.now().time_since_epoch() / milliseconds(1)) *
-                    1'000};
+  Hlc clock(const World& world) const {
+    return Hlc{1'700'000'000'000'000 +
+               static_cast<std::uint64_t>(world.now().time_since_epoch() / milliseconds(1)) *
+                   1'000};
   }
 };
 
 TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
   const OrderedCluster& cluster = GetParam();
   WorldOptions options =
-      probed_world({.nodes = cluster.nodes, .lanes = cluster.lanes}, cluster.seed);
+      probed_world({.nodes = cluster.nodes, .shards = cluster.shards}, cluster.seed);
   options.strangers = cluster.strangers;
   World world(options);
   Random random = Random(cluster.seed).fork("ordered");
@@ -90,7 +90,7 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
   std::vector<std::unique_ptr<OrderedNode>> nodes;
   for (std::size_t i = 0; i < cluster.nodes; ++i) {
     nodes.push_back(std::make_unique<OrderedNode>(sent, "n" + std::to_string(i)));
-    nodes.back()->inbox.joined(clock(world));
+    nodes.back()->holdback.joined(clock(world));
   }
   // Serf's members neither send ordered events nor keep their order: a push/pull with one brings
   // events without their stamps.
@@ -106,29 +106,29 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
       ++unstamped;
       return;
     }
-    nodes[index_of(node)]->told_early += user->repeated;
-    nodes[index_of(node)]->inbox.take(now, clock(world),
-                                      {.raw_stamp = user->stamp,
-                                       .stamp = *stamp,
-                                       .time = user->time,
-                                       .name = user->name,
-                                       .payload = user->payload,
-                                       .told = user->repeated});
+    nodes[index_of(node)]->delivered_optimistic += user->repeated;
+    nodes[index_of(node)]->holdback.take(now, clock(world),
+                                         {.raw_stamp = user->stamp,
+                                          .stamp = *stamp,
+                                          .time = user->time,
+                                          .name = user->name,
+                                          .payload = user->payload,
+                                          .told = user->repeated});
   });
   const auto pass = [&](Duration time) {
     const Instant end = world.now() + time;
     while (world.now() < end) {
       world.run_until(std::min(end, world.now() + milliseconds(100)));
-      for (const auto& node : nodes) node->inbox.turn(world.now(), clock(world));
+      for (const auto& node : nodes) node->holdback.turn(world.now(), clock(world));
     }
   };
   const auto publish = [&](std::size_t from) {
     OrderedNode& node = *nodes[from];
     const Order order = random.chance(0.5) ? Order::fifo : Order::causal;
-    const auto stamp = node.outbox.stamp(order, "web", clock(world), node.inbox);
+    const auto stamp = node.stamper.stamp(order, "web", clock(world), node.holdback);
     ASSERT_TRUE(stamp) << stamp.error();
-    std::array<std::byte, stamp_bytes_max> room;
-    Writer out(room);
+    std::array<std::byte, stamp_bytes_max> buffer;
+    Writer out(buffer);
     encode_stamp(*stamp, out);
     StampedEvent event{.sender = node.name, .order = order, .mark = stamp->mark};
     for (const std::size_t seen : node.delivered) {
@@ -162,7 +162,8 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
   for (std::size_t i = 0; i < cluster.nodes; ++i) {
     if (stranger(i)) continue;
     EXPECT_EQ(nodes[i]->gaps, 0u) << nodes[i]->name;
-    EXPECT_EQ(nodes[i]->delivered.size() + nodes[i]->told_early, sent.size()) << nodes[i]->name;
+    EXPECT_EQ(nodes[i]->delivered.size() + nodes[i]->delivered_optimistic, sent.size())
+        << nodes[i]->name;
   }
   EXPECT_TRUE(cluster.strangers > 0 || unstamped == 0) << unstamped;
 }
@@ -171,7 +172,7 @@ std::vector<OrderedCluster> clusters() {
   std::vector<OrderedCluster> all;
   for (std::uint64_t seed = 1; seed <= 24; ++seed) {
     all.push_back({.seed = seed,
-                   .lanes = static_cast<std::uint32_t>(1 + seed % 3),
+                   .shards = static_cast<std::uint32_t>(1 + seed % 3),
                    .strangers = 0.15 * static_cast<double>(seed % 5)});
   }
   return all;

@@ -40,9 +40,9 @@ TEST(Probe, EverybodyKnowsWithinTheDetectionTime) {
   EXPECT_LE(worst(), 1000);
   options.victims = 3;
   EXPECT_LE(worst(), 1000);
-  options.lanes = 2;
+  options.shards = 2;
   EXPECT_LE(worst(), 1000);
-  options.lanes = 1;
+  options.shards = 1;
   options.within.within = 50ms;
   EXPECT_LE(worst(), 50);
 }

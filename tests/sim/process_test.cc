@@ -20,10 +20,10 @@ EngineOptions options_of(NodeId node) {
 TEST(Process, RunsAnEngineThatKnowsItself) {
   const Instant start{std::chrono::hours(1)};
   Process process(options_of(NodeId{3}), start);
-  std::vector<std::byte> room(options_of(NodeId{3}).packet_room_bytes());
-  TxPacket blank{.to = {}, .room = room};
-  const PollResult turn = process.engine().lane().poll(start, {}, {&blank, 1});
-  EXPECT_EQ(turn.filled, 0U) << "alone, it has nobody to talk to";
+  std::vector<std::byte> buffer(options_of(NodeId{3}).tx_buffer_bytes());
+  TxPacket tx_buffer{.to = {}, .buffer = buffer};
+  const PollResult turn = process.engine().shard().poll(start, {}, {&tx_buffer, 1});
+  EXPECT_EQ(turn.tx_count, 0U) << "alone, it has nobody to talk to";
   EXPECT_GT(turn.next_due, start);
   bool knows_itself = false;
   process.engine().events().drain(100, [&](const Event& event) {

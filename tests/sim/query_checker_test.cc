@@ -22,7 +22,7 @@ class QueryCheckerTest : public testing::Test {
     question.payload = "p";
     question.timeout = seconds(2);
     checker_.on_asked(now_, a, 7, question);
-    checker_.on_command_done(now_, a, {.token = 7});
+    checker_.on_command_done(now_, a, {.request_id = 7});
   }
   void hear(NodeId observer, std::string_view payload = "p", std::uint32_t filters = 0) {
     events::Query event;
@@ -34,13 +34,13 @@ class QueryCheckerTest : public testing::Test {
     checker_.on_query(now_, observer, event);
   }
   void ack(NodeId from, NodeId observer = a) {
-    checker_.on_ack(now_, observer, from, {.token = token_});
+    checker_.on_ack(now_, observer, from, {.request_id = request_id_});
   }
   void respond(NodeId from, std::string_view words, NodeId observer = a) {
     checker_.on_response(now_, observer, from,
-                         {.token = token_, .from = {}, .payload = as_bytes(words)});
+                         {.request_id = request_id_, .from = {}, .payload = as_bytes(words)});
   }
-  void end(NodeId observer = a) { checker_.on_done(now_, observer, {.token = token_}); }
+  void end(NodeId observer = a) { checker_.on_done(now_, observer, {.request_id = request_id_}); }
   void expect_only(Rule rule) {
     ASSERT_EQ(violations_.count(), 1U);
     EXPECT_EQ(violations_.kept()[0].rule, rule) << to_text(violations_.kept()[0].rule);
@@ -49,7 +49,7 @@ class QueryCheckerTest : public testing::Test {
   Violations violations_;
   QueryChecker checker_{3, violations_};
   Instant now_{seconds(5)};
-  std::uint64_t token_ = 7;
+  std::uint64_t request_id_ = 7;
 };
 
 TEST_F(QueryCheckerTest, AnOrdinaryQueryIsFine) {
@@ -149,14 +149,14 @@ TEST_F(QueryCheckerTest, AnAnswerToAnotherProcess) {
 }
 
 TEST_F(QueryCheckerTest, AnAnswerToNothing) {
-  token_ = 8;
+  request_id_ = 8;
   respond(b, "yes");
   expect_only(Rule::foreign_answer);
 }
 
 TEST_F(QueryCheckerTest, AnAnswerOfAStranger) {
   ask();
-  checker_.on_response(now_, a, std::nullopt, {.token = token_});
+  checker_.on_response(now_, a, std::nullopt, {.request_id = request_id_});
   expect_only(Rule::foreign_answer);
 }
 
@@ -202,9 +202,9 @@ TEST_F(QueryCheckerTest, ABadAnswerThatIsTaken) {
   ask();
   checker_.on_bad_answer(8, "q");
   checker_.on_bad_answer(9, "q");
-  checker_.on_command_done(now_, b, {.token = 8, .result = CommandResult::too_late});
+  checker_.on_command_done(now_, b, {.request_id = 8, .result = CommandResult::too_late});
   EXPECT_EQ(violations_.count(), 0U);
-  checker_.on_command_done(now_, b, {.token = 9, .result = CommandResult::ok});
+  checker_.on_command_done(now_, b, {.request_id = 9, .result = CommandResult::ok});
   expect_only(Rule::bad_answer_taken);
 }
 

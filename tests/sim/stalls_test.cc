@@ -10,15 +10,15 @@ using std::chrono::seconds;
 
 TEST(Stalls, NoHealthyMemberIsTakenForDeadByAHealthyOne) {
   // One cell of the table: each takes a while, and in this one memberlist's rules fail.
-  for (const auto& [lanes, within] : {std::pair(1U, 0), {3U, 0}, {1U, 1}, {3U, 1}}) {
+  for (const auto& [shards, within] : {std::pair(1U, 0), {3U, 0}, {1U, 1}, {3U, 1}}) {
     const StallReports reports = run_stalls({.nodes = 32,
-                                             .lanes = lanes,
+                                             .shards = shards,
                                              .stalled = 8,
                                              .stall = seconds(33),
                                              .go_on = milliseconds(256),
                                              .within = {.within = seconds(within)}});
-    EXPECT_EQ(reports.at_healthy, 0U) << lanes << " lanes";
-    EXPECT_TRUE(reports.settled) << lanes << " lanes";
+    EXPECT_EQ(reports.at_healthy, 0U) << shards << " shards";
+    EXPECT_TRUE(reports.settled) << shards << " shards";
   }
 }
 

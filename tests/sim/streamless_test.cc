@@ -1,5 +1,5 @@
 // Nodes without streams: they join, hear of everybody and are heard of, by datagrams alone
-// (core/exchange/sync.h).
+// (core/exchange/digest_sync.h).
 #include <gtest/gtest.h>
 
 #include "sim/convergence.h"
@@ -18,8 +18,8 @@ bool converges(World& world, Duration within) {
 }
 
 TEST(Streamless, AClusterFormsWithoutAnyStream) {
-  for (const std::uint32_t lanes : {1U, 2U}) {
-    World world({.seed = 7, .nodes = 12, .lanes = lanes, .streamless = 1});
+  for (const std::uint32_t shards : {1U, 2U}) {
+    World world({.seed = 7, .nodes = 12, .shards = shards, .streamless = 1});
     EXPECT_TRUE(converges(world, minutes(1))) << disagreement(world).value_or("");
     EXPECT_EQ(world.checkers().violations().count(), 0U);
   }

@@ -135,7 +135,7 @@ TEST_F(StreamsTest, ADarkMachineTimesOutLate) {
   streams_.set_running(now_, b, false);
   connect(a, b);
   run(seconds(20));
-  EXPECT_EQ(first(a, Kind::failed), nullptr) << "the lane's own deadline comes first";
+  EXPECT_EQ(first(a, Kind::failed), nullptr) << "the shard's own deadline comes first";
   run(seconds(300));
   ASSERT_NE(first(a, Kind::failed), nullptr);
   EXPECT_EQ(first(a, Kind::failed)->error_number, ETIMEDOUT);

@@ -200,7 +200,7 @@ TEST_F(SwimCheckerTest, RefutationMustRise) {
 }
 
 TEST_F(SwimCheckerTest, AWordThatNobodyListenedToMayComeBack) {
-  checker_.on_slow_owner(a);
+  checker_.on_slow_application(a);
   die(a, b, 1, seconds(5));
   checker_.on_start(a);
   say(a, TraceKind::member_alive, b, 1);

@@ -21,8 +21,8 @@ TEST(Trace, LinesSayWhoWhenAndWhat) {
   std::vector<std::string> lines;
   Trace trace(
       trace_start, [&](std::string_view line) { lines.emplace_back(line); }, EngineOptions{});
-  std::array<std::byte, 64> room;
-  Writer ack(room);
+  std::array<std::byte, 64> buffer;
+  Writer ack(buffer);
   encode(Ack{.sequence = SequenceNumber{9}, .payload = {}}, ack);
   trace.sent(trace_start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(),
              Fate::sent);

@@ -1,4 +1,4 @@
-// A zeroed block of memory with an Arena over it, as a lane would have. For tests only.
+// A zeroed block of memory with an Arena over it, as a shard would have. For tests only.
 #pragma once
 
 #include <sys/mman.h>

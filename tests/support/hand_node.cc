@@ -3,39 +3,40 @@
 namespace starling::test {
 
 namespace {
-constexpr std::size_t hand_blanks_max = 256;
+constexpr std::size_t manual_tx_buffers_max = 256;
 }
 
 HandNode::HandNode(const EngineOptions& options)
     : options_(options),
       memory_(Engine::footprint(options) + 4096),
-      rooms_(hand_blanks_max * options.packet_room_bytes()) {
+      buffers_(manual_tx_buffers_max * options.tx_buffer_bytes()) {
   auto engine = Engine::create(options, memory_.arena().bytes(Engine::footprint(options)), now_);
   CHECK(engine.has_value());
   engine_.emplace(std::move(*engine));
 }
 
-PollResult HandNode::turn(std::size_t lane, std::span<const Bytes> datagrams, std::size_t blanks) {
-  CHECK(blanks <= hand_blanks_max);
-  std::vector<TxPacket> tx(blanks);
+PollResult HandNode::turn(std::size_t shard, std::span<const Bytes> datagrams,
+                          std::size_t tx_buffers) {
+  CHECK(tx_buffers <= manual_tx_buffers_max);
+  std::vector<TxPacket> tx(tx_buffers);
   for (std::size_t i = 0; i < tx.size(); ++i) {
-    tx[i].room = MutableBytes(rooms_).subspan(i * options_.packet_room_bytes(),
-                                              options_.packet_room_bytes());
+    tx[i].buffer =
+        MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(), options_.tx_buffer_bytes());
   }
   std::vector<RxPacket> rx;
   for (const Bytes bytes : datagrams) {
-    rx.push_back({.from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = bytes, .cookie = 0});
+    rx.push_back({.from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = bytes, .user_data = 0});
   }
-  const PollResult result = engine_->lanes()[lane].poll(now_, rx, tx);
-  packets_ += result.filled;
-  for (const StreamOp& op : engine_->lanes()[lane].take_stream_ops()) ++ops_[op.kind];
+  const PollResult result = engine_->shards()[shard].poll(now_, rx, tx);
+  packets_ += result.tx_count;
+  for (const StreamOp& op : engine_->shards()[shard].take_stream_ops()) ++ops_[op.kind];
   return result;
 }
 
 void HandNode::turn_all(int rounds) {
   for (int round = 0; round < rounds; ++round) {
     now_ += std::chrono::milliseconds(1);
-    for (std::size_t lane = 0; lane < options_.lanes; ++lane) turn(lane);
+    for (std::size_t shard = 0; shard < options_.shards; ++shard) turn(shard);
   }
 }
 
@@ -45,15 +46,15 @@ std::size_t HandNode::drain() {
 }
 
 Stats HandNode::stats() {
-  constexpr std::uint64_t token = 0x7374'6174;
-  while (!command({.token = token, .what = commands::Stats{}})) turn_all();
+  constexpr std::uint64_t request_id = 0x7374'6174;
+  while (!command({.request_id = request_id, .what = commands::Stats{}})) turn_all();
   for (int round = 0; round < 100'000; ++round) {
     turn_all();
     const std::size_t before = events_.size();
     drain();
     for (std::size_t i = before; i < events_.size(); ++i) {
       const auto* const answer = events_[i].as<events::Stats>();
-      if (answer != nullptr && answer->token == token) return answer->stats;
+      if (answer != nullptr && answer->request_id == request_id) return answer->stats;
     }
   }
   CHECK(false && "no stats");

@@ -1,5 +1,5 @@
-// One engine whose lanes turn, and whose events are drained, only when the test says so. For tests
-// of what happens when a lane or the owner is slow.
+// One engine whose shards turn, and whose events are drained, only when the test says so. For tests
+// of what happens when a shard or the owner is slow.
 #pragma once
 
 #include <map>
@@ -20,15 +20,15 @@ class HandNode {
   Instant now() const { return now_; }
   // Nothing turns meanwhile.
   void pass(Duration duration) { now_ += duration; }
-  // One turn of one lane, with so many blanks.
-  PollResult turn(std::size_t lane = 0, std::span<const Bytes> datagrams = {},
-                  std::size_t blanks = 256);
-  // Every lane in order, so often, 1 ms apart.
+  // One turn of one shard, with so many blanks.
+  PollResult turn(std::size_t shard = 0, std::span<const Bytes> datagrams = {},
+                  std::size_t tx_buffers = 256);
+  // Every shard in order, so often, 1 ms apart.
   void turn_all(int rounds = 1);
-  void receive(std::size_t lane, Bytes datagram) { turn(lane, std::span(&datagram, 1)); }
+  void receive(std::size_t shard, Bytes datagram) { turn(shard, std::span(&datagram, 1)); }
 
   bool command(const Command& command) { return engine_->commands().send(command); }
-  Lane& lane(std::size_t number = 0) { return engine_->lanes()[number]; }
+  Shard& shard(std::size_t number = 0) { return engine_->shards()[number]; }
   // Drains all events there are; how many.
   std::size_t drain();
   // Asks for the stats and turns until they are there; CHECKs that they come.
@@ -49,7 +49,7 @@ class HandNode {
  private:
   EngineOptions options_;
   ArenaBlock memory_;
-  std::vector<std::byte> rooms_;
+  std::vector<std::byte> buffers_;
   Instant now_{std::chrono::seconds(1000)};
   std::vector<KeptEvent> events_;
   std::map<StreamOp::Kind, std::size_t> ops_;

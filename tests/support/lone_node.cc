@@ -8,7 +8,7 @@ namespace starling::test {
 
 namespace {
 
-constexpr std::size_t blanks = 512;
+constexpr std::size_t tx_buffers = 512;
 
 MutableBytes block_bytes(ArenaBlock& block, std::size_t bytes) {
   return block.arena().bytes(bytes);
@@ -52,8 +52,8 @@ LoneNode::LoneNode(EngineOptions options)
     : options_(std::move(options)),
       memory_(std::make_unique<ArenaBlock>(Engine::footprint(options_) + 4096)),
       now_(std::chrono::seconds(1000)),
-      rooms_(blanks * options_.packet_room_bytes()),
-      workspace_(Peeler::workspace_bytes({})),
+      buffers_(tx_buffers * options_.tx_buffer_bytes()),
+      workspace_(EnvelopeDecoder::workspace_bytes({})),
       parts_(4096),
       policy_{.label = {.label = options_.label, .skip_inbound_check = false},
               .compress = options_.compress},
@@ -67,14 +67,14 @@ LoneNode::LoneNode(EngineOptions options)
 
 void LoneNode::receive(Bytes datagram, std::optional<Endpoint> from) {
   const Endpoint sender = from.value_or(Endpoint{IpAddress::v4(127, 0, 0, 9), 7946});
-  const RxPacket packet{.from = sender, .bytes = datagram, .cookie = 0};
+  const RxPacket packet{.from = sender, .bytes = datagram, .user_data = 0};
   poll(std::span(&packet, 1));
 }
 
 void LoneNode::receive_burst(Bytes datagram, std::size_t count, Duration later) {
   now_ += later;
   const Endpoint sender{IpAddress::v4(127, 0, 0, 9), 7946};
-  poll(std::vector<RxPacket>(count, {.from = sender, .bytes = datagram, .cookie = 0}));
+  poll(std::vector<RxPacket>(count, {.from = sender, .bytes = datagram, .user_data = 0}));
 }
 
 void LoneNode::advance(Duration duration) {
@@ -95,30 +95,31 @@ void LoneNode::command(const Command& command) {
 }
 
 void LoneNode::stream_event(const StreamEvent& event) {
-  engine_->lane().on_stream(now_, event);
+  engine_->shard().on_stream(now_, event);
   poll({});
 }
 
 void LoneNode::poll(std::span<const RxPacket> rx) {
-  std::vector<TxPacket> tx(blanks);
-  const std::size_t room = options_.packet_room_bytes();
-  for (std::size_t i = 0; i < blanks; ++i) tx[i].room = {rooms_.data() + i * room, room};
-  const PollResult result = engine_->lane().poll(now_, rx, tx);
+  std::vector<TxPacket> tx(tx_buffers);
+  const std::size_t space = options_.tx_buffer_bytes();
+  for (std::size_t i = 0; i < tx_buffers; ++i) tx[i].buffer = {buffers_.data() + i * space, space};
+  const PollResult result = engine_->shard().poll(now_, rx, tx);
   collect(result, tx);
 }
 
 void LoneNode::collect(const PollResult& result, std::span<TxPacket> tx) {
   next_due_ = result.next_due;
-  for (const TxPacket& packet : tx.first(result.filled)) {
-    const Bytes bytes = Bytes(packet.room).first(packet.bytes);
+  for (const TxPacket& packet : tx.first(result.tx_count)) {
+    const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
     SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .messages = {}};
-    Peeler peeler({}, workspace_);
-    const Peeler::Result peeled = peeler.peel(bytes, policy_, cipher_, parts_);
+    EnvelopeDecoder envelope_decoder({}, workspace_);
+    const EnvelopeDecoder::Result peeled =
+        envelope_decoder.decode_envelope(bytes, policy_, cipher_, parts_);
     CHECK(!peeled.faulty);
     for (std::size_t i = 0; i < peeled.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
     packets_.push_back(std::move(sent));
   }
-  for (const StreamOp& op : engine_->lane().take_stream_ops()) ops_.push_back(op);
+  for (const StreamOp& op : engine_->shard().take_stream_ops()) ops_.push_back(op);
   engine_->events().drain(100'000, [&](const Event& event) { events_.emplace_back(event); });
 }
 
@@ -142,7 +143,7 @@ std::vector<StreamOp> LoneNode::take_stream_ops() {
 
 std::size_t LoneNode::take_idle_bytes() {
   std::size_t bytes = 0;
-  for (Bytes idle; !(idle = engine_->lane().take_idle_memory()).empty();) bytes += idle.size();
+  for (Bytes idle; !(idle = engine_->shard().take_idle_memory()).empty();) bytes += idle.size();
   return bytes;
 }
 
@@ -152,7 +153,7 @@ std::vector<KeptEvent> LoneNode::take_events() {
 
 Stats LoneNode::stats() {
   std::vector<KeptEvent> before = take_events();
-  command({.token = 77, .what = commands::Stats{}});
+  command({.request_id = 77, .what = commands::Stats{}});
   std::vector<KeptEvent> after = take_events();
   events_ = std::move(before);
   for (const KeptEvent& kept : after) {

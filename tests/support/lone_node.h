@@ -55,7 +55,7 @@ class KeptEvent {
   FIELD(std::string, name)
   FIELD(std::string, from)
   FIELD(std::string, text)
-  FIELD(std::uint64_t, token)
+  FIELD(std::uint64_t, request_id)
   FIELD(std::uint64_t, number)
   FIELD(CommandResult, result)
   FIELD(LamportTime, time)
@@ -87,8 +87,8 @@ class LoneNode {
   // The same, encoding a message first.
   template <class Message>
   void receive_message(const Message& message) {
-    std::array<std::byte, 4096> room;
-    Writer out(room);
+    std::array<std::byte, 4096> buffer;
+    Writer out(buffer);
     encode(message, out);
     receive(out.written());
   }
@@ -114,13 +114,13 @@ class LoneNode {
 
  private:
   void poll(std::span<const RxPacket> rx);
-  void collect(const PollResult& result, std::span<TxPacket> blanks);
+  void collect(const PollResult& result, std::span<TxPacket> tx_buffers);
 
   EngineOptions options_;
   std::unique_ptr<ArenaBlock> memory_;
   Instant now_{};
   Instant next_due_{};
-  std::vector<std::byte> rooms_, workspace_;
+  std::vector<std::byte> buffers_, workspace_;
   std::vector<Bytes> parts_;
   std::vector<SentPacket> packets_;
   std::vector<StreamOp> ops_;

@@ -9,7 +9,7 @@ namespace starling::test {
 
 namespace {
 
-std::optional<DigestMark> mark_if_digested(const DigestKey& key, const MemberRecord& record) {
+std::optional<DigestTerm> mark_if_digested(const DigestKey& key, const MemberRecord& record) {
   if (!is_digested(record.state)) return std::nullopt;
   return mark_of(key, record);
 }
@@ -52,7 +52,7 @@ std::uint16_t MemberBag::meta_of(Bytes meta) {
   return static_cast<std::uint16_t>(metas_.size() - 1);
 }
 
-void MemberBag::changed(const std::optional<DigestMark>& before, const BagRow* after) {
+void MemberBag::changed(const std::optional<DigestTerm>& before, const BagRow* after) {
   if (filling) return;
   const auto mark = after ? mark_if_digested(digest_->key(), view(*after)) : std::nullopt;
   if (before && mark) return digest_->replace(*before, *mark);
@@ -88,7 +88,7 @@ void MemberBag::erase(std::string_view name) {
 
 void MemberBag::rebuild() {
   digest_->clear();
-  std::vector<DigestMark> marks;
+  std::vector<DigestTerm> marks;
   for (const std::vector<BagRow>& rows : buckets_) {
     marks.clear();
     for (const BagRow& row : rows) {

@@ -48,7 +48,7 @@ class MemberBag : public RecordSource {
   std::uint64_t applied() const { return applied_; }
 
   const DigestSum& digest() const override { return sum_; }
-  std::span<const Cell> cells() const { return digest_->cells(); }
+  std::span<const CodedSymbol> cells() const { return digest_->cells(); }
   void for_each_in_buckets(Bucket first, std::uint32_t buckets,
                            const RecordVisitor& visit) const override;
   std::optional<MemberRecord> find(NameHash hash, std::string_view name) const override;
@@ -63,7 +63,7 @@ class MemberBag : public RecordSource {
   BagRow* row_of(NameHash hash, std::string_view name);
   const BagRow* row_of(NameHash hash, std::string_view name) const;
   std::uint16_t meta_of(Bytes meta);
-  void changed(const std::optional<DigestMark>& before, const BagRow* after);
+  void changed(const std::optional<DigestTerm>& before, const BagRow* after);
 
   ArenaBlock block_;
   std::unique_ptr<DigestTable> digest_;

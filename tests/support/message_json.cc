@@ -106,8 +106,8 @@ struct PushPullCollector {
 
   template <class Part, class... Style>
   bool append(const Part& part, Style... signed_style) {
-    std::array<std::byte, 70'000> room;
-    Writer out(room);
+    std::array<std::byte, 70'000> buffer;
+    Writer out(buffer);
     encode(part, out, signed_style...);
     encoded.insert(encoded.end(), out.written().begin(), out.written().end());
     return out.ok();
@@ -175,11 +175,11 @@ json describe_compound(Bytes body, Carrier carrier) {
 
 json describe_compress(Bytes message, Carrier carrier) {
   Scratch scratch;
-  const auto wrapper = decode_compressed(message.subspan(1), scratch);
-  if (!wrapper) return fault(wrapper.error());
+  const auto envelope_encoder = decode_compressed(message.subspan(1), scratch);
+  if (!envelope_encoder) return fault(envelope_encoder.error());
   return {{"type", "compress"},
-          {"Algo", wrapper->algorithm},
-          {"compressed_len", wrapper->data.size()},
+          {"Algo", envelope_encoder->algorithm},
+          {"compressed_len", envelope_encoder->data.size()},
           {"inner", describe(inflate(message), carrier)}};
 }
 
@@ -231,8 +231,8 @@ json zero_fields(const std::string& type) {
 template <class Message>
 ByteVector encode_one(const Decoded<Message>& message) {
   if (!message) return {};
-  ByteVector room(70'000);
-  Writer out(room);
+  ByteVector buffer(70'000);
+  Writer out(buffer);
   encode(*message, out);
   return to_vector(out.written());
 }
@@ -240,8 +240,8 @@ ByteVector encode_one(const Decoded<Message>& message) {
 ByteVector encode_compound_again(Bytes body, Carrier carrier, SignedStyle style) {
   auto parts = CompoundReader::open(body);
   if (!parts) return {};
-  ByteVector room(70'000);
-  CompoundBuilder builder(room);
+  ByteVector buffer(70'000);
+  CompoundBuilder builder(buffer);
   Bytes part;
   while (parts->next(part)) {
     if (!builder.add(encode_again(part, carrier, style))) return {};
@@ -352,8 +352,8 @@ ByteVector encode_again(Bytes message, Carrier carrier, SignedStyle style) {
       std::size_t used = 0;
       const auto header = decode_user_header(body, used);
       if (!header) return {};
-      ByteVector room(32);
-      Writer out(room);
+      ByteVector buffer(32);
+      Writer out(buffer);
       encode(*header, out, style);
       ByteVector encoded = to_vector(out.written());
       encoded.insert(encoded.end(), body.begin() + static_cast<std::ptrdiff_t>(used), body.end());
@@ -371,18 +371,18 @@ ByteVector encode_again(Bytes message, Carrier carrier, SignedStyle style) {
 
 ByteVector inflate(Bytes message) {
   Scratch scratch;
-  const auto wrapper = decode_compressed(message.subspan(1), scratch);
-  if (!wrapper || wrapper->algorithm != Compressed::lzw) return {};
+  const auto envelope_encoder = decode_compressed(message.subspan(1), scratch);
+  if (!envelope_encoder || envelope_encoder->algorithm != Compressed::lzw) return {};
   static const auto decoder = std::make_unique<LzwDecoder>();
-  ByteVector room(4096);
+  ByteVector buffer(4096);
   for (;;) {
-    const auto size = lzw_decode(*decoder, wrapper->data, room);
+    const auto size = lzw_decode(*decoder, envelope_encoder->data, buffer);
     if (size) {
-      room.resize(*size);
-      return room;
+      buffer.resize(*size);
+      return buffer;
     }
-    if (size.error().fault != WireFault::too_large || room.size() > inflated_bytes_max) return {};
-    room.resize(2 * room.size());
+    if (size.error().fault != WireFault::too_large || buffer.size() > inflated_bytes_max) return {};
+    buffer.resize(2 * buffer.size());
   }
 }
 
@@ -390,8 +390,8 @@ ByteVector deflate(Bytes inner) {
   static const auto encoder = std::make_unique<LzwEncoder>();
   ByteVector stream(LzwEncoder::bound(inner.size()));
   stream.resize(lzw_encode(*encoder, inner, stream));
-  ByteVector room(stream.size() + 32);
-  Writer out(room);
+  ByteVector buffer(stream.size() + 32);
+  Writer out(buffer);
   encode(Compressed{.algorithm = Compressed::lzw, .data = stream}, out);
   return to_vector(out.written());
 }

@@ -1,16 +1,16 @@
-// NodePair: two engines of so many lanes, and the cable between them. For tests.
+// NodePair: two engines of so many shards, and the cable between them. For tests.
 //
 // Only the comparison of tables is to repair anything: there is no gossip and no probing. What one
-// sends reaches the other at its last lane, as a port that tells lanes apart by the sender would
-// do, so that with several lanes it is not the one that leads exchanges. Virtual time.
+// sends reaches the other at its last shard, as a port that tells shards apart by the sender would
+// do, so that with several shards it is not the one that leads exchanges. Virtual time.
 #pragma once
 
 #include <string>
 
-#include "core/base/place.h"
+#include "core/base/endpoint.h"
 #include "core/base/rng.h"
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
 #include "tests/support/stream_cable.h"
 
 namespace starling::test {
@@ -18,7 +18,7 @@ namespace starling::test {
 class NodePair {
  public:
   struct Options {
-    std::uint32_t lanes_a = 1, lanes_b = 1;
+    std::uint32_t shards_a = 1, shards_b = 1;
     double loss = 0;
     std::uint64_t seed = 5;
     // Whoever asks one of the taught members talks to the other node.
@@ -36,8 +36,8 @@ class NodePair {
     Duration push_pull_interval = std::chrono::seconds(1);
   };
   explicit NodePair(const Options& options)
-      : a(options_for("a", 1, options), options.lanes_a),
-        b(options_for("b", 2, options), options.lanes_b),
+      : a(options_for("a", 1, options), options.shards_a),
+        b(options_for("b", 2, options), options.shards_b),
         loss_(options.loss),
         strangers_answer_(options.strangers_answer),
         intents_lost_(options.intents_lost),
@@ -79,7 +79,7 @@ class NodePair {
     return one.digest_root == other.digest_root && one.digest_count == other.digest_count;
   }
   // Members of its own for a node: known to it, not to the other.
-  static void teach(LanedNode& node, std::size_t first, std::size_t count,
+  static void teach(ShardedNode& node, std::size_t first, std::size_t count,
                     std::uint32_t incarnation = 1) {
     for (std::size_t i = first; i < first + count; ++i) {
       const std::string name = "member-" + std::to_string(i);
@@ -89,7 +89,7 @@ class NodePair {
     node.take_events();
   }
 
-  LanedNode a, b;
+  ShardedNode a, b;
   std::size_t datagrams = 0, bytes = 0;
 
  private:
@@ -107,9 +107,9 @@ class NodePair {
   bool leads_to(const Endpoint& to, std::uint8_t host) const {
     return unmapped(to.address) == address(host) || (strangers_answer_ && to.address == strangers);
   }
-  void carry(LanedNode& from, std::uint8_t from_host, LanedNode& to, std::uint8_t to_host) {
+  void carry(ShardedNode& from, std::uint8_t from_host, ShardedNode& to, std::uint8_t to_host) {
     from.take_events();
-    const std::size_t lane = to.options().lanes - 1;
+    const std::size_t shard = to.options().shards - 1;
     for (const SentPacket& packet : from.take_packets()) {
       const bool to_stranger = packet.to.address == strangers;
       const bool as_stranger = packet.to.address == who_asked_strangers;
@@ -124,24 +124,24 @@ class NodePair {
                                : translated_ && from_host == 1 ? translation
                                                                : address(from_host);
       if (to_stranger && packet.messages.at(0).front() == std::byte{0}) {
-        receive_ping(to, lane, packet.messages[0], {sender, 7946});
+        receive_ping(to, shard, packet.messages[0], {sender, 7946});
       } else {
-        to.receive(lane, packet.bytes, {sender, 7946});
+        to.receive(shard, packet.bytes, {sender, 7946});
       }
     }
   }
   // Whatever the name of who is asked.
-  static void receive_ping(LanedNode& node, std::size_t lane, const ByteVector& message,
+  static void receive_ping(ShardedNode& node, std::size_t shard, const ByteVector& message,
                            const Endpoint& from) {
     Scratch scratch;
     auto ping = decode_ping(body_of(message), scratch);
     CHECK(ping.has_value());
     ping->node = {};
     ping->source = {};
-    std::array<std::byte, 1024> room;
-    Writer out(room);
+    std::array<std::byte, 1024> buffer;
+    Writer out(buffer);
     encode(*ping, out);
-    node.receive(lane, out.written(), from);
+    node.receive(shard, out.written(), from);
   }
 
   static inline const IpAddress strangers = IpAddress::v4(10, 0, 0, 9);

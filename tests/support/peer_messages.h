@@ -46,8 +46,8 @@ inline Dead dead(std::string_view node, std::uint32_t incarnation, std::string_v
 // The datagram of one message.
 template <class Message>
 std::vector<std::byte> datagram_of(const Message& message) {
-  std::array<std::byte, 4096> room;
-  Writer out(room);
+  std::array<std::byte, 4096> buffer;
+  Writer out(buffer);
   encode(message, out);
   return {out.written().begin(), out.written().end()};
 }

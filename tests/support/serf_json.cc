@@ -195,8 +195,8 @@ json recorded_serf_json(json recorded) {
 }
 
 ByteVector reencode_serf(Bytes message, SignedStyle style) {
-  ByteVector room(message.size() + 4096);
-  Writer out(room);
+  ByteVector buffer(message.size() + 4096);
+  Writer out(buffer);
   CHECK(with_decoded(message, Encoder{out, style}));
   CHECK(out.ok());
   return to_vector(out.written());

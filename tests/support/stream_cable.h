@@ -1,4 +1,4 @@
-// StreamCable: carries the streams between two engines of any number of lanes. For tests.
+// StreamCable: carries the streams between two engines of any number of shards. For tests.
 //
 // Every operation of one becomes an event of the other, in order. What is dialled elsewhere is
 // refused.
@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "tests/support/laned_node.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 
@@ -17,7 +17,7 @@ class StreamCable {
  public:
   // Whether a node that dials this endpoint reaches the other one.
   using Leads = std::function<bool(const Endpoint& to)>;
-  StreamCable(LanedNode& a, Leads to_a, LanedNode& b, Leads to_b)
+  StreamCable(ShardedNode& a, Leads to_a, ShardedNode& b, Leads to_b)
       : ends_{{{&a, std::move(to_a)}, {&b, std::move(to_b)}}} {}
 
   // Until neither has anything more to say.
@@ -38,7 +38,7 @@ class StreamCable {
 
  private:
   struct End {
-    LanedNode* node;
+    ShardedNode* node;
     Leads leads_here;
   };
   struct Stream {
@@ -47,8 +47,8 @@ class StreamCable {
 
   void take(std::size_t side, const StreamOp& op) {
     const std::size_t other = 1 - side;
-    LanedNode& near = *ends_[side].node;
-    LanedNode& far = *ends_[other].node;
+    ShardedNode& near = *ends_[side].node;
+    ShardedNode& far = *ends_[other].node;
     if (op.kind == StreamOp::Kind::connect) {
       if (!ends_[other].leads_here(op.to)) {
         return near.stream_event({.kind = StreamEvent::Kind::failed,

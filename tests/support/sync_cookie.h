@@ -2,24 +2,24 @@
 // (wire/sync.h). For tests.
 #pragma once
 
-#include "tests/support/laned_node.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
-#include "wire/standing.h"
+#include "tests/support/sharded_node.h"
+#include "wire/digest_summary.h"
 
 namespace starling::test {
 
-// Where LoneNode and LanedNode receive from unless told otherwise.
+// Where LoneNode and ShardedNode receive from unless told otherwise.
 inline const Endpoint usual_sender{IpAddress::v4(127, 0, 0, 9), 7946};
 
 inline ByteVector ping_in_kind() {
-  StandingRoom standing;
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  DigestSummaryBuffer digest_summary;
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode(Ping{.sequence = SequenceNumber{5},
               .node = {},
               .source = {},
-              .standing = write_standing({}, standing)},
+              .digest_summary = write_digest_summary({}, digest_summary)},
          out);
   return to_vector(out.written());
 }
@@ -29,7 +29,7 @@ inline SyncCookie cookie_in(const std::vector<ByteVector>& acks) {
   Scratch scratch;
   const auto ack = decode_ack(body_of(acks[0]), scratch);
   CHECK(ack.has_value());
-  return read_standing(ack->standing).value().cookie;
+  return read_digest_summary(ack->digest_summary).value().cookie;
 }
 
 inline SyncCookie cookie_of(LoneNode& node, const Endpoint& from = usual_sender) {
@@ -37,9 +37,9 @@ inline SyncCookie cookie_of(LoneNode& node, const Endpoint& from = usual_sender)
   node.receive(ping_in_kind(), from);
   return cookie_in(node.take_messages(MessageType::ack));
 }
-inline SyncCookie cookie_of(LanedNode& node, std::size_t lane = 0) {
+inline SyncCookie cookie_of(ShardedNode& node, std::size_t shard = 0) {
   node.take_packets();
-  node.receive(lane, ping_in_kind());
+  node.receive(shard, ping_in_kind());
   return cookie_in(node.take_messages(MessageType::ack));
 }
 

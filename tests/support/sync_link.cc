@@ -33,7 +33,7 @@ void SyncLink::send_to_initiator(Bytes message) {
 }
 
 void SyncLink::transmit(bool to_responder, Bytes message) {
-  CHECK(message.size() <= options_.room && message[0] == std::byte{sync_message_type});
+  CHECK(message.size() <= options_.space && message[0] == std::byte{sync_message_type});
   bytes_ += message.size();
   ++messages_;
   if (rng_.chance(faults_.loss)) return;
@@ -50,7 +50,7 @@ void SyncLink::deliver(const Datagram& datagram) {
   CHECK(message.has_value());
   if (datagram.to_responder) {
     if (liar_ && liar_(*message)) return;
-    answer(initiator_endpoint, *message, options_.room, responder_);
+    answer(initiator_endpoint, *message, options_.space, responder_);
   } else {
     exchange_.on_message(now_, *message, datagram.bytes.size(), initiator_);
   }

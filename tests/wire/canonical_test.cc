@@ -181,8 +181,8 @@ void compare(ByteVector body, Decode decode) {
 
 template <class Message>
 ByteVector body_of(const Message& message, std::size_t type_bytes = 1) {
-  std::array<std::byte, 2048> room;
-  Writer out(room);
+  std::array<std::byte, 2048> buffer;
+  Writer out(buffer);
   encode(message, out);
   return {out.written().begin() + static_cast<std::ptrdiff_t>(type_bytes), out.written().end()};
 }

@@ -53,19 +53,19 @@ TEST(Compound, RefusesAShortTable) {
 }
 
 TEST(Compound, BuilderLeavesOnePartBare) {
-  std::array<std::byte, 16> room;
-  CompoundBuilder none(room);
+  std::array<std::byte, 16> buffer;
+  CompoundBuilder none(buffer);
   EXPECT_EQ(none.size(), 0u);
   EXPECT_TRUE(none.finish().empty());
-  CompoundBuilder one(room);
+  CompoundBuilder one(buffer);
   EXPECT_TRUE(one.add(test::from_hex("0801")));
   EXPECT_EQ(one.size(), 2u);
   EXPECT_EQ(test::to_hex(one.finish()), "0801");
 }
 
 TEST(Compound, BuilderFillsTheRoomToTheLastByte) {
-  std::array<std::byte, 12> room;
-  CompoundBuilder builder(room);
+  std::array<std::byte, 12> buffer;
+  CompoundBuilder builder(buffer);
   EXPECT_TRUE(builder.add(test::from_hex("0801")));
   EXPECT_FALSE(builder.add({}));
   EXPECT_FALSE(builder.add(test::from_hex("0802030405")));  // 13 bytes
@@ -77,8 +77,8 @@ TEST(Compound, BuilderFillsTheRoomToTheLastByte) {
 }
 
 TEST(Compound, BuilderStopsAt127Parts) {
-  ByteVector room(4096);
-  CompoundBuilder builder(room);
+  ByteVector buffer(4096);
+  CompoundBuilder builder(buffer);
   const test::AllocationCounter allocations;
   const std::array<std::byte, 2> part{std::byte{8}, std::byte{1}};
   std::size_t added = 0;
@@ -97,16 +97,16 @@ TEST(Compound, BuilderStopsAt127Parts) {
 }
 
 TEST(Compound, BuilderRefusesPartsThatTheTableCannotDescribe) {
-  ByteVector room(1 << 18);
+  ByteVector buffer(1 << 18);
   const ByteVector large(65'536, std::byte{8});
-  CompoundBuilder builder(room);
+  CompoundBuilder builder(buffer);
   EXPECT_FALSE(builder.add(large));
   EXPECT_TRUE(builder.add(Bytes(large).first(65'535)));
 }
 
 TEST(CompoundDeathTest, NothingFollowsFinish) {
-  std::array<std::byte, 8> room;
-  CompoundBuilder builder(room);
+  std::array<std::byte, 8> buffer;
+  CompoundBuilder builder(buffer);
   static_cast<void>(builder.finish());
   EXPECT_DEATH(builder.add(as_bytes("x")), "CHECK failed");
 }

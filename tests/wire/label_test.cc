@@ -36,8 +36,8 @@ TEST(Label, IsNamedWhateverWeWant) {
 }
 
 TEST(Label, HeaderAndBack) {
-  std::array<std::byte, 300> room;
-  Writer out(room);
+  std::array<std::byte, 300> buffer;
+  Writer out(buffer);
   encode_label("", out);
   EXPECT_EQ(out.size(), 0u);
   encode_label("blue", out);

@@ -25,8 +25,8 @@ ByteVector lzw_encoded(Bytes input) {
   return output;
 }
 
-ByteVector lzw_decoded(Bytes input, std::size_t room) {
-  ByteVector output(room);
+ByteVector lzw_decoded(Bytes input, std::size_t space) {
+  ByteVector output(space);
   const auto size = lzw_decode(*decoder, input, output);
   EXPECT_TRUE(size.has_value());
   output.resize(size.value_or(0));
@@ -37,13 +37,13 @@ ByteVector lzw_decoded(Bytes input, std::size_t room) {
 ByteVector encoded_in_pieces(Bytes input, std::size_t in_bytes, std::size_t out_bytes) {
   encoder->reset();
   ByteVector output;
-  ByteVector room(out_bytes);
+  ByteVector buffer(out_bytes);
   const std::size_t rounds_max = 10 * input.size() + 100;
   for (std::size_t rounds = 0; rounds < rounds_max; ++rounds) {
     const Bytes chunk = input.first(std::min(in_bytes, input.size()));
-    const auto step = encoder->encode(chunk, room, chunk.size() == input.size());
+    const auto step = encoder->encode(chunk, buffer, chunk.size() == input.size());
     input = input.subspan(step.consumed);
-    output.insert(output.end(), room.begin(), room.begin() + static_cast<long>(step.produced));
+    output.insert(output.end(), buffer.begin(), buffer.begin() + static_cast<long>(step.produced));
     if (step.done) return output;
   }
   ADD_FAILURE() << "no end";
@@ -54,12 +54,12 @@ ByteVector decoded_in_pieces(Bytes input, std::size_t in_bytes, std::size_t out_
                              std::size_t output_max) {
   decoder->reset();
   ByteVector output;
-  ByteVector room(out_bytes);
+  ByteVector buffer(out_bytes);
   for (std::size_t rounds = 0; rounds < 10 * output_max + 100; ++rounds) {
-    const auto step = decoder->decode(input.first(std::min(in_bytes, input.size())), room);
+    const auto step = decoder->decode(input.first(std::min(in_bytes, input.size())), buffer);
     if (!step) break;
     input = input.subspan(step->consumed);
-    output.insert(output.end(), room.begin(), room.begin() + static_cast<long>(step->produced));
+    output.insert(output.end(), buffer.begin(), buffer.begin() + static_cast<long>(step->produced));
     if (step->done) return output;
   }
   ADD_FAILURE() << "no end";
@@ -166,10 +166,10 @@ TEST(Lzw, BytesBehindTheEndAreNotTaken) {
 }
 
 TEST(Lzw, ErrorsNameWhatIsWrong) {
-  ByteVector room(100);
+  ByteVector buffer(100);
   const ByteVector good = lzw_encoded(test::to_vector("aaaaaaaaaaaaaaaaaaaa"));
-  const auto fault = [&](Bytes input, std::size_t room_bytes) {
-    const auto size = lzw_decode(*decoder, input, MutableBytes(room).first(room_bytes));
+  const auto fault = [&](Bytes input, std::size_t buffer_bytes) {
+    const auto size = lzw_decode(*decoder, input, MutableBytes(buffer).first(buffer_bytes));
     EXPECT_FALSE(size.has_value());
     return size.has_value() ? WireFault::no_key : size.error().fault;
   };
@@ -178,12 +178,12 @@ TEST(Lzw, ErrorsNameWhatIsWrong) {
   EXPECT_EQ(fault(Bytes(good).first(good.size() - 1), 100), WireFault::truncated);
   EXPECT_EQ(fault(good, 19), WireFault::too_large);
   EXPECT_EQ(fault(good, 0), WireFault::too_large);
-  EXPECT_EQ(lzw_decode(*decoder, good, MutableBytes(room).first(20)), 20u);
+  EXPECT_EQ(lzw_decode(*decoder, good, MutableBytes(buffer).first(20)), 20u);
   // An error is final until reset().
   decoder->reset();
-  ASSERT_FALSE(decoder->decode(test::from_hex("ffffff"), room));
-  EXPECT_FALSE(decoder->decode(good, room));
-  EXPECT_EQ(lzw_encode(*encoder, room, MutableBytes(room).first(3)), 0u);
+  ASSERT_FALSE(decoder->decode(test::from_hex("ffffff"), buffer));
+  EXPECT_FALSE(decoder->decode(good, buffer));
+  EXPECT_EQ(lzw_encode(*encoder, buffer, MutableBytes(buffer).first(3)), 0u);
 }
 
 TEST(Lzw, TheBoundHolds) {

@@ -13,8 +13,8 @@ using test::ByteVector;
 
 template <class Message>
 std::string encoded_as_hex(const Message& message) {
-  std::array<std::byte, 2048> room;
-  Writer out(room);
+  std::array<std::byte, 2048> buffer;
+  Writer out(buffer);
   encode(message, out);
   EXPECT_TRUE(out.ok());
   return test::to_hex(out.written());
@@ -85,8 +85,8 @@ TEST(Messages, FieldsBeyondTheirWidthAreRefused) {
 }
 
 TEST(Messages, EveryPrefixIsTruncated) {
-  ByteVector room(256);
-  Writer out(room);
+  ByteVector buffer(256);
+  Writer out(buffer);
   const ByteVector address = test::from_hex("0a000001");
   encode(Alive{.incarnation = Incarnation{70'000},
                .node = "alpha",
@@ -115,8 +115,8 @@ TEST(Messages, EveryPrefixIsTruncated) {
 
 TEST(Messages, APeekFindsTheSubjectOfWhatGoWrites) {
   const auto peek = [](const auto& message) {
-    std::array<std::byte, 512> room;
-    Writer out(room);
+    std::array<std::byte, 512> buffer;
+    Writer out(buffer);
     encode(message, out);
     return std::string(peek_node(out.written()));
   };
@@ -141,13 +141,13 @@ TEST(Messages, NothingAllocates) {
       "85a44e6f6465a5627261766fa55365714e6f2aaa536f7572636541646472a40a000001aa536f757263654e6f6465"
       "a5616c706861aa536f75726365506f7274cd1f0a");
   const ByteVector ack = test::from_hex("82a55365714e6f01a75061796c6f616493010203");
-  std::array<std::byte, 256> room;
+  std::array<std::byte, 256> buffer;
   Scratch scratch;
   const test::AllocationCounter allocations;
   const auto decoded_ping = decode_ping(ping, scratch);
   const auto decoded_ack = decode_ack(ack, scratch);
   const auto refused = decode_alive(ack, scratch);
-  Writer out(room);
+  Writer out(buffer);
   if (decoded_ping) encode(*decoded_ping, out);
   if (decoded_ack) encode(*decoded_ack, out);
   EXPECT_EQ(allocations.count(), 0u);

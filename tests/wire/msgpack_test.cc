@@ -45,8 +45,8 @@ std::optional<WireFault> fault(const Decoded<Value>& value) {
 
 template <class Write>
 std::string written(Write&& write) {
-  std::array<std::byte, 70'000> room;
-  Writer out(room);
+  std::array<std::byte, 70'000> buffer;
+  Writer out(buffer);
   write(out);
   EXPECT_TRUE(out.ok());
   return test::to_hex(out.written());
@@ -341,10 +341,10 @@ TEST(Msgpack, WritesTheRest) {
 TEST(Msgpack, NothingAllocates) {
   const ByteVector input = test::from_hex("9307a161810203");
   Scratch scratch;
-  std::array<std::byte, 64> room;
+  std::array<std::byte, 64> buffer;
   const test::AllocationCounter allocations;
   Reader in(input);
-  Writer out(room);
+  Writer out(buffer);
   const auto count = msgpack::read_array_header(in);
   const auto number = msgpack::read_u32(in);
   const auto text = msgpack::read_text(in);

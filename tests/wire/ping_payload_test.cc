@@ -18,8 +18,8 @@ void expect_round_trip(const std::string& hex, const nlohmann::json& expected) {
   const auto coordinate = decode_ping_payload(from_hex(hex));
   ASSERT_TRUE(coordinate);
   EXPECT_EQ(coordinate_json(*coordinate), expected);
-  std::array<std::byte, 256> room;
-  Writer out(room);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
   encode_ping_payload(*coordinate, out);
   EXPECT_EQ(to_hex(out.written()), hex);
 }
@@ -42,8 +42,8 @@ TEST(PingPayload, decode_and_encode_every_recording) {
 }
 
 TEST(PingPayload, a_fresh_coordinate_is_the_recorded_origin) {
-  std::array<std::byte, 256> room;
-  Writer out(room);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
   encode_ping_payload(Coordinate{}, out);
   const auto& vectors = load_vectors("serf.json")["message_bodies"];
   const auto origin = std::ranges::find_if(
@@ -70,8 +70,8 @@ TEST(PingPayload, refuses_other_versions_and_dimensions) {
 TEST(PingPayload, passes_strange_numbers_on) {
   Coordinate strange;
   strange.height = std::nan("");
-  std::array<std::byte, 256> room;
-  Writer out(room);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
   encode_ping_payload(strange, out);
   const auto again = decode_ping_payload(out.written());
   ASSERT_TRUE(again);

@@ -41,8 +41,8 @@ struct Recorder {
 };
 
 ByteVector example(const PushPullHeader& header, std::string_view user_state) {
-  ByteVector room(4096);
-  Writer out(room);
+  ByteVector buffer(4096);
+  Writer out(buffer);
   encode(header, out, SignedStyle::signed_form);
   const ByteVector address = test::from_hex("0a000001");
   const auto versions = encode_versions({});
@@ -189,9 +189,9 @@ TEST(PushPull, ASinkMayRefuse) {
 }
 
 TEST(PushPull, UserHeadersInBothStyles) {
-  std::array<std::byte, 32> room;
+  std::array<std::byte, 32> buffer;
   for (const SignedStyle style : {SignedStyle::unsigned_form, SignedStyle::signed_form}) {
-    Writer out(room);
+    Writer out(buffer);
     encode(UserHeader{.bytes = 300}, out, style);
     std::size_t used = 0;
     const auto header = decode_user_header(out.written().subspan(1), used);
@@ -304,8 +304,8 @@ struct Expecting {
 
 TEST(PushPull, NodesComeAsExpectedWhateverThePieces) {
   constexpr std::int64_t nodes = 50;
-  std::array<std::byte, 8192> room;
-  Writer out(room);
+  std::array<std::byte, 8192> buffer;
+  Writer out(buffer);
   encode(PushPullHeader{.nodes = nodes}, out, SignedStyle::signed_form);
   std::vector<std::string> names;
   for (std::int64_t i = 0; i < nodes; ++i) {

@@ -33,8 +33,8 @@ TEST(SerfConflict, versions_find_their_places) {
   response.port = 1;
   response.name = "n";
   response.versions = {1, 2, 3, 4, 5, 6};
-  std::array<std::byte, 256> room;
-  Writer out(room);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
   const std::array<Tag, 2> tags{Tag{"a", "1"}, Tag{"b", "2"}};
   encode(response, tags, out);
   ASSERT_TRUE(out.ok());
@@ -46,8 +46,8 @@ TEST(SerfConflict, versions_find_their_places) {
 }
 
 TEST(SerfKeys, the_empty_key_is_not_nil) {
-  std::array<std::byte, 16> room;
-  Writer out(room);
+  std::array<std::byte, 16> buffer;
+  Writer out(buffer);
   encode(KeyRequest{}, out);
   EXPECT_EQ(to_hex(out.written()), "0781a34b6579a0");
   Scratch scratch;

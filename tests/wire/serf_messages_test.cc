@@ -138,8 +138,8 @@ TEST(SerfMessages, every_type_has_a_text) {
 }
 
 TEST(SerfMessages, encoding_into_too_little_room_says_so) {
-  std::array<std::byte, 20> room;
-  Writer out(room);
+  std::array<std::byte, 20> buffer;
+  Writer out(buffer);
   encode(LeaveIntent{.time = LamportTime{1}, .node = "a-long-enough-name"}, out);
   EXPECT_FALSE(out.ok());
 }

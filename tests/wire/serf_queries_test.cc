@@ -25,8 +25,8 @@ TEST(SerfFilters, node_filter_reads_and_writes_the_recording) {
   std::vector<std::string_view> names;
   ASSERT_TRUE(filter->names.for_each([&](Bytes name) { names.push_back(as_text(name)); }));
   EXPECT_EQ(names, (std::vector<std::string_view>{"node-a", "node-b"}));
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode_node_filter(names, out);
   EXPECT_EQ(to_hex(out.written()), to_hex(bytes));
 }
@@ -37,8 +37,8 @@ TEST(SerfFilters, tag_filter_reads_and_writes_the_recording) {
   ASSERT_TRUE(filter);
   EXPECT_EQ(filter->tag, "role");
   EXPECT_EQ(filter->expression, "^web.*");
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode_tag_filter(*filter, out);
   EXPECT_EQ(to_hex(out.written()), to_hex(bytes));
 }
@@ -95,9 +95,9 @@ TEST(SerfRelay, everything_behind_the_header_is_the_inner_message) {
 TEST(SerfRelay, carries_zones_and_long_addresses) {
   const auto address = from_hex("fe800000000000000000000000000001");
   const Relay relay{.address = address, .port = 70000, .zone = "eth0", .node = "b", .inner = {}};
-  std::array<std::byte, 128> room;
+  std::array<std::byte, 128> buffer;
   for (const auto style : {SignedStyle::unsigned_form, SignedStyle::signed_form}) {
-    Writer out(room);
+    Writer out(buffer);
     encode_relay_header(relay, out, style);
     Scratch scratch;
     const auto again = decode_relay(out.written().subspan(1), scratch);

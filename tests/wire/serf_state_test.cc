@@ -177,8 +177,8 @@ class Replay {
 TEST(SerfState, writes_the_live_recordings_byte_for_byte) {
   for (const auto& vector : load_vectors("serf.json")["live_pushpull_user_state"]) {
     const auto bytes = from_hex(vector["user_state_hex"].get<std::string>());
-    ByteVector room(4096);
-    Writer out(room);
+    ByteVector buffer(4096);
+    Writer out(buffer);
     SerfStateWriter writer(out);
     Replay replay(writer);
     ByteVector carry(carry_bytes);
@@ -260,8 +260,8 @@ TEST(SerfState, announced_counts_cost_nothing) {
 }
 
 ByteVector state_with(std::string_view long_name, std::size_t slot_payload) {
-  ByteVector room(8192);
-  Writer out(room);
+  ByteVector buffer(8192);
+  Writer out(buffer);
   SerfStateWriter writer(out);
   const SerfClocks clocks{LamportTime{300}, LamportTime{2}, LamportTime{3}};
   writer.begin(clocks, 3);
@@ -313,12 +313,12 @@ TEST(SerfState, a_million_members_need_no_more_memory) {
     std::uint64_t count = 0;
   };
   constexpr std::size_t members = 1'000'000;
-  std::array<std::byte, 4096> room;
+  std::array<std::byte, 4096> buffer;
   std::array<std::byte, carry_bytes> carry;
   SerfStateReader reader(carry);
   Counter counter;
   const test::AllocationCounter allocations;
-  Writer out(room);
+  Writer out(buffer);
   SerfStateWriter writer(out);
   writer.begin({}, event_slots);
   for (std::size_t i = 0; i < event_slots; ++i) writer.empty_slot();

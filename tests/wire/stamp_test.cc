@@ -13,8 +13,8 @@ ByteVector stamp_hex(std::string digits) {
 }
 
 ByteVector encoded_stamp(const Stamp& stamp) {
-  std::array<std::byte, stamp_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
   encode_stamp(stamp, out);
   EXPECT_TRUE(out.ok());
   return to_vector(out.written());
@@ -24,9 +24,9 @@ Stamp third_of(Order order) {
   return {.order = order,
           .topic = "web",
           .sender = "n1",
-          .mark = Mark{0x1000},
-          .before = Mark{0x0ffe},
-          .first = Mark{0x0f00}};
+          .mark = Hlc{0x1000},
+          .before = Hlc{0x0ffe},
+          .first = Hlc{0x0f00}};
 }
 
 void expect_same(const Stamp& a, const Stamp& b) {
@@ -47,7 +47,7 @@ TEST(Stamps, AreLaidOutAsTheHeaderSays) {
             stamp_hex("01 03 776562 02 6e31 0000000000001000 02 8002"));
 
   Stamp causal = third_of(Order::causal);
-  causal.named[0] = {ChainId{0x010203040506}, Mark{0x0fff}};
+  causal.named[0] = {ChainId{0x010203040506}, Hlc{0x0fff}};
   causal.named_count = 1;
   EXPECT_EQ(encoded_stamp(causal),
             stamp_hex("02 03 776562 02 6e31 0000000000001000 02 8002 01 010203040506 01"));
@@ -55,7 +55,7 @@ TEST(Stamps, AreLaidOutAsTheHeaderSays) {
   Stamp total = third_of(Order::total);
   const ByteVector token = stamp_hex("a1a2");
   total.first = {};
-  total.submitted = Mark{0x0800};
+  total.submitted = Hlc{0x0800};
   total.key = 9;
   total.token = token;
   EXPECT_EQ(encoded_stamp(total),
@@ -69,7 +69,7 @@ TEST(Stamps, AreReadAsTheyWereWritten) {
     if (order == Order::causal) {
       for (std::uint8_t i = 0; i < dependencies_max; ++i) {
         stamp.named[i] = {ChainId{chain_id_mask - dependencies_max + i},
-                          Mark{std::uint64_t{0x1000} - i}};
+                          Hlc{std::uint64_t{0x1000} - i}};
       }
       stamp.named_count = dependencies_max;
     }
@@ -94,14 +94,14 @@ TEST(Stamps, TheFirstOfAChainHasNoneBefore) {
   const ByteVector bytes = encoded_stamp(stamp);
   const auto read = decode_stamp(bytes);
   ASSERT_TRUE(read);
-  EXPECT_EQ(read->before, Mark{});
+  EXPECT_EQ(read->before, Hlc{});
   EXPECT_EQ(read->first, stamp.mark);
 }
 
 TEST(Stamps, TheLargestFits) {
   const std::string topic(topic_bytes_max, 't');
   const std::string sender(255, 's');
-  Stamp stamp{.order = Order::causal, .topic = topic, .sender = sender, .mark = Mark{1u << 20}};
+  Stamp stamp{.order = Order::causal, .topic = topic, .sender = sender, .mark = Hlc{1u << 20}};
   stamp.named_count = dependencies_max;
   EXPECT_LE(encoded_stamp(stamp).size(), stamp_bytes_max);
 }

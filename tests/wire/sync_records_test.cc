@@ -37,13 +37,13 @@ Row row_of(const SyncRecord& record) {
 }
 
 std::vector<std::byte> pack(std::span<const Row> rows) {
-  std::vector<std::byte> room(rows.size() * sync_record_bytes_max);
-  Writer out(room);
+  std::vector<std::byte> buffer(rows.size() * sync_record_bytes_max);
+  Writer out(buffer);
   SyncRecordWriter writer(out);
   for (const Row& row : rows) EXPECT_TRUE(writer.add(row.record()));
   EXPECT_EQ(writer.count(), rows.size());
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 std::vector<Row> unpack(Bytes bytes) {
@@ -145,8 +145,8 @@ TEST(SyncRecords, WhatDoesNotFitIsNotWritten) {
       .name = "n2", .endpoint = {IpAddress::v4(1, 1, 1, 1), 1}, .meta = std::string(300, 'x')};
   const Row again{.name = "n3", .endpoint = {IpAddress::v4(10, 0, 0, 1), 7946}, .meta = "role=web"};
   for (std::size_t bytes = 0; bytes < 100; ++bytes) {
-    std::vector<std::byte> room(bytes);
-    Writer out(room);
+    std::vector<std::byte> buffer(bytes);
+    Writer out(buffer);
     SyncRecordWriter writer(out);
     std::vector<Row> fitted;
     for (const Row& row : {small, large, again}) {
@@ -235,9 +235,9 @@ TEST(SyncRecords, ANameMayNotGrowBeyondItsLimit) {
 
 TEST(SyncRecords, AllocatesNothing) {
   const Row row{.name = "node-1", .meta = "role=web"};
-  std::array<std::byte, 1400> room;
+  std::array<std::byte, 1400> buffer;
   const test::AllocationCounter allocations;
-  Writer out(room);
+  Writer out(buffer);
   SyncRecordWriter writer(out);
   while (writer.add(row.record())) {
   }

@@ -12,12 +12,12 @@ constexpr SyncHeader header{.exchange = ExchangeId{0xdeadbeef}, .from_responder 
 
 template <class Message>
 ByteVector sync_bytes(const Message& message, const SyncHeader& head = header) {
-  ByteVector room(sync_message_bytes_max);
-  Writer out(room);
+  ByteVector buffer(sync_message_bytes_max);
+  Writer out(buffer);
   encode(head, message, out);
   EXPECT_TRUE(out.ok());
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 SyncMessage read(Bytes message) {
@@ -36,14 +36,14 @@ Message read_as(const ByteVector& bytes) {
 }
 
 ByteVector cell_bytes(std::size_t cells) {
-  ByteVector room(cells * sync_cell_bytes);
-  Writer out(room);
+  ByteVector buffer(cells * sync_cell_bytes);
+  Writer out(buffer);
   for (std::size_t i = 0; i < cells; ++i) {
     put_cell(
         {.sum = 0x0102030405060708 + i, .check = 0xa0b0c0d0, .count = static_cast<std::uint8_t>(i)},
         out);
   }
-  return room;
+  return buffer;
 }
 
 TEST(Sync, TheHeader) {

@@ -32,8 +32,8 @@ TEST(Tags, decode_and_encode_every_recording) {
     if (decoded->bare_role) continue;
     std::vector<Tag> tags;
     ASSERT_TRUE(decoded->tags.for_each([&](Tag tag) { tags.push_back(tag); }));
-    std::array<std::byte, meta_bytes_max> room;
-    Writer out(room);
+    std::array<std::byte, meta_bytes_max> buffer;
+    Writer out(buffer);
     encode_meta(tags, out);
     EXPECT_EQ(to_hex(out.written()), vector["hex"].get<std::string>());
   }

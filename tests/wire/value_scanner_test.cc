@@ -116,8 +116,8 @@ TEST(ValueCarry, CutsARowOfValuesAtAnyBoundary) {
     row.insert(row.end(), value.begin(), value.end());
   }
   for (std::size_t chunk_bytes = 1; chunk_bytes <= row.size(); ++chunk_bytes) {
-    std::array<std::byte, 32> room;
-    ValueCarry carry(room);
+    std::array<std::byte, 32> buffer;
+    ValueCarry carry(buffer);
     std::size_t found = 0;
     for (std::size_t at = 0; at < row.size(); at += chunk_bytes) {
       Bytes chunk = Bytes(row).subspan(at, std::min(chunk_bytes, row.size() - at));
@@ -135,10 +135,10 @@ TEST(ValueCarry, CutsARowOfValuesAtAnyBoundary) {
   }
 }
 
-TEST(ValueCarry, RefusesWhatIsLongerThanItsRoom) {
+TEST(ValueCarry, RefusesWhatIsLongerThanItsBuffer) {
   for (const std::size_t chunk_bytes : {1U, 3U, 6U}) {
-    std::array<std::byte, 5> room;
-    ValueCarry carry(room);
+    std::array<std::byte, 5> buffer;
+    ValueCarry carry(buffer);
     const ByteVector fits = test::from_hex("a461626364");
     const ByteVector large = test::from_hex("a56162636465");
     Bytes chunk = fits;
@@ -157,8 +157,8 @@ TEST(ValueCarry, AFaultBehindItsRoomIsNotLookedAt) {
   // An array whose third element is the unused byte, in a room that ends before it.
   const ByteVector array = test::from_hex("93a16101c1");
   for (const std::size_t chunk_bytes : {1U, 5U}) {
-    std::array<std::byte, 3> room;
-    ValueCarry carry(room);
+    std::array<std::byte, 3> buffer;
+    ValueCarry carry(buffer);
     std::optional<WireFault> fault;
     for (std::size_t at = 0; at < array.size() && !fault; at += chunk_bytes) {
       Bytes chunk = Bytes(array).subspan(at, chunk_bytes);

@@ -8,8 +8,8 @@ namespace starling {
 namespace {
 
 std::vector<std::byte> varint_of(std::uint64_t value) {
-  std::array<std::byte, varint_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, varint_bytes_max> buffer;
+  Writer out(buffer);
   put_varint(value, out);
   EXPECT_TRUE(out.ok());
   return {out.written().begin(), out.written().end()};

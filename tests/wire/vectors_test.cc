@@ -42,13 +42,13 @@ Decoded<ByteVector> unwrap(const Recorded& recorded) {
 }
 
 // The recorded packet, built again from the decoded message.
-ByteVector wrap(const Recorded& recorded, SignedStyle style) {
+ByteVector encode_envelope(const Recorded& recorded, SignedStyle style) {
   const auto inner = unwrap(recorded);
   ByteVector message = test::encode_again(*inner, recorded.carrier, style);
   const json& decoded = recorded.vector.at("decoded");
   if (decoded.contains("compressed")) message = test::deflate(message);
-  ByteVector room(1 << 17);
-  Writer out(room);
+  ByteVector buffer(1 << 17);
+  Writer out(buffer);
   if (recorded.labelled) encode_label(recorded.vector.at("label").get<std::string>(), out);
   if (decoded.contains("crc32")) {
     std::array<std::byte, crc_header_bytes> header;
@@ -112,8 +112,8 @@ TEST(Vectors, EncodeToTheSameBytes) {
     SCOPED_TRACE(recorded.id);
     ++compared;
     const std::string wanted = recorded.vector.at("hex");
-    const std::string older = test::to_hex(wrap(recorded, SignedStyle::unsigned_form));
-    const std::string newer = test::to_hex(wrap(recorded, SignedStyle::signed_form));
+    const std::string older = test::to_hex(encode_envelope(recorded, SignedStyle::unsigned_form));
+    const std::string newer = test::to_hex(encode_envelope(recorded, SignedStyle::signed_form));
     if (recorded.id.ends_with("@0.2.2")) {
       EXPECT_EQ(older, wanted);
     } else if (recorded.id.ends_with("@head")) {

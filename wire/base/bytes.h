@@ -87,7 +87,7 @@ class Writer {
   // False when something did not fit; what was written before stays valid up to size().
   bool ok() const { return !failed_; }
   std::size_t size() const { return at_; }
-  std::size_t room() const { return output_.size() - at_; }
+  std::size_t space() const { return output_.size() - at_; }
   Bytes written() const { return Bytes(output_).first(at_); }
   // The unwritten part; call advance() after filling some of it by hand.
   MutableBytes spare() { return output_.subspan(at_); }
@@ -118,7 +118,7 @@ class Writer {
  private:
   bool need(std::size_t count) {
     if (failed_) return false;
-    if (count <= room()) return true;
+    if (count <= space()) return true;
     failed_ = true;
     return false;
   }

@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	part    = flag.String("part", "", "run only these parts: messages, push_pulls, lzw, ciphers, lanes, table, memory (comma separated; all but memory)")
+	part    = flag.String("part", "", "run only these parts: messages, push_pulls, lzw, ciphers, shards, table, memory (comma separated; all but memory)")
 	only    = flag.String("only", "", "run only what matches this regular expression")
 	rounds  = flag.Int("rounds", 5, "rounds of each measurement")
 	round   = flag.Duration("round", 100*time.Millisecond, "shortest time of a round")
@@ -313,7 +313,7 @@ func main() {
 	for _, one := range []struct {
 		name string
 		run  func()
-	}{{"messages", messages}, {"push_pulls", pushPulls}, {"lzw", lzw}, {"ciphers", ciphers}, {"lanes", lanes}, {"table", table}, {"memory", memory}} {
+	}{{"messages", messages}, {"push_pulls", pushPulls}, {"lzw", lzw}, {"ciphers", ciphers}, {"shards", shards}, {"table", table}, {"memory", memory}} {
 		if *part == "" && one.name != "memory" || strings.Contains(","+*part+",", ","+one.name+",") {
 			one.run()
 		}

@@ -2,19 +2,20 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
 
 struct ContainerFixture {
-  test::TemporaryFolder folder;
+  test::TemporaryDirectory directory;
   void write(const std::string& name, const std::string& text) {
-    std::filesystem::create_directories(std::filesystem::path(folder.path(name)).parent_path());
-    folder.write(name, text);
+    std::filesystem::create_directories(std::filesystem::path(directory.path(name)).parent_path());
+    directory.write(name, text);
   }
   ContainerLimits limits() {
-    return container_limits({.membership = folder.path("self"), .groups = folder.path("groups")});
+    return container_limits(
+        {.membership = directory.path("self"), .groups = directory.path("groups")});
   }
 };
 

@@ -1,25 +1,25 @@
 #include "agent/base/file_saver.h"
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
 
 TEST(FileSaver, GivesTheFileItsLastContent) {
-  const test::TemporaryFolder folder;
-  FileSaver saver(folder.path("file"));
+  const test::TemporaryDirectory directory;
+  FileSaver saver(directory.path("file"));
   for (const char* const content : {"a longer one", "short"}) {
     saver.save(content);
     saver.finish();
     EXPECT_FALSE(saver.busy());
     EXPECT_EQ(saver.take_error(), "");
-    EXPECT_EQ(folder.read("file"), content);
+    EXPECT_EQ(directory.read("file"), content);
   }
 }
 
 TEST(FileSaver, SaysOnceWhatWentWrong) {
-  const test::TemporaryFolder folder;
-  FileSaver saver(folder.path("no/folder"));
+  const test::TemporaryDirectory directory;
+  FileSaver saver(directory.path("no/directory"));
   saver.save("content");
   saver.finish();
   EXPECT_NE(saver.take_error().find("no such file or directory"), std::string::npos);

@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -51,9 +51,9 @@ class ManagerSocket {
 };
 
 TEST(ServiceManager, HearsWhenTheAgentIsReadyAndWhatItDoes) {
-  const test::TemporaryFolder folder;
-  ManagerSocket systemd(folder.path("notify"));
-  ServiceManager manager({.socket = folder.path("notify")});
+  const test::TemporaryDirectory directory;
+  ManagerSocket systemd(directory.path("notify"));
+  ServiceManager manager({.socket = directory.path("notify")});
   manager.alive(told_at, "looking for the cluster", notified_stats(1));
   EXPECT_EQ(systemd.heard(), "STATUS=looking for the cluster\n");
   manager.alive(told_at + seconds(1), "", notified_stats(3));
@@ -70,19 +70,19 @@ TEST(ServiceManager, HearsWhenTheAgentIsReadyAndWhatItDoes) {
 }
 
 TEST(ServiceManager, IsToldNothingOfAReloadBeforeTheAgentIsReady) {
-  const test::TemporaryFolder folder;
-  ManagerSocket systemd(folder.path("notify"));
-  ServiceManager manager({.socket = folder.path("notify")});
+  const test::TemporaryDirectory directory;
+  ManagerSocket systemd(directory.path("notify"));
+  ServiceManager manager({.socket = directory.path("notify")});
   bool reloaded = false;
   manager.reload(told_at, [&] { reloaded = true; });
   EXPECT_TRUE(reloaded);
   EXPECT_EQ(systemd.heard(), "") << "READY=1 would end the start";
 }
 
-TEST(ServiceManager, IsToldFourTimesAsOftenAsItLooksThatTheLanesAnswer) {
-  const test::TemporaryFolder folder;
-  ManagerSocket systemd(folder.path("notify"));
-  ServiceManager manager({.socket = folder.path("notify"), .watchdog = seconds(20)});
+TEST(ServiceManager, IsToldFourTimesAsOftenAsItLooksThatTheShardsAnswer) {
+  const test::TemporaryDirectory directory;
+  ManagerSocket systemd(directory.path("notify"));
+  ServiceManager manager({.socket = directory.path("notify"), .watchdog = seconds(20)});
   std::string words;
   for (int second = 0; second < 20; ++second) {
     manager.alive(told_at + seconds(second), "", notified_stats(1));
@@ -94,9 +94,9 @@ TEST(ServiceManager, IsToldFourTimesAsOftenAsItLooksThatTheLanesAnswer) {
 }
 
 TEST(ServiceManager, IsToldAgainWhatItCouldNotTake) {
-  const test::TemporaryFolder folder;
-  ManagerSocket systemd(folder.path("notify"));
-  ServiceManager manager({.socket = folder.path("notify")});
+  const test::TemporaryDirectory directory;
+  ManagerSocket systemd(directory.path("notify"));
+  ServiceManager manager({.socket = directory.path("notify")});
   // A socket takes a few hundred datagrams that nobody reads.
   for (int words = 0; words < 10'000; ++words) manager.stopping();
   manager.alive(told_at, "", notified_stats(1));

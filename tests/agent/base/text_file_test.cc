@@ -6,14 +6,14 @@
 #include <unistd.h>
 
 #include "tests/agent/patience.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
 
 TEST(TextFile, WriteReadReplace) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.path("x");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.path("x");
   EXPECT_FALSE(file_exists(path));
   ASSERT_TRUE(write_text_file(path, "one"));
   ASSERT_TRUE(write_text_file(path, "second"));
@@ -25,52 +25,52 @@ TEST(TextFile, WriteReadReplace) {
 }
 
 TEST(TextFile, TakesThePlaceOfNothingButAFile) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.path("pipe");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.path("pipe");
   ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
   EXPECT_FALSE(write_text_file(path, "tags"));
   EXPECT_TRUE(std::filesystem::is_fifo(path));
 }
 
 TEST(TextFile, IsMadeWhereALinkLeads) {
-  const test::TemporaryFolder folder;
-  std::filesystem::create_directory(folder.path("volume"));
-  std::filesystem::create_symlink("volume/tags", folder.path("tags"));
-  ASSERT_TRUE(write_text_file(folder.path("tags"), "first"));
-  EXPECT_TRUE(std::filesystem::is_symlink(folder.path("tags")));
-  EXPECT_EQ(folder.read("volume/tags"), "first");
+  const test::TemporaryDirectory directory;
+  std::filesystem::create_directory(directory.path("volume"));
+  std::filesystem::create_symlink("volume/tags", directory.path("tags"));
+  ASSERT_TRUE(write_text_file(directory.path("tags"), "first"));
+  EXPECT_TRUE(std::filesystem::is_symlink(directory.path("tags")));
+  EXPECT_EQ(directory.read("volume/tags"), "first");
 }
 
 TEST(TextFile, ALinkStaysALink) {
-  const test::TemporaryFolder folder;
-  std::filesystem::create_directory(folder.path("real"));
-  folder.write("real/keys", "old and longer");
-  std::filesystem::create_symlink("real/keys", folder.path("keys"));
-  ASSERT_TRUE(write_text_file(folder.path("keys"), "new"));
-  EXPECT_TRUE(std::filesystem::is_symlink(folder.path("keys")));
-  EXPECT_EQ(folder.read("real/keys"), "new");
+  const test::TemporaryDirectory directory;
+  std::filesystem::create_directory(directory.path("real"));
+  directory.write("real/keys", "old and longer");
+  std::filesystem::create_symlink("real/keys", directory.path("keys"));
+  ASSERT_TRUE(write_text_file(directory.path("keys"), "new"));
+  EXPECT_TRUE(std::filesystem::is_symlink(directory.path("keys")));
+  EXPECT_EQ(directory.read("real/keys"), "new");
 }
 
 // As a container's secret: the file is a mount, nothing can take its place.
 TEST(TextFile, AMountedFileIsOverwritten) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.write("keys", "");
-  const std::string secret = folder.write("secret", "old and longer");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.write("keys", "");
+  const std::string secret = directory.write("secret", "old and longer");
   if (mount(secret.c_str(), path.c_str(), nullptr, MS_BIND, nullptr) != 0) {
     GTEST_SKIP() << "no right to mount a file";
   }
   const auto written = write_text_file(path, "new");
   EXPECT_TRUE(written) << written.error();
   EXPECT_EQ(umount(path.c_str()), 0);
-  EXPECT_EQ(folder.read("secret"), "new");
+  EXPECT_EQ(directory.read("secret"), "new");
   EXPECT_FALSE(file_exists(path + ".new"));
 }
 
-TEST(TextFile, InAFolderThatMayNotBeWrittenTheFileIsOverwritten) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.write("keys", "old and longer");
+TEST(TextFile, InADirectoryThatMayNotBeWrittenTheFileIsOverwritten) {
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.write("keys", "old and longer");
   ASSERT_EQ(chmod(path.c_str(), 0666), 0);
-  ASSERT_EQ(chmod(folder.path("").c_str(), 0555), 0);
+  ASSERT_EQ(chmod(directory.path("").c_str(), 0555), 0);
   // Root may write everywhere, so somebody else tries.
   await_end_of_other_threads();
   const pid_t child = fork();
@@ -81,8 +81,8 @@ TEST(TextFile, InAFolderThatMayNotBeWrittenTheFileIsOverwritten) {
   int status = 0;
   ASSERT_EQ(waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);
-  EXPECT_EQ(folder.read("keys"), "new");
-  chmod(folder.path("").c_str(), 0755);
+  EXPECT_EQ(directory.read("keys"), "new");
+  chmod(directory.path("").c_str(), 0755);
 }
 
 TEST(TextFile, Errors) {
@@ -94,16 +94,16 @@ TEST(TextFile, Errors) {
 }
 
 TEST(ResultFile, KeepsWhatItHeldUntilThereIsSomethingNew) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.path("results");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.path("results");
   ASSERT_TRUE(write_text_file(path, "older and longer"));
   auto file = ResultFile::open(path);
   ASSERT_TRUE(file);
   EXPECT_EQ(read_text_file(path), "older and longer");
   EXPECT_TRUE(file->write("new"));
   EXPECT_EQ(read_text_file(path), "new");
-  EXPECT_EQ(ResultFile::open(folder.path("none/results")).error(),
-            "open " + folder.path("none/results") + ": no such file or directory");
+  EXPECT_EQ(ResultFile::open(directory.path("none/results")).error(),
+            "open " + directory.path("none/results") + ": no such file or directory");
   EXPECT_TRUE(ResultFile::open("/dev/null")->write("nobody reads it"));
   EXPECT_EQ(ResultFile::open("/dev/full")->write("x").error(),
             "write /dev/full: no space left on device");

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -68,10 +68,10 @@ TEST(CompletionText, KnowsEveryCommandAndFlag) {
 
 // What bash proposes for a line of words, the last of which is being typed.
 std::string proposed(std::string_view words) {
-  const test::TemporaryFolder folder;
-  const std::string script = folder.path("completion");
+  const test::TemporaryDirectory directory;
+  const std::string script = directory.path("completion");
   std::ofstream(script) << bash_completion(all_commands());
-  const std::string out = folder.path("out");
+  const std::string out = directory.path("out");
   const std::string shell = "source " + script + "; COMP_WORDS=(" + std::string(words) +
                             "); COMP_CWORD=$((${#COMP_WORDS[@]}-1)); _starling; echo "
                             "\"${COMPREPLY[*]}\" > " +

@@ -1,24 +1,24 @@
 #include "tests/agent/cli/replay.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent::cli {
 namespace {
 
 TEST(ConfigCommand, SoundFiles) {
-  const test::TemporaryFolder folder;
-  folder.write("a.json", R"({"node_name":"a","rejoin_after_leave":true})");
-  const std::string file = folder.write("b.txt", R"({"tags":{"x":"y"}})");
-  const Outcome outcome = run_command(config_command(), {"check", folder.path(""), file});
+  const test::TemporaryDirectory directory;
+  directory.write("a.json", R"({"node_name":"a","rejoin_after_leave":true})");
+  const std::string file = directory.write("b.txt", R"({"tags":{"x":"y"}})");
+  const Outcome outcome = run_command(config_command(), {"check", directory.path(""), file});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out,
             "Warning: 'RejoinAfterLeave' enabled without snapshot file\nConfiguration is valid!\n");
 }
 
 TEST(ConfigCommand, FaultsOfEveryFile) {
-  const test::TemporaryFolder folder;
-  folder.write("a.json", "{\n\"nod\": 1}");
-  folder.write("b.json", "{\n\n\"protocol\": \"x\"}");
-  const Outcome outcome = run_command(config_command(), {"check", folder.path("")});
+  const test::TemporaryDirectory directory;
+  directory.write("a.json", "{\n\"nod\": 1}");
+  directory.write("b.json", "{\n\n\"protocol\": \"x\"}");
+  const Outcome outcome = run_command(config_command(), {"check", directory.path("")});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_NE(outcome.out.find("a.json:2: \"nod\" is not a key"), std::string::npos) << outcome.out;
   EXPECT_NE(outcome.out.find("b.json:3: protocol must be a number"), std::string::npos)
@@ -26,8 +26,8 @@ TEST(ConfigCommand, FaultsOfEveryFile) {
 }
 
 TEST(ConfigCommand, WhatCannotWorkTogether) {
-  const test::TemporaryFolder folder;
-  const std::string file = folder.write("a.json", R"({"log_level":"loud"})");
+  const test::TemporaryDirectory directory;
+  const std::string file = directory.write("a.json", R"({"log_level":"loud"})");
   const Outcome outcome = run_command(config_command(), {"check", file});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.out,
@@ -35,12 +35,12 @@ TEST(ConfigCommand, WhatCannotWorkTogether) {
 }
 
 TEST(ConfigCommand, AsJson) {
-  const test::TemporaryFolder folder;
-  const std::string good = folder.write("a.json", R"({"rejoin_after_leave":true})");
+  const test::TemporaryDirectory directory;
+  const std::string good = directory.write("a.json", R"({"rejoin_after_leave":true})");
   EXPECT_EQ(run_command(config_command(), {"check", "-format=json", good}).out,
             R"({"valid":true,"faults":[],"warnings":["Warning: 'RejoinAfterLeave' enabled without )"
             "snapshot file\"]}\n");
-  const std::string bad = folder.write("b.json", R"({"log_level":"loud"})");
+  const std::string bad = directory.write("b.json", R"({"log_level":"loud"})");
   const Outcome outcome = run_command(config_command(), {"-format", "json", "check", bad});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(nlohmann::json::parse(outcome.out)["valid"], false);
@@ -55,8 +55,8 @@ TEST(ConfigCommand, WantsCheckAndAPath) {
 }
 
 TEST(ConfigCommand, WhatNoAgentStartsWith) {
-  const test::TemporaryFolder folder;
-  const std::string keyring = folder.write("keyring", R"(["KEY"])");
+  const test::TemporaryDirectory directory;
+  const std::string keyring = directory.write("keyring", R"(["KEY"])");
   const std::vector<std::pair<std::string, std::string>> cases{
       {R"("bind": "10.0.0.1:99999")", "bind: "},
       {R"("advertise": "10.0.0.1:99999")", "advertise: "},
@@ -70,7 +70,7 @@ TEST(ConfigCommand, WhatNoAgentStartsWith) {
       {R"("protocol": 9)", "too high"},
       {R"("tags_file": "x", "tags": {"a": "b"})", "not allowed"}};
   const auto checked = [&](const std::string& keys) {
-    return run_command(config_command(), {"check", folder.write("a.json", "{" + keys + "}")});
+    return run_command(config_command(), {"check", directory.write("a.json", "{" + keys + "}")});
   };
   for (const auto& [keys, fault] : cases) {
     const Outcome outcome = checked(keys);

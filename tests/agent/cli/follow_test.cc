@@ -55,12 +55,12 @@ TEST(FollowCommand, ShowsWhatBecomesOfEarlyEvents) {
   append(answers, ResponseHeader{.error = "", .sequence = 2});
   for (const auto& [event, id] : {std::pair("tentative", 5), {"tentative", 6}, {"void", 6}}) {
     append(answers, ResponseHeader{.error = "", .sequence = 2});
-    append(answers, EarlyEventRecord{.event = event,
-                                     .topic = "bill",
-                                     .sender = "a",
-                                     .id = static_cast<std::uint64_t>(id),
-                                     .name = "charge",
-                                     .payload = "42"});
+    append(answers, OptimisticEventRecord{.event = event,
+                                          .topic = "bill",
+                                          .sender = "a",
+                                          .id = static_cast<std::uint64_t>(id),
+                                          .name = "charge",
+                                          .payload = "42"});
   }
   append(answers, ResponseHeader{.error = "", .sequence = 2});
   append(answers, OrderedEventRecord{.topic = "bill",

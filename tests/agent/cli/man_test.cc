@@ -2,7 +2,7 @@
 
 #include "agent/cli/man_page.h"
 #include "tests/agent/cli/replay.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -20,8 +20,8 @@ TEST(ManCommand, RefusesWhatThereIsNot) {
 }
 
 TEST(ManCommand, WritesThemAll) {
-  const test::TemporaryFolder folder;
-  const std::filesystem::path pages = folder.path("man1");
+  const test::TemporaryDirectory directory;
+  const std::filesystem::path pages = directory.path("man1");
   EXPECT_EQ(run_command(man_command(), {"-dir=" + pages.string()}).status, 0);
   EXPECT_TRUE(std::filesystem::exists(pages / "starling.1"));
   for (const Command& command : all_commands()) {

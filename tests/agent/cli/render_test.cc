@@ -22,8 +22,8 @@ Outcome render(const std::vector<std::vector<MemberView>>& lists,
 }
 
 TEST(RenderCommand, MakesAFileOfWhoIsUp) {
-  const std::string folder = ::testing::TempDir() + "render-" + std::to_string(getpid());
-  const std::string wanted = folder + ".mustache", made = folder + ".conf";
+  const std::string directory = ::testing::TempDir() + "render-" + std::to_string(getpid());
+  const std::string wanted = directory + ".mustache", made = directory + ".conf";
   std::ofstream(wanted)
       << "{{#instances}}{{name}} {{address}}{{#port}}:{{port}}{{/port}};{{/instances}}";
   const std::string up = encode_tags({{"svc.web", "8080"}}),

@@ -56,11 +56,11 @@ class OneShotServer {
       const int client = accept(listener_, nullptr, nullptr);
       if (client < 0) return;
       static_cast<void>(send(client, answer.data(), answer.size(), MSG_NOSIGNAL));
-      char room[4096];
+      char buffer[4096];
       while (received_.size() < expect_bytes) {
-        const ssize_t count = recv(client, room, sizeof room, 0);
+        const ssize_t count = recv(client, buffer, sizeof buffer, 0);
         if (count <= 0) break;
-        received_.append(room, static_cast<std::size_t>(count));
+        received_.append(buffer, static_cast<std::size_t>(count));
       }
       close(client);
     });

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -35,7 +35,7 @@ Stats answer(int pings, int bytes_out) {
 }
 
 TEST(TopView, AFrameFitsTheTerminal) {
-  const TopFigures figures = top_figures(answer(130, 9000), answer(100, 5000), 2s);
+  const TopStats figures = top_stats(answer(130, 9000), answer(100, 5000), 2s);
   const auto whole = top_frame(figures, {.columns = 100, .rows = 40}, false);
   std::string text;
   for (const std::string& line : whole) text += line + "\n";
@@ -60,22 +60,22 @@ TEST(TopView, TheLongestSilences) {
   now["silences"] = {{"web-17", "480 ms, 12.000 s ago"}};
   std::string text;
   for (const std::string& line :
-       top_frame(top_figures(now, Stats{}, 1s), {.columns = 100, .rows = 40}, false)) {
+       top_frame(top_stats(now, Stats{}, 1s), {.columns = 100, .rows = 40}, false)) {
     text += line + "\n";
   }
   EXPECT_NE(text.find("480 ms, 12.000 s ago"), std::string::npos) << text;
-  EXPECT_EQ(top_json(top_figures(now, Stats{}, 1s))["silences"]["web-17"], "480 ms, 12.000 s ago");
+  EXPECT_EQ(top_json(top_stats(now, Stats{}, 1s))["silences"]["web-17"], "480 ms, 12.000 s ago");
 }
 
 TEST(TopView, NothingIsNeededOfAnAnswer) {
-  const TopFigures figures = top_figures({}, Stats{}, 1s);
+  const TopStats figures = top_stats({}, Stats{}, 1s);
   EXPECT_EQ(figures.members, 0u);
   EXPECT_FALSE(top_frame(figures, {}, false).empty());
   EXPECT_EQ(top_json(figures)["members"]["alive"], 0);
 }
 
 TEST(TopView, ALineAndAnObject) {
-  const TopFigures figures = top_figures(answer(130, 9000), answer(100, 5000), 2s);
+  const TopStats figures = top_stats(answer(130, 9000), answer(100, 5000), 2s);
   EXPECT_TRUE(top_line(figures).starts_with(
       "a: 6 alive, 1 leaving, 2 failed, 1 left, 1 suspected, health 1"));
   const auto json = top_json(figures);

@@ -15,7 +15,8 @@ Outcome shown(const EventTrace& trace, const std::string& error,
   return run_command(trace_command(), arguments);
 }
 
-MemberTale tale(const std::string& member, std::int64_t age_us, const std::string& source) {
+MemberDelivery delivery_report(const std::string& member, std::int64_t age_us,
+                               const std::string& source) {
   return {.member = member,
           .has = true,
           .age_us = age_us,
@@ -31,13 +32,13 @@ const EventTrace deploy{.events = {{.name = "deploy",
                                     .time = 41,
                                     .payload_bytes = 57,
                                     .gossip = "auto",
-                                    .own = tale("a", 12'398'000, "told")}},
+                                    .own = delivery_report("a", 12'398'000, "told")}},
                         .members = 1'000,
                         .asked = 5,
-                        .tales = {tale("web-3", 12'400'000, "sent"),
-                                  tale("b", 12'397'000, "asked"),
-                                  tale("c", 12'350'000, "asked"),
-                                  {.member = "d", .has = false}}};
+                        .reports = {delivery_report("web-3", 12'400'000, "sent"),
+                                    delivery_report("b", 12'397'000, "asked"),
+                                    delivery_report("c", 12'350'000, "asked"),
+                                    {.member = "d", .has = false}}};
 
 TEST(TraceCommand, AddsUpWhatMembersTell) {
   const Outcome outcome = shown(deploy, "", {"deploy"});

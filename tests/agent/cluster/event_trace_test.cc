@@ -79,9 +79,9 @@ TEST(EventTrace, NamesThoseWhoAnswer) {
   Traced one;
   ASSERT_TRUE(a.run_until([&] {
     one = traced(a, {.name = "deploy", .sample = 5}, members);
-    return !one.trace.tales.empty();
+    return !one.trace.reports.empty();
   })) << one.error;
-  EXPECT_EQ(one.trace.tales[0].member, "b");
+  EXPECT_EQ(one.trace.reports[0].member, "b");
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 #include "agent/members/mirror.h"
 #include "tests/agent/child_process.h"
 #include "tests/agent/engine_fixture.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -20,7 +20,8 @@ struct HostingFixture : EngineFixture {
       if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
     };
     hosting = std::make_unique<Hosting>(
-        *engine, log, Hosting::Options{.own_name = "own", .own_advertise = engine->ports().bound()},
+        *engine, log,
+        Hosting::Options{.own_name = "own", .own_advertise = engine->transport().bound()},
         std::vector<HostedSpec>{{"one"}, {"two", {{"k", "v"}}}});
     EXPECT_TRUE(run_until([&] { return mirror.size() == 3; }));
   }
@@ -49,7 +50,7 @@ TEST(Hosting, MembersComeAndGo) {
   EXPECT_EQ(f.host({.name = "late", .tags = {{"x", "y"}}, .advertise = "127.0.0.9"}), "");
   EXPECT_TRUE(f.hosting->hosts("late"));
   EXPECT_EQ(f.tags_of("late"), (Tags{{"x", "y"}}));
-  const Endpoint own = f.engine->ports().bound();
+  const Endpoint own = f.engine->transport().bound();
   EXPECT_EQ(f.mirror.find("late")->endpoint, (Endpoint{IpAddress::v4(127, 0, 0, 9), own.port}));
   EXPECT_EQ(f.mirror.find("two")->endpoint, own);
   EXPECT_EQ(f.unhost("late"), "");
@@ -137,14 +138,14 @@ TEST(Hosting, AMemberFailsWithItsProcess) {
 }
 
 TEST(Hosting, AMemberComesBackWithItsPidFile) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   HostingFixture f;
   ChildProcess first, second;
   const HostedSpec web{
-      .name = "web", .tags = {{"a", "1"}}, .advertise = "", .pid_file = folder.path("pid")};
+      .name = "web", .tags = {{"a", "1"}}, .advertise = "", .pid_file = directory.path("pid")};
   f.hosting = std::make_unique<Hosting>(
       *f.engine, f.log,
-      Hosting::Options{.own_name = "own", .own_advertise = f.engine->ports().bound()},
+      Hosting::Options{.own_name = "own", .own_advertise = f.engine->transport().bound()},
       std::vector<HostedSpec>{web});
   const auto becomes = [&](MemberStatus status) {
     return f.run_until([&] {
@@ -156,12 +157,12 @@ TEST(Hosting, AMemberComesBackWithItsPidFile) {
   EXPECT_EQ(f.hosting->size(), 0U);
   EXPECT_EQ(f.host({.name = "web", .tags = {}, .advertise = ""}),
             "this member comes with the process of " + web.pid_file);
-  folder.write("pid", std::to_string(first.pid()));
+  directory.write("pid", std::to_string(first.pid()));
   EXPECT_TRUE(becomes(MemberStatus::alive));
   EXPECT_EQ(f.change_tags({.member = "web", .tags = {{"b", "2"}}, .delete_tags = {}}), "");
   first.end();
   EXPECT_TRUE(becomes(MemberStatus::failed));
-  folder.write("pid", std::to_string(second.pid()));
+  directory.write("pid", std::to_string(second.pid()));
   EXPECT_TRUE(becomes(MemberStatus::alive));
   EXPECT_EQ(f.tags_of("web"), (Tags{{"a", "1"}, {"b", "2"}}));
   second.end();

@@ -32,7 +32,7 @@ TEST(Joiner, OneSuccessIsASuccess) {
   std::optional<std::size_t> count;
   std::string problem = "not called";
   // Port 1 refuses; a name needs a lookup; the other engine runs on a thread of its own.
-  f.joiner.join({"127.0.0.1", format_endpoint(other.engine->ports().bound())}, false,
+  f.joiner.join({"127.0.0.1", format_endpoint(other.engine->transport().bound())}, false,
                 [&](std::size_t reached, const std::string& error) {
                   count = reached;
                   problem = error;
@@ -54,7 +54,7 @@ std::string join_error(const Keyring& own, const Keyring& theirs) {
   Resolver resolver{f.loop};
   Joiner joiner{*f.engine, resolver, log, 1};
   std::optional<std::string> problem;
-  joiner.join({format_endpoint(other.engine->ports().bound())}, false,
+  joiner.join({format_endpoint(other.engine->transport().bound())}, false,
               [&](std::size_t, const std::string& error) { problem = error; });
   EXPECT_TRUE(f.run_until([&] { return problem.has_value(); }));
   return problem.value_or("");
@@ -89,8 +89,8 @@ TEST(Joiner, SaysEofAsGoDoes) {
   std::thread peer([&] {
     const io::File stream(::accept(listener.descriptor(), nullptr, nullptr));
     // All is read first: what is left unread would become a reset.
-    std::array<char, 4096> room{};
-    while (::recv(stream.descriptor(), room.data(), room.size(), 0) == std::ssize(room)) {
+    std::array<char, 4096> buffer{};
+    while (::recv(stream.descriptor(), buffer.data(), buffer.size(), 0) == std::ssize(buffer)) {
     }
   });
   std::optional<std::string> problem;

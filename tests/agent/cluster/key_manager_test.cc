@@ -7,7 +7,7 @@
 #include "agent/cluster/command_error.h"
 #include "agent/config/keyring_file.h"
 #include "tests/agent/engine_fixture.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -20,14 +20,14 @@ struct Cluster {
   EngineFixture fixture;
   Log log{LogLevel::err, [](std::string_view) {}};
   MembersMirror members;
-  std::unique_ptr<QueryDesk> desk;
+  std::unique_ptr<QueryManager> desk;
   std::unique_ptr<KeyManager> manager;
 
   // Queries end when the only member has answered, however long it takes for that.
   explicit Cluster(Keyring keyring, std::string file = "")
       : fixture("me", HostedByFixture{.keyring = keyring, .query_timeout_mult = 600}) {
-    desk = std::make_unique<QueryDesk>(*fixture.engine, members, log,
-                                       QueryDesk::Options{.own_name = "me"}, [](SeenQuery) {});
+    desk = std::make_unique<QueryManager>(
+        *fixture.engine, members, log, QueryManager::Options{.own_name = "me"}, [](SeenQuery) {});
     fixture.on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) members.apply(*member);
       hand_to(*desk, event);
@@ -77,15 +77,16 @@ Keyring ring_of(std::initializer_list<std::string> keys) {
 }
 
 TEST(KeyManager, RotatesAndWritesTheFile) {
-  const test::TemporaryFolder folder;
-  const std::string file = folder.path("ring"), old = base64_key('a'), fresh = base64_key('b', 32);
+  const test::TemporaryDirectory directory;
+  const std::string file = directory.path("ring"), old = base64_key('a'),
+                    fresh = base64_key('b', 32);
   Cluster cluster(ring_of({old}), file);
   const auto installed = cluster.change(KeyChange::install, fresh);
   EXPECT_EQ(installed.error, "");
   EXPECT_EQ(installed.outcome.num_nodes, 1U);
   EXPECT_EQ(installed.outcome.num_resp, 1U);
   EXPECT_FALSE(installed.outcome.keys);
-  EXPECT_EQ(folder.read("ring"), "[\n  \"" + old + "\",\n  \"" + fresh + "\"\n]");
+  EXPECT_EQ(directory.read("ring"), "[\n  \"" + old + "\",\n  \"" + fresh + "\"\n]");
 
   const auto refused = cluster.change(KeyChange::remove, old);
   EXPECT_EQ(refused.error, "1/1 nodes reported failure");
@@ -93,7 +94,7 @@ TEST(KeyManager, RotatesAndWritesTheFile) {
 
   EXPECT_EQ(cluster.change(KeyChange::use, fresh).error, "");
   EXPECT_EQ(cluster.change(KeyChange::remove, old).error, "");
-  EXPECT_EQ(folder.read("ring"), "[\n  \"" + fresh + "\"\n]");
+  EXPECT_EQ(directory.read("ring"), "[\n  \"" + fresh + "\"\n]");
   const auto listed = cluster.list();
   EXPECT_EQ(listed.error, "");
   ASSERT_TRUE(listed.outcome.keys);

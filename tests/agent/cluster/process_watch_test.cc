@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "tests/agent/child_process.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -20,7 +20,7 @@ struct ProcessWatchFixture {
       {.on_start = [this](const std::string& name) { changes.push_back("+" + name); },
        .on_end = [this](const std::string& name) { changes.push_back("-" + name); }},
       1ms};
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
 
   // The changes, once there are so many.
   std::vector<std::string> wait_for(std::size_t count) {
@@ -34,7 +34,7 @@ struct ProcessWatchFixture {
     return changes.empty();
   }
   void write_pid(const ChildProcess& process) {
-    folder.write("pid", std::to_string(process.pid()) + "\n");
+    directory.write("pid", std::to_string(process.pid()) + "\n");
   }
 };
 
@@ -72,7 +72,7 @@ TEST(ProcessWatch, FindsOnlyWhatRuns) {
 TEST(ProcessWatch, FollowsAPidFile) {
   ProcessWatchFixture f;
   ChildProcess first, second, third;
-  f.watch.follow("web", f.folder.path("pid"));
+  f.watch.follow("web", f.directory.path("pid"));
   EXPECT_TRUE(f.calm());
   f.write_pid(first);
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
@@ -93,7 +93,7 @@ TEST(ProcessWatch, AStartThatWasNotUsedIsToldAgain) {
   ProcessWatchFixture f;
   ChildProcess process;
   f.write_pid(process);
-  f.watch.follow("web", f.folder.path("pid"));
+  f.watch.follow("web", f.directory.path("pid"));
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
   f.watch.start_again("web");
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
@@ -102,16 +102,16 @@ TEST(ProcessWatch, AStartThatWasNotUsedIsToldAgain) {
 TEST(ProcessWatch, OddPidFilesNameNobodyAndHoldNothingUp) {
   ProcessWatchFixture f;
   const ChildProcess process;
-  f.folder.write("empty", "");
-  f.folder.write("words", "none");
-  f.folder.write("zero", "0");
-  f.folder.write("negative", "-1");
-  ASSERT_EQ(::mkfifo(f.folder.path("pipe").c_str(), 0600), 0);
+  f.directory.write("empty", "");
+  f.directory.write("words", "none");
+  f.directory.write("zero", "0");
+  f.directory.write("negative", "-1");
+  ASSERT_EQ(::mkfifo(f.directory.path("pipe").c_str(), 0600), 0);
   for (const char* const name : {"", "empty", "words", "zero", "negative", "pipe", "missing"}) {
-    f.watch.follow(std::string("of ") + name, f.folder.path(name));
+    f.watch.follow(std::string("of ") + name, f.directory.path(name));
   }
   EXPECT_TRUE(f.calm());
-  f.folder.write("words", " \n" + std::to_string(process.pid()) + "\nand more");
+  f.directory.write("words", " \n" + std::to_string(process.pid()) + "\nand more");
   EXPECT_EQ(f.wait_for(1), Changes{"+of words"});
 }
 

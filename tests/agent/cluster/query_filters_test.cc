@@ -12,8 +12,8 @@ namespace {
 
 bool let(std::vector<std::string_view> names, std::vector<TagFilter> tags, const Tags& own,
          std::string* problem = nullptr) {
-  std::array<std::byte, 4096> room, scratch;
-  Writer out{MutableBytes(room)};
+  std::array<std::byte, 4096> buffer, scratch;
+  Writer out{MutableBytes(buffer)};
   const auto count = write_filters(names, tags, out, scratch);
   EXPECT_TRUE(count);
   const QueryFilters filters(BytesList(out.written(), *count));

@@ -7,7 +7,7 @@
 
 namespace starling::agent {
 
-// An agent that is its own sequencer, if `journal` is a folder.
+// An agent that is its own sequencer, if `journal` is a directory.
 struct TotalOrderFixture : ServiceFixture {
   explicit TotalOrderFixture(const std::string& journal = "")
       : ServiceFixture("a", [&](Config& given) {
@@ -15,13 +15,14 @@ struct TotalOrderFixture : ServiceFixture {
           if (!journal.empty()) given.sequencer = "all";
         }) {
     on_event = [this](const Event& event) {
-      if (const auto* const user = event.as<events::User>()) commons.take(*user);
-      if (const auto* const note = event.as<events::Note>()) commons.take(*note);
+      if (const auto* const user = event.as<events::User>()) ordered_broadcast.take(*user);
+      if (const auto* const note = event.as<events::DirectMessage>()) ordered_broadcast.take(*note);
     };
     // Its tag, as the engine would tell of it.
     if (journal.empty()) return;
     const auto meta = metadata_of({{"sequencer", "all"}}, 5);
-    commons.on_member({.status = MemberStatus::alive, .name = "a", .meta = as_bytes(*meta)});
+    ordered_broadcast.on_member(
+        {.status = MemberStatus::alive, .name = "a", .meta = as_bytes(*meta)});
   }
   std::pair<Published, std::string> publish(bool fallback = false,
                                             Duration timeout = std::chrono::seconds(30),

@@ -2,7 +2,7 @@
 
 #include "agent/members/tag_text.h"
 #include "tests/agent/cluster/total_order_fixture.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -20,8 +20,8 @@ TEST(TotalOrder, WithoutASequencerItFailsOrFallsBack) {
 }
 
 TEST(TotalOrder, AnAgentMayBeItsOwnSequencer) {
-  const test::TemporaryFolder folder;
-  TotalOrderFixture f(folder.path("journal"));
+  const test::TemporaryDirectory directory;
+  TotalOrderFixture f(directory.path("journal"));
   std::uint64_t last = 0;
   for (int i = 0; i < 3; ++i) {
     const auto [published, error] = f.publish();
@@ -35,85 +35,85 @@ TEST(TotalOrder, AnAgentMayBeItsOwnSequencer) {
   EXPECT_EQ(f.ordered.back().place->id, last);
   EXPECT_TRUE(f.ordered.back().place->verified);
   Tags numbers;
-  f.commons.add_numbers(numbers);
+  f.ordered_broadcast.add_numbers(numbers);
   EXPECT_EQ(numbers["sequencer"], "serving");
 }
 
-// With a folder each has an order of its own.
-TEST(TotalOrder, ThereIsOneSequencerWithAFolder) {
-  const test::TemporaryFolder folder;
+// With a directory each has an order of its own.
+TEST(TotalOrder, ThereIsOneSequencerWithADirectory) {
+  const test::TemporaryDirectory directory;
   const std::string all = *metadata_of({{"sequencer", "all"}}, 5);
   const auto state = [](TotalOrderFixture& f) {
     Tags numbers;
-    f.commons.add_numbers(numbers);
+    f.ordered_broadcast.add_numbers(numbers);
     return numbers["sequencer"];
   };
   // Somebody else was there before.
-  TotalOrderFixture late(folder.path("late"));
-  late.commons.on_member(sequencer_called("z", all));
+  TotalOrderFixture late(directory.path("late"));
+  late.ordered_broadcast.on_member(sequencer_called("z", all));
   EXPECT_FALSE(late.run_until([&] { return state(late) != ""; }, 1s));
   // There are two: the one that has begun later goes.
-  TotalOrderFixture first(folder.path("first"));
+  TotalOrderFixture first(directory.path("first"));
   ASSERT_TRUE(first.run_until([&] { return state(first) == "serving"; }));
   const auto since = [&](std::string topics, std::uint64_t time) {
     return *metadata_of({{"sequencer", std::move(topics)}, {since_tag, std::to_string(time)}}, 5);
   };
-  first.commons.on_member(sequencer_called("0", since("all", to_number(wall_clock()))));
+  first.ordered_broadcast.on_member(sequencer_called("0", since("all", to_number(wall_clock()))));
   EXPECT_EQ(state(first), "serving");
-  first.commons.on_member(sequencer_called("0", since("db/", 5)));
+  first.ordered_broadcast.on_member(sequencer_called("0", since("db/", 5)));
   EXPECT_EQ(state(first), "serving") << "it has other topics";
   const std::string older = since("all", 5);
-  first.commons.on_member(sequencer_called("b", older));
+  first.ordered_broadcast.on_member(sequencer_called("b", older));
   EXPECT_EQ(state(first), "");
   // It may only be cut off.
   events::Member gone = sequencer_called("b", older);
   gone.status = MemberStatus::failed;
-  first.commons.on_member(gone);
+  first.ordered_broadcast.on_member(gone);
   EXPECT_FALSE(first.run_until([&] { return state(first) != ""; }, 1s));
 }
 
 TEST(TotalOrder, OnlyWhoHasTheJournalTakesThePlaceOfASequencerThatHasFailed) {
-  const test::TemporaryFolder folder;
-  folder.write("lock", "b");
+  const test::TemporaryDirectory directory;
+  directory.write("lock", "b");
   const std::string since_5 = *metadata_of({{"sequencer", "all"}, {since_tag, "5"}}, 5);
   const auto state_at = [&](const std::string& journal, Duration time) {
     TotalOrderFixture f(journal);
     events::Member failed = sequencer_called("b", since_5);
     failed.status = MemberStatus::failed;
-    f.commons.on_member(failed);
-    f.commons.on_member({.status = MemberStatus::alive, .name = "c"});
+    f.ordered_broadcast.on_member(failed);
+    f.ordered_broadcast.on_member({.status = MemberStatus::alive, .name = "c"});
     Tags numbers;
     f.run_until(
         [&] {
-          f.commons.add_numbers(numbers);
+          f.ordered_broadcast.add_numbers(numbers);
           return numbers["sequencer"] == "serving";
         },
         time);
     return numbers["sequencer"];
   };
-  EXPECT_EQ(state_at(folder.path("other"), 3s), "");
-  EXPECT_EQ(state_at(folder.path(), 60s), "serving");
+  EXPECT_EQ(state_at(directory.path("other"), 3s), "");
+  EXPECT_EQ(state_at(directory.path(), 60s), "serving");
 }
 
 // It has begun alone, and others know better.
 TEST(TotalOrder, ASequencerGivesWayToOneThatItIsToldOf) {
-  const test::TemporaryFolder folder;
-  TotalOrderFixture f(folder.path("journal"));
+  const test::TemporaryDirectory directory;
+  TotalOrderFixture f(directory.path("journal"));
   const auto state = [&] {
     Tags numbers;
-    f.commons.add_numbers(numbers);
+    f.ordered_broadcast.add_numbers(numbers);
     return numbers["sequencer"];
   };
   ASSERT_TRUE(f.run_until([&] { return state() == "serving"; }));
   EXPECT_EQ(state(), "serving");
-  f.commons.on_member({.status = MemberStatus::alive, .name = "c"});
+  f.ordered_broadcast.on_member({.status = MemberStatus::alive, .name = "c"});
   f.run_until([] { return false; }, 1s);  // it asks
   const auto tell = [&](std::uint64_t since, bool proven) {
-    std::array<std::byte, note_bytes_max> room;
-    Writer out(room);
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
     order::begin_failed(out);
-    put(order::FailedSequencer{.name = "gone", .topics = "all", .since = Mark{since}}, out);
-    f.commons.take(events::Note{.proven = proven, .content = out.written()});
+    put(order::FailedSequencer{.name = "gone", .topics = "all", .since = Hlc{since}}, out);
+    f.ordered_broadcast.take(events::DirectMessage{.proven = proven, .content = out.written()});
     return state();
   };
   EXPECT_EQ(tell(to_number(wall_clock()), true), "serving") << "it has begun later";
@@ -130,39 +130,39 @@ TEST(TotalOrder, ListsThatOverlapAreWarnedOf) {
     return std::ranges::any_of(f.log.ring(),
                                [](const LogLine& line) { return line.text.contains("bi,db"); });
   };
-  f.commons.on_member(sequencer_called("b", *metadata_of({{"sequencer", "db,bi"}}, 5)));
-  f.commons.on_member(sequencer_called("c", *metadata_of({{"sequencer", "all"}}, 5)));
+  f.ordered_broadcast.on_member(sequencer_called("b", *metadata_of({{"sequencer", "db,bi"}}, 5)));
+  f.ordered_broadcast.on_member(sequencer_called("c", *metadata_of({{"sequencer", "all"}}, 5)));
   EXPECT_FALSE(warned());
-  f.commons.on_member(sequencer_called("d", *metadata_of({{"sequencer", "bi"}}, 5)));
+  f.ordered_broadcast.on_member(sequencer_called("d", *metadata_of({{"sequencer", "bi"}}, 5)));
   EXPECT_TRUE(warned());
 }
 
 // A second order would begin where the first one has only stopped.
 TEST(TotalOrder, NobodyTakesTheTopicsOfASequencerThatHasFailed) {
-  const test::TemporaryFolder folder;
-  TotalOrderFixture f(folder.path("journal"));
+  const test::TemporaryDirectory directory;
+  TotalOrderFixture f(directory.path("journal"));
   const std::string bills = *metadata_of({{"sequencer", "bi"}}, 5);
   EXPECT_EQ(f.publish().second, "");
   events::Member other = sequencer_called("b", bills);
-  f.commons.on_member(other);
+  f.ordered_broadcast.on_member(other);
   other.status = MemberStatus::failed;
-  f.commons.on_member(other);
+  f.ordered_broadcast.on_member(other);
   EXPECT_NE(f.publish(false, 500ms).second, "");
   other.status = MemberStatus::alive;
   other.meta = {};
-  f.commons.on_member(other);
+  f.ordered_broadcast.on_member(other);
   const Instant back = EventLoop::now();
   const std::string error = f.publish(false, 500ms).second;
   EXPECT_TRUE(error != "" || EventLoop::now() - back >= Sequencers::tag_time)
       << "its journal is not open yet";
   other.status = MemberStatus::left;
-  f.commons.on_member(other);
+  f.ordered_broadcast.on_member(other);
   EXPECT_EQ(f.publish().second, "");
 }
 
 TEST(TotalOrder, AnEarlyEventIsTentativeThenConfirmed) {
-  const test::TemporaryFolder folder;
-  TotalOrderFixture f(folder.path("journal"));
+  const test::TemporaryDirectory directory;
+  TotalOrderFixture f(directory.path("journal"));
   ASSERT_EQ(f.publish(false, 30s, true).second, "");
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 2; }));
   EXPECT_EQ(f.ordered[0].kind_text(), "tentative");
@@ -194,17 +194,17 @@ TEST(TotalOrder, NothingIsToldEarlyWhereProofIsWanted) {
 // Nobody without the key can make an event of a sequencer.
 TEST(TotalOrder, AWrongTokenIsDropped) {
   TotalOrderFixture f;
-  std::array<std::byte, stamp_bytes_max> room;
-  Writer out(room);
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
   const std::array<std::byte, order::token_bytes> token{};
   encode_stamp({.order = Order::total,
                 .topic = "bill",
                 .sender = "b",
-                .mark = Mark{9},
-                .submitted = Mark{8},
+                .mark = Hlc{9},
+                .submitted = Hlc{8},
                 .token = token},
                out);
-  EXPECT_TRUE(f.commons.take(events::User{.name = "charge", .stamp = out.written()}));
+  EXPECT_TRUE(f.ordered_broadcast.take(events::User{.name = "charge", .stamp = out.written()}));
   EXPECT_TRUE(f.ordered.empty());
 }
 

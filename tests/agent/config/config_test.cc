@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -33,10 +33,10 @@ TEST(Config, Defaults) {
 
 // Defaults <- files in order <- flags; tags merge, lists append, booleans only turn on.
 TEST(Config, MergeOrder) {
-  const test::TemporaryFolder folder;
-  const std::string first = folder.write("1.json", R"({"node_name":"one","bind":"127.0.0.1",
+  const test::TemporaryDirectory directory;
+  const std::string first = directory.write("1.json", R"({"node_name":"one","bind":"127.0.0.1",
     "tags":{"a":"1","b":"1"},"start_join":["x"],"leave_on_terminate":true,"protocol":3})");
-  const std::string second = folder.write("2.json", R"({"node_name":"two","tags":{"b":"2"},
+  const std::string second = directory.write("2.json", R"({"node_name":"two","tags":{"b":"2"},
     "start_join":["y"],"leave_on_terminate":false,"bind":"","protocol":0})");
   const auto loaded = load({"-config-file", first, "-config-file=" + second, "-tag", "c=3", "-join",
                             "z", "-node", "three"});
@@ -51,8 +51,8 @@ TEST(Config, MergeOrder) {
 }
 
 TEST(Config, HostingFromFilesAndFlags) {
-  const test::TemporaryFolder folder;
-  const std::string file = folder.write("1.json", R"({"host_members":"a:3","hosted_max":9})");
+  const test::TemporaryDirectory directory;
+  const std::string file = directory.write("1.json", R"({"host_members":"a:3","hosted_max":9})");
   const auto of_file = load({"-config-file", file});
   ASSERT_TRUE(of_file) << of_file.error().text;
   EXPECT_EQ(of_file->config.host_members, "a:3");
@@ -65,8 +65,8 @@ TEST(Config, HostingFromFilesAndFlags) {
 }
 
 TEST(Config, CompressionIsTheFlagsAlone) {
-  const test::TemporaryFolder folder;
-  const std::string file = folder.write("1.json", R"({"enable_compression":false})");
+  const test::TemporaryDirectory directory;
+  const std::string file = directory.write("1.json", R"({"enable_compression":false})");
   EXPECT_FALSE(load({"-config-file", file})->config.disable_compression);
   EXPECT_TRUE(load({"-disable-compression"})->config.disable_compression);
 }
@@ -130,23 +130,23 @@ TEST(Config, WhatSerfDoesNotKnowHasBoundsToo) {
 }
 
 TEST(Config, Labels) {
-  const test::TemporaryFolder folder;
-  const std::string file = folder.write(
-      "1.json", R"({"label":"red","skip_inbound_label_check":true,"disable_reunion":true})");
+  const test::TemporaryDirectory directory;
+  const std::string file = directory.write(
+      "1.json", R"({"label":"red","skip_inbound_label_check":true,"disable_auto_rejoin":true})");
   const auto loaded = load({"-config-file", file});
   ASSERT_TRUE(loaded) << loaded.error().text;
   EXPECT_EQ(loaded->config.label, "red");
   EXPECT_TRUE(loaded->config.skip_inbound_label_check);
-  EXPECT_TRUE(loaded->config.disable_reunion);
+  EXPECT_TRUE(loaded->config.disable_auto_rejoin);
   EXPECT_EQ(load({"-config-file", file, "-label", "blue"})->config.label, "blue");
   EXPECT_EQ(refusal_of({"-label", std::string(256, 'x')}),
             "label must have at most 255 bytes, not 256");
 }
 
 TEST(Config, WhatRpcClientsMayTake) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const auto with = [&](const std::string& json) {
-    return load({"-config-file", folder.write("1.json", json)});
+    return load({"-config-file", directory.write("1.json", json)});
   };
   const Config usual = with("{}")->config;
   EXPECT_EQ(usual.rpc_clients_max, 128);
@@ -223,10 +223,10 @@ TEST(Config, ASnapshotMakesRejoinMeaningful) {
 }
 
 TEST(Config, ALaterFileSwitchesDetectionOff) {
-  const test::TemporaryFolder folder;
-  folder.write("agent.json", R"({"detect": "1s", "detect_others": "1s"})");
-  folder.write("local.json", R"({"detect": "off", "detect_others": "off"})");
-  const auto loaded = load({"-config-dir", folder.path("")});
+  const test::TemporaryDirectory directory;
+  directory.write("agent.json", R"({"detect": "1s", "detect_others": "1s"})");
+  directory.write("local.json", R"({"detect": "off", "detect_others": "off"})");
+  const auto loaded = load({"-config-dir", directory.path("")});
   ASSERT_TRUE(loaded);
   EXPECT_EQ(own_tags(loaded->config), Tags{});
   EXPECT_EQ(loaded->config.detect_others, "");
@@ -242,7 +242,7 @@ TEST(Config, WarnsOfWhatHasNoEffect) {
   EXPECT_TRUE(warning_of({"-journal", "x", "-sequencer", "web/*"}).contains("no wildcard"));
 }
 
-TEST(Config, AServerIsNotTakenForTheFolderOfAJournal) {
+TEST(Config, AServerIsNotTakenForTheDirectoryOfAJournal) {
   for (const std::string place : {"http://a:2379", "etcd://a:2379"}) {
     EXPECT_TRUE(refusal_of({"-sequencer", "all", "-journal", place}).ends_with("; not " + place));
   }

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -85,13 +85,13 @@ TEST(ConfigFile, OfSeveralWrongDurationsSerfTellsOne) {
       file_error_of(R"({"broadcast_timeout":"2x","retry_interval":"1x"})").ends_with("\"1x\""));
 }
 
-TEST(ConfigFile, FoldersByNameOneLevelDeep) {
-  const test::TemporaryFolder folder;
-  folder.write("b.json", R"({"node_name":"b"})");
-  folder.write("a.json", R"({"node_name":"a"})");
-  folder.write("c.txt", "not json");
-  std::filesystem::create_directory(folder.path("d.json"));
-  const auto configs = read_config_files({{folder.path(""), true}});
+TEST(ConfigFile, DirectoriesByNameOneLevelDeep) {
+  const test::TemporaryDirectory directory;
+  directory.write("b.json", R"({"node_name":"b"})");
+  directory.write("a.json", R"({"node_name":"a"})");
+  directory.write("c.txt", "not json");
+  std::filesystem::create_directory(directory.path("d.json"));
+  const auto configs = read_config_files({{directory.path(""), true}});
   ASSERT_TRUE(configs) << configs.error();
   ASSERT_EQ(configs->size(), 2U);
   EXPECT_EQ((*configs)[0].values.node_name, "a");
@@ -103,8 +103,8 @@ TEST(ConfigFile, ErrorsNameTheFile) {
             "Error reading '/nonexistent': open /nonexistent: no such file or directory");
   EXPECT_EQ(read_config_files({{"/nonexistent", true}}).error(),
             "Error reading '/nonexistent': open /nonexistent: no such file or directory");
-  const test::TemporaryFolder folder;
-  const std::string path = folder.write("x.json", R"({"foo":1})");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.write("x.json", R"({"foo":1})");
   EXPECT_EQ(read_config_files({{path, false}}).error(),
             "Error decoding '" + path +
                 "': 1 error(s) decoding:\n\n* '' has invalid keys: foo\n\n" + path +
@@ -139,18 +139,18 @@ TEST(ConfigFile, FaultsWithTheirLines) {
             "'bool', value: 'true'\n\nf:1: protocol must be a number, not true or false");
 }
 
-TEST(ConfigFile, EveryFileOfAFolderIsLookedAt) {
-  const test::TemporaryFolder folder;
-  folder.write("a.json", R"({"x":1})");
-  folder.write("b.json", R"({"node_name":"b"})");
-  folder.write("c.json", R"({"y":1})");
-  const auto faults = config_faults({folder.path(""), true});
+TEST(ConfigFile, EveryFileOfADirectoryIsLookedAt) {
+  const test::TemporaryDirectory directory;
+  directory.write("a.json", R"({"x":1})");
+  directory.write("b.json", R"({"node_name":"b"})");
+  directory.write("c.json", R"({"y":1})");
+  const auto faults = config_faults({directory.path(""), true});
   ASSERT_EQ(faults.size(), 2U);
   EXPECT_NE(faults[0].find("a.json:1: \"x\""), std::string::npos) << faults[0];
   EXPECT_NE(faults[1].find("c.json:1: \"y\""), std::string::npos) << faults[1];
   EXPECT_EQ(config_faults({"/nonexistent", true}).size(), 1U);
   // Nothing was read, so nothing is known to be right.
-  const test::TemporaryFolder empty;
+  const test::TemporaryDirectory empty;
   const auto nothing = config_faults({empty.path(""), true});
   ASSERT_EQ(nothing.size(), 1U);
   EXPECT_TRUE(nothing[0].ends_with("': no *.json file in it")) << nothing[0];

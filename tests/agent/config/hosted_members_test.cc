@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -32,8 +32,8 @@ TEST(HostedMembers, PrefixAndCount) {
 }
 
 TEST(HostedMembers, File) {
-  const test::TemporaryFolder folder;
-  const auto members = read_hosted_members(folder.write("h", R"([
+  const test::TemporaryDirectory directory;
+  const auto members = read_hosted_members(directory.write("h", R"([
     {"name": "one"},
     {"name": "two", "tags": {"role": "web"}, "advertise": "10.0.0.2:99"},
     {"name": "three", "advertise": "10.0.0.3", "pid_file": "/run/three.pid"}])"));
@@ -44,13 +44,13 @@ TEST(HostedMembers, File) {
   EXPECT_EQ((*members)[1].pid_file, "");
   EXPECT_EQ((*members)[2].advertise, "10.0.0.3");
   EXPECT_EQ((*members)[2].pid_file, "/run/three.pid");
-  EXPECT_TRUE(read_hosted_members(folder.write("empty", "[]"))->empty());
+  EXPECT_TRUE(read_hosted_members(directory.write("empty", "[]"))->empty());
 }
 
 TEST(HostedMembers, ErrorsNameFileElementAndField) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const auto error_in = [&](const std::string& json) {
-    const std::string path = folder.write("h", json);
+    const std::string path = directory.write("h", json);
     const std::string error = list_error_of(path);
     EXPECT_TRUE(error.starts_with(path + ": ")) << error;
     return error.substr(std::min(path.size() + 2, error.size()));

@@ -1,6 +1,6 @@
 #include "agent/config/keyring_file.h"
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -15,9 +15,9 @@ TEST(DecodeKey, LengthAndAlphabet) {
 }
 
 TEST(KeyringFile, FirstIsPrimary) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const std::string path =
-      folder.write("k", "[\"" + std::string(key_a) + "\", \"" + std::string(key_b) + "\"]");
+      directory.write("k", "[\"" + std::string(key_a) + "\", \"" + std::string(key_b) + "\"]");
   const auto keyring = read_keyring_file(path);
   ASSERT_TRUE(keyring) << keyring.error();
   EXPECT_EQ(keyring->keys().size(), 2U);
@@ -25,12 +25,12 @@ TEST(KeyringFile, FirstIsPrimary) {
 }
 
 TEST(KeyringFile, Errors) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   EXPECT_EQ(read_keyring_file("/nope").error(), "stat /nope: no such file or directory");
-  const std::string path = folder.write("k", "[]");
+  const std::string path = directory.write("k", "[]");
   EXPECT_EQ(read_keyring_file(path).error(), "Keyring file contains no keys");
   const auto wrong = [&](const std::string& text) {
-    folder.write("k", text);
+    directory.write("k", text);
     return read_keyring_file(path).error();
   };
   const std::string start = "Failed to decode keyring file: " + path + ": ";
@@ -41,15 +41,15 @@ TEST(KeyringFile, Errors) {
 }
 
 TEST(KeyringFile, WrittenAsSerfDoes) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.write("k", "[]");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.write("k", "[]");
   std::filesystem::permissions(path, std::filesystem::perms(0644));
   Keyring keyring;
   ASSERT_TRUE(keyring.add(*decode_key(key_b)) && keyring.add(*decode_key(key_a)) &&
               keyring.use(*decode_key(key_a)));
   const auto written = write_keyring_file(path, keyring);
   ASSERT_TRUE(written) << written.error();
-  EXPECT_EQ(folder.read("k"),
+  EXPECT_EQ(directory.read("k"),
             "[\n  \"" + std::string(key_a) + "\",\n  \"" + std::string(key_b) + "\"\n]");
   EXPECT_EQ(std::filesystem::status(path).permissions(), std::filesystem::perms(0600));
   const auto again = read_keyring_file(path);

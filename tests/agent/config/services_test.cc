@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::string problem_with(std::string_view text) {
+std::string validate(std::string_view text) {
   const auto service = read_service(text);
   return service ? "" : service.error();
 }
@@ -49,7 +49,7 @@ TEST(Services, StandInFilesAsTextsAndObjects) {
 }
 
 TEST(Services, SayWhatIsWrong) {
-  EXPECT_EQ(problem_with("web"), "Invalid service web: it needs a port, as in web:8080");
+  EXPECT_EQ(validate("web"), "Invalid service web: it needs a port, as in web:8080");
   for (const std::string_view text :
        {"",
         ":",
@@ -71,7 +71,7 @@ TEST(Services, SayWhatIsWrong) {
         R"({"name": "a", "port": 80, "check": {"script": "true", "interval": 5}})",
         R"({"name": "a", "port": 80, "check": {"script": "true", "interval": "1ms"}})",
         R"({"name": "a", "port": 80, "check": {"script": "true", "rise": 0}})"}) {
-    EXPECT_NE(problem_with(text), "") << text;
+    EXPECT_NE(validate(text), "") << text;
   }
   EXPECT_FALSE(read_services(std::vector<std::string>{"a:1", "A:2"}));
   std::vector<std::string> many;

@@ -10,8 +10,8 @@ namespace starling::agent::decode {
 namespace {
 
 std::vector<std::byte> push_pull(Bytes user_state) {
-  std::vector<std::byte> room(4096);
-  Writer out(room);
+  std::vector<std::byte> buffer(4096);
+  Writer out(buffer);
   encode(PushPullHeader{.nodes = 1,
                         .user_state_bytes = static_cast<std::int64_t>(user_state.size()),
                         .join = true},
@@ -25,17 +25,17 @@ std::vector<std::byte> push_pull(Bytes user_state) {
                    .versions = versions},
          out);
   out.put(user_state);
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 template <class Message>
 std::vector<std::byte> sync_message(const Message& message, bool from_responder = false) {
-  std::vector<std::byte> room(sync_message_bytes_max);
-  Writer out(room);
+  std::vector<std::byte> buffer(sync_message_bytes_max);
+  Writer out(buffer);
   encode(SyncHeader{.exchange = ExchangeId{7}, .from_responder = from_responder}, message, out);
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 TEST(MessageJson, SyncMessagesWithTheirCounts) {
@@ -103,8 +103,8 @@ TEST(MessageJson, EveryCutOfAStreamMessageIsTruncated) {
 }
 
 TEST(MessageJson, LengthsThatLie) {
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode(UserHeader{.bytes = -1}, out, SignedStyle::signed_form);
   EXPECT_EQ(stream_message_json(out.written()).fault->fault, WireFault::out_of_range);
   out.rewind(0);

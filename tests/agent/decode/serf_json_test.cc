@@ -9,12 +9,12 @@ namespace {
 
 template <class Write>
 std::vector<std::byte> written(Write write) {
-  std::vector<std::byte> room(16'384);
-  Writer out(room);
+  std::vector<std::byte> buffer(16'384);
+  Writer out(buffer);
   write(out);
   EXPECT_TRUE(out.ok());
-  room.resize(out.size());
-  return room;
+  buffer.resize(out.size());
+  return buffer;
 }
 
 Query small_query() {

@@ -14,7 +14,7 @@
 
 #include <fstream>
 
-#include "agent/config/door.h"
+#include "agent/config/listen_socket.h"
 
 // In the place of the C library's, also for libcurl: one name takes as long as a dead name server.
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* hints,
@@ -48,14 +48,14 @@ class CheckProbeTest : public ::testing::Test {
   }
   // Answers every request so; with an empty text not at all.
   std::string serve(std::string answer) {
-    auto opened = RpcDoor::open("127.0.0.1:0");
+    auto opened = RpcListenSocket::open("127.0.0.1:0");
     EXPECT_TRUE(opened);
-    door.emplace(std::move(*opened));
-    loop.watch(door->descriptor(), POLLIN, [this, answer = std::move(answer)](short) {
-      auto guest = door->let_in();
-      if (!guest) return;
-      const int descriptor = guest->socket.descriptor();
-      guests.push_back(std::move(guest->socket));
+    listen_socket.emplace(std::move(*opened));
+    loop.watch(listen_socket->descriptor(), POLLIN, [this, answer = std::move(answer)](short) {
+      auto connection = listen_socket->let_in();
+      if (!connection) return;
+      const int descriptor = connection->socket.descriptor();
+      hosted_members.push_back(std::move(connection->socket));
       loop.watch(descriptor, POLLIN, [this, descriptor, answer](short) {
         std::array<char, 4096> request;
         if (read(descriptor, request.data(), request.size()) <= 0) return loop.forget(descriptor);
@@ -63,12 +63,12 @@ class CheckProbeTest : public ::testing::Test {
                   static_cast<ssize_t>(answer.size()));
       });
     });
-    return "127.0.0.1:" + std::to_string(door->bound().port);
+    return "127.0.0.1:" + std::to_string(listen_socket->bound().port);
   }
 
   EventLoop loop;
-  std::optional<RpcDoor> door;
-  std::vector<io::File> guests;
+  std::optional<RpcListenSocket> listen_socket;
+  std::vector<io::File> hosted_members;
 };
 
 TEST_F(CheckProbeTest, ACommandEndsWithItsProbe) {
@@ -102,8 +102,8 @@ TEST_F(CheckProbeTest, ACommandIsWellWithStatus0) {
 TEST_F(CheckProbeTest, APortIsWellThatAccepts) {
   const std::string place = serve("");
   EXPECT_TRUE(ask(Kind::tcp, place).well);
-  loop.forget(door->descriptor());
-  door->close();
+  loop.forget(listen_socket->descriptor());
+  listen_socket->close();
   EXPECT_FALSE(ask(Kind::tcp, place).well);
 }
 

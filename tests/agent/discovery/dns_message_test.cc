@@ -71,7 +71,7 @@ TEST(DnsAnswer, StaysWithinItsBytes) {
       ASSERT_TRUE(question);
       DnsAnswer answer(*question, bytes_max, 1);
       std::size_t places = 0;
-      while (answer.room() >= answer.place_bytes(true, host.size())) {
+      while (answer.space() >= answer.place_bytes(true, host.size())) {
         answer.add_place(80, host, IpAddress::v4(10, 0, 0, 1));
         ++places;
       }

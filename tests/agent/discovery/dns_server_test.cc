@@ -36,13 +36,13 @@ class DnsServerTest : public ::testing::Test {
   }
   // What comes within the answer_patience, while the server works; empty: the other side has ended.
   std::vector<std::byte> receive(const io::File& socket, std::size_t bytes_max = 65'535) {
-    std::vector<std::byte> room(bytes_max);
+    std::vector<std::byte> buffer(bytes_max);
     const Instant until = EventLoop::now() + answer_patience;
     while (EventLoop::now() < until) {
-      const ssize_t count = recv(socket.descriptor(), room.data(), room.size(), MSG_DONTWAIT);
+      const ssize_t count = recv(socket.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
       if (count >= 0 || errno != EAGAIN) {
-        room.resize(static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
-        return room;
+        buffer.resize(static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+        return buffer;
       }
       loop.turn(1ms);
     }
@@ -135,7 +135,7 @@ TEST_F(DnsServerTest, GarbageEndsAStream) {
   EXPECT_EQ(server->streams(), 0U);
 }
 
-TEST_F(DnsServerTest, WhoIsQuietForLongestMakesRoom) {
+TEST_F(DnsServerTest, WhoIsQuietForLongestMakesBuffer) {
   start({.streams_max = 3});
   std::vector<io::File> streams;
   for (int i = 0; i < 4; ++i) {

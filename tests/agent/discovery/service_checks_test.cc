@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/config/door.h"
+#include "agent/config/listen_socket.h"
 
 namespace starling::agent {
 namespace {
@@ -89,9 +89,9 @@ class ServiceChecksTest : public ::testing::Test {
 
 TEST_F(ServiceChecksTest, TellsWhatCommandsAndConnectionsSay) {
   using Kind = CheckSpec::Kind;
-  auto door = RpcDoor::open("127.0.0.1:0");
-  ASSERT_TRUE(door);
-  const std::string place = "127.0.0.1:" + std::to_string(door->bound().port);
+  auto listen_socket = RpcListenSocket::open("127.0.0.1:0");
+  ASSERT_TRUE(listen_socket);
+  const std::string place = "127.0.0.1:" + std::to_string(listen_socket->bound().port);
   const std::string file = ::testing::TempDir() + "service-is-well-" + std::to_string(getpid());
   std::ofstream(file) << "well";
   const auto checks = make(1ms);
@@ -102,7 +102,7 @@ TEST_F(ServiceChecksTest, TellsWhatCommandsAndConnectionsSay) {
   EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.script", "80"}, {"svc.port", "80"}}; }));
   std::remove(file.c_str());
   EXPECT_TRUE(comes([&] { return tags["svc.script"] == "80 down"; }));
-  door->close();
+  listen_socket->close();
   EXPECT_TRUE(comes([&] { return tags["svc.port"] == "80 down"; }));
   EXPECT_FALSE(tags.contains("svc.never"));
 

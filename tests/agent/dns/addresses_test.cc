@@ -39,7 +39,7 @@ TEST(Addresses, SplitWithDefault) {
   check("host", "host", "7946");
 }
 
-TEST(Addresses, Ports) {
+TEST(Addresses, Transport) {
   EXPECT_EQ(*parse_port("65535"), 65535);
   EXPECT_EQ(parse_port("99999").error(), "address 99999: invalid port");
   EXPECT_EQ(parse_port("x").error(), "address x: invalid port");

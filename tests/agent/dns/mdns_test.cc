@@ -8,13 +8,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct Finder {
+struct MdnsClient {
   std::vector<std::string> found;
   std::unique_ptr<Mdns> mdns;
   std::string problem;
 
-  Finder(EventLoop& loop, Log& log, std::string name, std::uint8_t host, std::string cluster,
-         Duration poll_interval = 200ms) {
+  MdnsClient(EventLoop& loop, Log& log, std::string name, std::uint8_t host, std::string cluster,
+             Duration poll_interval = 200ms) {
     auto started = Mdns::start(loop, log,
                                [this](std::vector<std::string> places) {
                                  found.insert(found.end(), places.begin(), places.end());
@@ -51,8 +51,8 @@ struct MdnsFixture {
 TEST(Mdns, FindsMembersOfItsCluster) {
   MdnsFixture f;
   const std::string cluster = "test-" + std::to_string(getpid());
-  Finder a(f.loop, f.log, "a", 1, cluster), b(f.loop, f.log, "b", 2, cluster);
-  Finder c(f.loop, f.log, "c", 3, cluster + "x");
+  MdnsClient a(f.loop, f.log, "a", 1, cluster), b(f.loop, f.log, "b", 2, cluster);
+  MdnsClient c(f.loop, f.log, "c", 3, cluster + "x");
   if (!a.problem.empty()) GTEST_SKIP() << "no multicast here: " << a.problem;
   const Instant give_up = EventLoop::now() + 60s;
   while (a.found.size() < 2 || b.found.size() < 2 || c.found.empty()) {
@@ -60,9 +60,9 @@ TEST(Mdns, FindsMembersOfItsCluster) {
     f.run(10ms);
   }
   f.run(500ms);  // for those that would be found once too often, or wrongly
-  for (Finder* finder : {&a, &b}) {
-    std::ranges::sort(finder->found);
-    EXPECT_EQ(finder->found, (std::vector<std::string>{"127.0.0.1:7946", "127.0.0.2:7946"}));
+  for (MdnsClient* client : {&a, &b}) {
+    std::ranges::sort(client->found);
+    EXPECT_EQ(client->found, (std::vector<std::string>{"127.0.0.1:7946", "127.0.0.2:7946"}));
   }
   EXPECT_EQ(c.found, (std::vector<std::string>{"127.0.0.3:7946"}));
 }

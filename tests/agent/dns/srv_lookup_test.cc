@@ -53,11 +53,11 @@ class NameServer {
         if ((entry.revents & POLLIN) == 0) continue;
         io::SocketAddress from;
         from.bytes = sizeof from.storage;
-        std::array<char, 512> room;
-        const ssize_t count =
-            recvfrom(socket_.descriptor(), room.data(), room.size(), 0, from.get(), &from.bytes);
+        std::array<char, 512> buffer;
+        const ssize_t count = recvfrom(socket_.descriptor(), buffer.data(), buffer.size(), 0,
+                                       from.get(), &from.bytes);
         if (count < 12) continue;
-        Octets reply(room.data(), static_cast<std::size_t>(count));
+        Octets reply(buffer.data(), static_cast<std::size_t>(count));
         const std::size_t question = reply.find('\0', 12) + 5;
         reply.resize(question);
         reply[2] = static_cast<char>(0x81);
@@ -81,8 +81,8 @@ class NameServer {
 };
 
 // A server that gets no processor for some seconds is asked again.
-std::expected<std::vector<ServicePlace>, std::string> ask_patiently(const std::string& name,
-                                                                    const NameServer& server) {
+std::expected<std::vector<ServiceEndpoint>, std::string> ask_patiently(const std::string& name,
+                                                                       const NameServer& server) {
   auto places = look_up_service(name, server.endpoint);
   for (int tries = 1; tries < 20 && !places; ++tries) {
     if (!places.error().ends_with(hstrerror(TRY_AGAIN))) break;

@@ -100,12 +100,12 @@ TEST(EventFilter, MatchesByKindAndName) {
   const EventFilter web = parse_event_filters("ordered:web").front();
   HandlerEvent placed = event(HandlerEvent::Kind::user, "deploy");
   EXPECT_FALSE(ordered.matches(placed)) << "it has no place";
-  placed.place = EventPlace{.topic = "web"};
+  placed.place = EventPosition{.topic = "web"};
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
     EXPECT_TRUE(filter.matches(placed)) << filter.kind << filter.name;
   }
   HandlerEvent lost = event(HandlerEvent::Kind::gap, "");
-  lost.place = EventPlace{.topic = "db"};
+  lost.place = EventPosition{.topic = "db"};
   EXPECT_TRUE(ordered.matches(lost));
   for (const EventFilter& filter : {web, any, user}) {
     EXPECT_FALSE(filter.matches(lost)) << filter.kind << filter.name;

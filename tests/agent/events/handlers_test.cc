@@ -47,8 +47,8 @@ class EventHandlersTest : public testing::Test {
     while (::waitpid(-1, nullptr, 0) > 0) {
     }
     std::string name = testing::TempDir() + "handlersXXXXXX";
-    folder_ = ::mkdtemp(name.data());
-    ::setenv("HANDLER_FOLDER", folder_.c_str(), 1);
+    directory_ = ::mkdtemp(name.data());
+    ::setenv("HANDLER_DIRECTORY", directory_.c_str(), 1);
     options_.limits.term_grace = seconds(60);  // all end when they are asked to
     options_.on_report = [this](const HandlerReport& report) {
       const std::lock_guard lock(mutex_);
@@ -60,7 +60,7 @@ class EventHandlersTest : public testing::Test {
     };
   }
   ~EventHandlersTest() override {
-    std::filesystem::remove_all(folder_);
+    std::filesystem::remove_all(directory_);
     EXPECT_EQ(::waitpid(-1, nullptr, WNOHANG), -1);
     EXPECT_EQ(errno, ECHILD) << "a child is left, running or as a zombie";
   }
@@ -76,7 +76,7 @@ class EventHandlersTest : public testing::Test {
     return reports;
   }
   std::string read(const std::string& file) const {
-    std::ifstream in(folder_ + "/" + file);
+    std::ifstream in(directory_ + "/" + file);
     std::ostringstream text;
     text << in.rdbuf();
     return text.str();
@@ -84,7 +84,7 @@ class EventHandlersTest : public testing::Test {
 
   EventHandlers::Options options_;
   HandlerSelf self_{"me", {{"role", "db"}}};
-  std::string folder_;
+  std::string directory_;
   std::mutex mutex_;
   std::vector<HandlerReport> reports_;
   std::vector<std::string> slow_;
@@ -107,8 +107,8 @@ TEST_F(EventHandlersTest, RunsARealScriptWithInputAndEnvironment) {
 TEST_F(EventHandlersTest, RunsEventsAndScriptsInOrderOneAtATime) {
   EventHandlers handlers(options_);
   handlers.set_scripts(
-      scripts({"user=sleep 0.05; echo first $SERF_USER_EVENT >> $HANDLER_FOLDER/log",
-               "user=echo second $SERF_USER_EVENT >> $HANDLER_FOLDER/log"}));
+      scripts({"user=sleep 0.05; echo first $SERF_USER_EVENT >> $HANDLER_DIRECTORY/log",
+               "user=echo second $SERF_USER_EVENT >> $HANDLER_DIRECTORY/log"}));
   for (const char* name : {"a", "b", "c"}) EXPECT_TRUE(handlers.submit(user(name), self_));
   wait_for_reports(6);
   EXPECT_EQ(read("log"), "first a\nsecond a\nfirst b\nsecond b\nfirst c\nsecond c\n");
@@ -163,7 +163,7 @@ TEST_F(EventHandlersTest, AFullQueueDropsAndCounts) {
   options_.events_max = 3;
   EventHandlers handlers(options_);
   handlers.set_scripts(scripts(
-      {"user:slow=until test -e $HANDLER_FOLDER/go; do sleep 0.02; done", "user:fast=true"}));
+      {"user:slow=until test -e $HANDLER_DIRECTORY/go; do sleep 0.02; done", "user:fast=true"}));
   EXPECT_TRUE(handlers.submit(user("slow"), self_));
   int refused = 0;
   for (int i = 0; i < 10; ++i) refused += handlers.submit(user("fast"), self_) ? 0 : 1;
@@ -171,7 +171,7 @@ TEST_F(EventHandlersTest, AFullQueueDropsAndCounts) {
   EXPECT_EQ(handlers.dropped(), static_cast<std::uint64_t>(refused));
   EXPECT_TRUE(handlers.submit(user("nobody wants it"), self_));
   EXPECT_LE(handlers.pending(), 4u);
-  std::ofstream(folder_ + "/go") << "now";
+  std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(static_cast<std::size_t>(11 - refused));
 }
 
@@ -179,9 +179,9 @@ TEST_F(EventHandlersTest, AStopLeavesAloneWhatRuns) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   {
     EventHandlers handlers(options_);
-    handlers.set_scripts(
-        scripts({"user=echo begun >>$HANDLER_FOLDER/log; until test -e $HANDLER_FOLDER/go; do "
-                 "sleep 0.02; done; echo said; echo done >>$HANDLER_FOLDER/log"}));
+    handlers.set_scripts(scripts(
+        {"user=echo begun >>$HANDLER_DIRECTORY/log; until test -e $HANDLER_DIRECTORY/go; do "
+         "sleep 0.02; done; echo said; echo done >>$HANDLER_DIRECTORY/log"}));
     for (int i = 0; i < 3; ++i) EXPECT_TRUE(handlers.submit(user("x"), self_));
     EXPECT_TRUE(comes_true([&] { return !read("log").empty() && handlers.unstarted() == 2; }));
     handlers.stop();
@@ -189,7 +189,7 @@ TEST_F(EventHandlersTest, AStopLeavesAloneWhatRuns) {
     EXPECT_EQ(read("log"), "begun\n");
     EXPECT_FALSE(handlers.submit(user("late"), self_));
   }
-  std::ofstream(folder_ + "/go") << "now";
+  std::ofstream(directory_ + "/go") << "now";
   while (::waitpid(-1, nullptr, 0) > 0) {
   }
   EXPECT_EQ(read("log"), "begun\ndone\n") << "the first alone, and to its end";
@@ -206,7 +206,7 @@ TEST_F(EventHandlersTest, ASlowScriptDoesNotHoldUpQueries) {
   options_.patience = milliseconds(50);
   EventHandlers handlers(options_);
   handlers.set_scripts(
-      scripts({"user,query:slow=until test -e $HANDLER_FOLDER/go; do sleep 0.02; "
+      scripts({"user,query:slow=until test -e $HANDLER_DIRECTORY/go; do sleep 0.02; "
                "done; echo slow",
                "query:quick=echo quick"}));
   EXPECT_TRUE(handlers.submit(user("first"), self_));
@@ -220,7 +220,7 @@ TEST_F(EventHandlersTest, ASlowScriptDoesNotHoldUpQueries) {
   // The last one counts until its report has been heard.
   EXPECT_TRUE(comes_true([&] { return handlers.pending() == 3 && handlers.unstarted() == 1; }))
       << "the second event has not been started: those run one at a time";
-  std::ofstream(folder_ + "/go") << "now";
+  std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(6);
 }
 
@@ -228,8 +228,8 @@ TEST_F(EventHandlersTest, WhatIsQuickKeepsItsOrder) {
   options_.patience = std::chrono::hours(1);
   EventHandlers handlers(options_);
   handlers.set_scripts(
-      scripts({"*=echo $SERF_EVENT >>$HANDLER_FOLDER/log; sleep 0.05; "
-               "echo end >>$HANDLER_FOLDER/log"}));
+      scripts({"*=echo $SERF_EVENT >>$HANDLER_DIRECTORY/log; sleep 0.05; "
+               "echo end >>$HANDLER_DIRECTORY/log"}));
   EXPECT_TRUE(handlers.submit(user("a"), self_));
   EXPECT_TRUE(handlers.submit(query_event("b"), self_));
   EXPECT_TRUE(handlers.submit(query_event("c"), self_));
@@ -243,13 +243,13 @@ TEST_F(EventHandlersTest, OnlySoManyQueriesRunAtOnce) {
   options_.queries_at_once = 2;
   EventHandlers handlers(options_);
   handlers.set_scripts(
-      scripts({"query=echo >>$HANDLER_FOLDER/log; until test -e "
-               "$HANDLER_FOLDER/go; do sleep 0.02; done"}));
+      scripts({"query=echo >>$HANDLER_DIRECTORY/log; until test -e "
+               "$HANDLER_DIRECTORY/go; do sleep 0.02; done"}));
   for (int i = 0; i < 5; ++i) EXPECT_TRUE(handlers.submit(query_event("q"), self_));
   EXPECT_TRUE(comes_true([&] { return handlers.unstarted() == 3; }));
   std::this_thread::sleep_for(milliseconds(100));
   EXPECT_EQ(handlers.unstarted(), 3u);
-  std::ofstream(folder_ + "/go") << "now";
+  std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(5);
   EXPECT_EQ(read("log").size(), 5u);
 }

@@ -13,7 +13,7 @@
 #include <optional>
 
 #include "tests/agent/patience.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -77,7 +77,7 @@ class ScriptTest : public testing::Test {
                {.on_slow =
                     [this] {
                       ++slow_calls_;
-                      folder_.write("slow", "");
+                      directory_.write("slow", "");
                     },
                 .on_fed = [this] { ++fed_calls_; },
                 .on_end = [&](ScriptResult ended) { result = std::move(ended); }});
@@ -112,8 +112,8 @@ class ScriptTest : public testing::Test {
     return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
   }
 
-  const test::TemporaryFolder folder_;
-  const std::string mark_ = folder_.path("mark"), go_ = folder_.path("go");
+  const test::TemporaryDirectory directory_;
+  const std::string mark_ = directory_.path("mark"), go_ = directory_.path("go");
   std::vector<std::string> environment_ = {"PATH=/usr/bin:/bin"};
   int slow_calls_ = 0, fed_calls_ = 0;
 
@@ -193,7 +193,7 @@ TEST_F(ScriptTest, SaysWhichSignalEndedIt) {
 TEST_F(ScriptTest, ReportsASlowScriptOnce) {
   ScriptLimits limits = quick();
   limits.slow_after = milliseconds(50);
-  EXPECT_TRUE(run(until_there(folder_.path("slow")) + "sleep 0.2", "", limits).succeeded());
+  EXPECT_TRUE(run(until_there(directory_.path("slow")) + "sleep 0.2", "", limits).succeeded());
   EXPECT_EQ(slow_calls_, 1);
   limits.slow_after = seconds(60);
   EXPECT_TRUE(run("true", "", limits).succeeded());
@@ -267,7 +267,7 @@ TEST_F(ScriptTest, WhatItLeavesRunningMayTalkOn) {
       run_on(loop, runner,
              "(" + until_there(go_) + "echo hi; echo there; touch " + mark_ + ") & echo early");
   EXPECT_EQ(result.output, "early\n");
-  folder_.write("go", "");
+  directory_.write("go", "");
   EXPECT_TRUE(turn_until(loop, [&] { return std::filesystem::exists(mark_); })) << "it was killed";
 }
 
@@ -280,7 +280,7 @@ TEST_F(ScriptTest, LeavesAloneWhatRunsWhenTheRunnerGoes) {
                {.on_end = [](const ScriptResult&) { ADD_FAILURE(); }});
     turn_for(loop, milliseconds(50));
   }
-  folder_.write("go", "");
+  directory_.write("go", "");
   EXPECT_TRUE(comes_true([&] { return std::filesystem::exists(mark_); })) << "it was killed";
   while (::waitpid(-1, nullptr, 0) > 0) {  // the script, and who read its output to the end
   }
@@ -296,8 +296,8 @@ TEST_F(ScriptTest, MoreLeftOutputsThanItReadsItselfAreReadOnAllTheSame) {
   for (int i = 0; i < 3; ++i) {
     run_on(loop, runner, "(" + until_there(go_) + "echo hi; echo there; echo >>" + mark_ + ") &");
   }
-  folder_.write("go", "");
-  EXPECT_TRUE(turn_until(loop, [&] { return folder_.read("mark").size() == 3; }));
+  directory_.write("go", "");
+  EXPECT_TRUE(turn_until(loop, [&] { return directory_.read("mark").size() == 3; }));
 }
 
 // Process 1 of a container is given every orphan.
@@ -333,7 +333,7 @@ TEST_F(ScriptTest, RunsSideBySide) {
   std::vector<std::string> ends;
   const auto note = [&](const ScriptResult& result) {
     ends.push_back(result.output);
-    folder_.write("go", "");  // what the first one waits for
+    directory_.write("go", "");  // what the first one waits for
   };
   runner.run({until_there(go_) + "echo first", environment_, ""}, {.on_end = note});
   runner.run({"echo second", environment_, ""}, {.on_end = note});

@@ -16,7 +16,7 @@
 #include "io/file.h"
 #include "tests/agent/agent_thread.h"
 #include "tests/agent/hostile_peers/messages.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::test {
 namespace {
@@ -75,8 +75,8 @@ class LoggingAgent {
     append(bytes, agent::RequestHeader{.command = command, .sequence = ++sequence_});
     (append(bytes, body), ...);
     static_cast<void>(send(rpc_.descriptor(), bytes.data(), bytes.size(), MSG_NOSIGNAL));
-    std::array<char, 65536> room;
-    static_cast<void>(recv(rpc_.descriptor(), room.data(), room.size(), 0));
+    std::array<char, 65536> buffer;
+    static_cast<void>(recv(rpc_.descriptor(), buffer.data(), buffer.size(), 0));
   }
 
   // Until the agent has heard of everything so far: it gets the numbers after all other news.
@@ -87,7 +87,8 @@ class LoggingAgent {
   // Until the handlers of all events so far have run. They do so one after another.
   void await_handlers(int number) {
     datagram(happened("last", number));
-    EXPECT_TRUE(agent::comes_true([&] { return std::filesystem::exists(folder_.path("last")); }));
+    EXPECT_TRUE(
+        agent::comes_true([&] { return std::filesystem::exists(directory_.path("last")); }));
   }
 
  private:
@@ -112,8 +113,8 @@ class LoggingAgent {
   static void talk(const io::File& socket, std::string_view bytes) {
     static_cast<void>(send(socket.descriptor(), bytes.data(), bytes.size(), MSG_NOSIGNAL));
     shutdown(socket.descriptor(), SHUT_WR);
-    std::array<char, 4096> room;
-    while (recv(socket.descriptor(), room.data(), room.size(), 0) > 0) {
+    std::array<char, 4096> buffer;
+    while (recv(socket.descriptor(), buffer.data(), buffer.size(), 0) > 0) {
     }
   }
   void send_datagram(std::string_view bytes) {
@@ -123,18 +124,18 @@ class LoggingAgent {
   }
   // It answers a ping when it has read what was sent before.
   void await_engine() {
-    std::array<char, 2048> room;
-    while (recv(udp_.descriptor(), room.data(), room.size(), MSG_DONTWAIT) > 0) {
+    std::array<char, 2048> buffer;
+    while (recv(udp_.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT) > 0) {
     }
     send_datagram(message(MessageType::ping, map({{"Node", text("me")}, {"SeqNo", u64(1)}})));
     pollfd answer{.fd = udp_.descriptor(), .events = POLLIN, .revents = 0};
     ASSERT_EQ(poll(&answer, 1, 60'000), 1) << "the engine is silent";
   }
 
-  const TemporaryFolder folder_;
+  const TemporaryDirectory directory_;
   agent::AgentThread agent_{{"-node", "me", "-profile", "local", "-io", "sockets", "-log-level",
                              "trace", "-event-handler", "user:fails=false", "-event-handler",
-                             "user:last=touch " + folder_.path("last")}};
+                             "user:last=touch " + directory_.path("last")}};
   io::File rpc_ = dial(agent_.rpc), udp_{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
   std::uint64_t sequence_ = 0;
   std::size_t datagrams_ = 0;
@@ -144,7 +145,7 @@ constexpr int times_refused = 300;
 
 // Everything that a peer or an RPC client can make the agent write as often as it likes. Not here:
 // wrong tokens, which wait (RpcServer.GuessesOfTokensAreSlowed), and what needs a cluster with keys
-// or hosted members (KeyManager, NameVote and Hosting, whose lines go the same way).
+// or hosted members (KeyManager, NameConflictResolver and Hosting, whose lines go the same way).
 struct Provocation {
   std::string_view kind;  // as the log names what it left out
   std::string_view line;  // a part of each

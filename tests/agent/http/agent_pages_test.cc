@@ -49,7 +49,7 @@ TEST(AgentPages, TellTheHistory) {
   for (int i = 0; i < 3000; ++i) f.readings.add(Instant(i * 10s), {});
   const ReadAnswer answer = ask_route(f.routes, "/v1/history");
   const Json json = Json::parse(answer.body);
-  EXPECT_EQ(json["points"].size(), Readings::points_max);
+  EXPECT_EQ(json["points"].size(), StatsHistory::points_max);
   EXPECT_EQ(json["points"][0].size(), json["columns"].size());
   EXPECT_LT(answer.body.size(), 200'000U);
 }

@@ -103,7 +103,7 @@ TEST(SerfMetricsPage, HasTheNamesOfTheStatsdExporter) {
   EXPECT_TRUE(has_line(page, "serf_agent_serf_queue_Event_count 2"));
 }
 
-TEST(SerfMetricsPage, NamesOfEventsAreNotToldAndTakeNoRoom) {
+TEST(SerfMetricsPage, NamesOfEventsAreNotToldAndTakeNoBuffer) {
   Metrics metrics;
   metrics.keep_totals();
   for (std::size_t i = 0; i < Metrics::names_max; ++i) {

@@ -15,8 +15,8 @@ struct PagesFixture {
   SmallBackend backend;
   MemberHistory history;
   Accusations accusations;
-  Readings readings;
-  Listeners<const HandlerEvent&> events;
+  StatsHistory readings;
+  CallbackList<const HandlerEvent&> events;
   AgentPages pages{{.config = config,
                     .facts = facts,
                     .backend = backend,

@@ -31,11 +31,11 @@ inline void web_send(const io::File& socket, std::string_view text) {
 // Until the other side closes; or until `enough` has come.
 inline std::string web_read(const io::File& socket, std::string_view enough = {}) {
   std::string all;
-  std::array<char, 4096> room;
+  std::array<char, 4096> buffer;
   while (enough.empty() || all.find(enough) == std::string::npos) {
-    const ssize_t count = recv(socket.descriptor(), room.data(), room.size(), 0);
+    const ssize_t count = recv(socket.descriptor(), buffer.data(), buffer.size(), 0);
     if (count <= 0) break;
-    all.append(room.data(), static_cast<std::size_t>(count));
+    all.append(buffer.data(), static_cast<std::size_t>(count));
   }
   return all;
 }

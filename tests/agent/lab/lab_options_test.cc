@@ -5,7 +5,7 @@
 #include <fstream>
 
 #include "tests/agent/read_options.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent::lab {
 namespace {
@@ -85,15 +85,16 @@ TEST(LabOptions, GiveTheFanoutToTheRule) {
 }
 
 TEST(LabOptions, ReadMeasuredRoundTrips) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.path("round-trips");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.path("round-trips");
   std::ofstream(path) << "0.2 100\n100 0.2\n";
   const auto options = read({"-latency", path});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->latency.places(), 2u);
   // Its dots are not those of a range.
-  EXPECT_TRUE(read(
-      {"-latency", folder.path("./../" + path.substr(path.rfind('/', path.rfind('/') - 1) + 1))}));
+  EXPECT_TRUE(
+      read({"-latency",
+            directory.path("./../" + path.substr(path.rfind('/', path.rfind('/') - 1) + 1))}));
   std::ofstream(path) << "1 2\n3\n";
   EXPECT_NE(error_of({"-latency", path}).find("line 2: 1 round trips, 2 in the lines before"),
             std::string::npos);

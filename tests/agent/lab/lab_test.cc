@@ -5,19 +5,19 @@
 #include <filesystem>
 #include <sstream>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent::lab {
 namespace {
 
 TEST(Lab, WritesWhatItFound) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   LabOptions options;
   options.members = {100, 200};
   options.rules = all_rules();
   options.runs = 2;
-  options.json_path = folder.path("lab.json");
-  options.csv_path = folder.path("lab.csv");
+  options.json_path = directory.path("lab.json");
+  options.csv_path = directory.path("lab.csv");
   std::ostringstream out, progress;
   EXPECT_EQ(run_lab(options, {.out = out, .progress = progress}), true);
   EXPECT_NE(out.str().find("200 members"), std::string::npos);
@@ -26,7 +26,7 @@ TEST(Lab, WritesWhatItFound) {
   EXPECT_GT(std::filesystem::file_size(options.csv_path), 1'000u);
 
   out.str("");
-  const std::string before = folder.read("lab.json");
+  const std::string before = directory.read("lab.json");
   EXPECT_EQ(run_lab(options, {.out = out, .progress = progress, .json = true}), true);
   EXPECT_EQ(out.str(), before) << "the same, and nothing else";
 }
@@ -45,14 +45,14 @@ TEST(Lab, ChecksTheModel) {
 }
 
 TEST(Lab, SaysWhatIsWrongBeforeItBegins) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   LabOptions options;
   options.rules = all_rules();
   options.runs = 1'000'000;  // would take hours
   std::ostringstream out;
   const auto error = [&] { return run_lab(options, {.out = out, .progress = out}).error(); };
   for (std::string* const path : {&options.csv_path, &options.json_path}) {
-    *path = folder.path("none/file");
+    *path = directory.path("none/file");
     EXPECT_EQ(error(), "open " + *path + ": no such file or directory");
     *path = "";
   }

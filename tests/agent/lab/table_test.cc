@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 
 namespace starling::agent::lab {
 namespace {

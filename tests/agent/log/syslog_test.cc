@@ -6,7 +6,7 @@
 
 #include <regex>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -21,9 +21,9 @@ class Daemon {
     EXPECT_EQ(bind(socket_.descriptor(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   }
   std::string take() {
-    std::array<char, 4096> room;
-    const ssize_t count = recv(socket_.descriptor(), room.data(), room.size(), MSG_DONTWAIT);
-    return count < 0 ? "" : std::string(room.data(), static_cast<std::size_t>(count));
+    std::array<char, 4096> buffer;
+    const ssize_t count = recv(socket_.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+    return count < 0 ? "" : std::string(buffer.data(), static_cast<std::size_t>(count));
   }
 
  private:
@@ -42,9 +42,9 @@ TEST(Syslog, FacilitiesAndSeverities) {
 }
 
 TEST(Syslog, LinesArriveWithTagAndPriority) {
-  const test::TemporaryFolder folder;
-  Daemon daemon(folder.path("log"));
-  auto syslog = Syslog::open("LOCAL3", {folder.path("nothing"), folder.path("log")});
+  const test::TemporaryDirectory directory;
+  Daemon daemon(directory.path("log"));
+  auto syslog = Syslog::open("LOCAL3", {directory.path("nothing"), directory.path("log")});
   ASSERT_TRUE(syslog) << syslog.error();
   syslog->write({LogLevel::warn, "2026/01/02 03:04:05 [WARN] agent: [x] y"});
   const std::string got = daemon.take();
@@ -56,15 +56,15 @@ TEST(Syslog, LinesArriveWithTagAndPriority) {
 }
 
 TEST(Syslog, ADaemonThatIsStartedAnewIsFoundAgain) {
-  const test::TemporaryFolder folder;
-  auto daemon = std::make_unique<Daemon>(folder.path("log"));
-  auto syslog = Syslog::open("USER", {folder.path("log")});
+  const test::TemporaryDirectory directory;
+  auto daemon = std::make_unique<Daemon>(directory.path("log"));
+  auto syslog = Syslog::open("USER", {directory.path("log")});
   ASSERT_TRUE(syslog);
   daemon.reset();
-  std::filesystem::remove(folder.path("log"));
+  std::filesystem::remove(directory.path("log"));
   syslog->write({LogLevel::info, "t [INFO] one"});
   EXPECT_EQ(syslog->lost(), 1U);
-  Daemon again(folder.path("log"));
+  Daemon again(directory.path("log"));
   syslog->write({LogLevel::info, "t [INFO] two"});
   EXPECT_TRUE(again.take().ends_with(": two"));
   EXPECT_EQ(syslog->lost(), 1U);

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 struct AccusationsFixture {
   Accusations accusations;
   std::string told;
-  ListenerSeat seat = accusations.changes().add([this](const Accusations::Change& change) {
+  CallbackHandle seat = accusations.changes().add([this](const Accusations::Change& change) {
     told += std::string(change.what) + " " + std::string(change.name) + " " +
             std::string(change.by) + "; ";
   });

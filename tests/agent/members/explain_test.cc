@@ -106,8 +106,8 @@ TEST(Explain, HowSoonAFailureIsKnownAndWhoLooksAfterIt) {
                   {"round_trip_ms", "0.300"},
                   {"longest_silence_ms", "180.000"}}));
   watched.verdict = now - 2s;
-  watched.jurors = 16;
-  watched.jurors_there = 15;
+  watched.voters = 16;
+  watched.voters_responded = 15;
   const Tags failed = explain("x", watched, nullptr, nobody).at("detection");
   EXPECT_EQ(failed.at("verdict_s"), "2.000");
   EXPECT_EQ(failed.at("jurors"), "16");

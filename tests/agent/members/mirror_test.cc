@@ -48,7 +48,7 @@ TEST(MembersMirror, TellsOfChangesByRow) {
   mirror.apply(joined("a"));
   std::string told;
   {
-    const ListenerSeat seat = mirror.changes().add([&](const MembersMirror::Change& change) {
+    const CallbackHandle seat = mirror.changes().add([&](const MembersMirror::Change& change) {
       told += std::string(change.event.name) + std::to_string(change.row) +
               (mirror.row_of(change.event.name) ? " " : "- ");
     });

@@ -19,7 +19,7 @@ TEST(NameSearch, WatchersAreTheStarlingsBeforeAMember) {
     const bool starling = i % 2 == 0;
     members.apply({.change = MemberEventKind::join,
                    .status = i == 10 ? MemberStatus::failed : MemberStatus::alive,
-                   .versions = {.abilities = starling ? ability_watches : std::uint8_t{0}},
+                   .versions = {.abilities = starling ? ability_heartbeats : std::uint8_t{0}},
                    .name = name});
     if (starling && i != 10) before.emplace_back(place - to_number(hash_name(name)), name);
   }
@@ -29,7 +29,7 @@ TEST(NameSearch, WatchersAreTheStarlingsBeforeAMember) {
   std::size_t portions = 1;
   while (search.look_on(members, 7)) ++portions;
   EXPECT_EQ(portions, 6U);
-  EXPECT_EQ(search.watchers(),
+  EXPECT_EQ(search.observers(),
             (std::vector<std::string>{before[0].second, before[1].second, before[2].second}));
   EXPECT_EQ(search.name_of(wanted[0]), "n7");
   EXPECT_EQ(search.name_of(wanted[1]), "");

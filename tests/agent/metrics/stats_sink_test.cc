@@ -28,9 +28,9 @@ io::File server(int kind, std::uint16_t& port) {
 }
 
 std::string take(const io::File& socket) {
-  std::array<char, 65536> room;
-  const ssize_t count = recv(socket.descriptor(), room.data(), room.size(), MSG_DONTWAIT);
-  return count <= 0 ? "" : std::string(room.data(), static_cast<std::size_t>(count));
+  std::array<char, 65536> buffer;
+  const ssize_t count = recv(socket.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+  return count <= 0 ? "" : std::string(buffer.data(), static_cast<std::size_t>(count));
 }
 
 struct StatsSinkFixture {

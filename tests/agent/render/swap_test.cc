@@ -13,21 +13,21 @@ namespace {
 
 class SwapTest : public ::testing::Test {
  protected:
-  SwapTest() { std::filesystem::create_directories(folder); }
-  ~SwapTest() override { std::filesystem::remove_all(folder); }
+  SwapTest() { std::filesystem::create_directories(directory); }
+  ~SwapTest() override { std::filesystem::remove_all(directory); }
   std::string text(const std::string& name) const {
-    return read_text_file(folder + "/" + name).value_or("(none)");
+    return read_text_file(directory + "/" + name).value_or("(none)");
   }
   std::size_t files() const {
-    const std::filesystem::directory_iterator all(folder);
+    const std::filesystem::directory_iterator all(directory);
     return static_cast<std::size_t>(std::distance(begin(all), end(all)));
   }
 
-  const std::string folder = ::testing::TempDir() + "swap-" + std::to_string(getpid());
+  const std::string directory = ::testing::TempDir() + "swap-" + std::to_string(getpid());
   // The check wants a content that begins well; a reload takes a copy.
-  const FileSwap file{.path = folder + "/web.conf",
-                      .check = "grep -q ^good " + folder + "/web.conf",
-                      .reload = "cp " + folder + "/web.conf " + folder + "/read"};
+  const FileSwap file{.path = directory + "/web.conf",
+                      .check = "grep -q ^good " + directory + "/web.conf",
+                      .reload = "cp " + directory + "/web.conf " + directory + "/read"};
 };
 
 TEST_F(SwapTest, MakesAFileAndHasItRead) {
@@ -35,7 +35,7 @@ TEST_F(SwapTest, MakesAFileAndHasItRead) {
   EXPECT_EQ(text("web.conf"), "good 1");
   EXPECT_EQ(text("read"), "good 1");
   EXPECT_EQ(files(), 2U);
-  std::filesystem::remove(folder + "/read");
+  std::filesystem::remove(directory + "/read");
   EXPECT_EQ(swap_file(file, "good 1"), Swapped::as_it_was);
   EXPECT_EQ(text("read"), "(none)");
 }
@@ -56,10 +56,10 @@ TEST_F(SwapTest, AFileThatTheCheckRefusesIsPutBack) {
 
 TEST_F(SwapTest, AFailedReloadIsTriedAgain) {
   FileSwap failing = file;
-  failing.reload = "test -e " + folder + "/ready";
+  failing.reload = "test -e " + directory + "/ready";
   EXPECT_FALSE(swap_file(failing, "good 1"));
   EXPECT_EQ(text("web.conf"), "good 1");
-  std::ofstream(folder + "/ready") << "";
+  std::ofstream(directory + "/ready") << "";
   EXPECT_EQ(swap_file(failing, "good 1"), Swapped::yes);
   EXPECT_EQ(swap_file(failing, "good 1"), Swapped::as_it_was);
 }
@@ -67,7 +67,7 @@ TEST_F(SwapTest, AFailedReloadIsTriedAgain) {
 // Killed while the check ran: the new file is in its place, unproven.
 TEST_F(SwapTest, BeginsAnewAfterACrash) {
   std::ofstream(file.path) << "bad 2";
-  std::ofstream(folder + "/.web.conf.old") << "good 1";
+  std::ofstream(directory + "/.web.conf.old") << "good 1";
   EXPECT_FALSE(swap_file(file, "bad 2"));
   EXPECT_EQ(text("web.conf"), "good 1");
 }
@@ -75,7 +75,7 @@ TEST_F(SwapTest, BeginsAnewAfterACrash) {
 // Killed when the old file had its second name, and the new one was not in its place yet.
 TEST_F(SwapTest, GoesOnWhereTheOldFileHasTwoNames) {
   std::ofstream(file.path) << "good 1";
-  std::filesystem::create_hard_link(file.path, folder + "/.web.conf.old");
+  std::filesystem::create_hard_link(file.path, directory + "/.web.conf.old");
   EXPECT_EQ(swap_file(file, "good 2"), Swapped::yes);
   EXPECT_EQ(text("web.conf"), "good 2");
   EXPECT_EQ(files(), 2U);
@@ -87,7 +87,7 @@ TEST_F(SwapTest, LeavesCopiesOfOthersAloneAndHidesItsOwn) {
   std::ofstream(file.path + ".old") << "mine";
   std::ofstream(file.path + ".new") << "mine, too";
   FileSwap listing = file;
-  listing.check = "ls " + folder + " >" + folder + "/.seen";
+  listing.check = "ls " + directory + " >" + directory + "/.seen";
   EXPECT_EQ(swap_file(listing, "good 2"), Swapped::yes);
   EXPECT_EQ(text(".seen"), "web.conf\nweb.conf.new\nweb.conf.old\n");
   EXPECT_EQ(text("web.conf.old"), "mine");
@@ -95,8 +95,8 @@ TEST_F(SwapTest, LeavesCopiesOfOthersAloneAndHidesItsOwn) {
 }
 
 TEST_F(SwapTest, WritesThroughNobodysLink) {
-  std::ofstream(folder + "/precious") << "precious";
-  std::filesystem::create_symlink(folder + "/precious", folder + "/.web.conf.new");
+  std::ofstream(directory + "/precious") << "precious";
+  std::filesystem::create_symlink(directory + "/precious", directory + "/.web.conf.new");
   EXPECT_EQ(swap_file(file, "good 1"), Swapped::yes);
   EXPECT_EQ(text("precious"), "precious");
   EXPECT_FALSE(std::filesystem::is_symlink(file.path));
@@ -128,7 +128,7 @@ TEST_F(SwapTest, ReplacesOnlyPlainFiles) {
 
 TEST_F(SwapTest, SaysWhereItCannotWrite) {
   const auto swapped =
-      swap_file({.path = folder + "/none/web.conf", .check = {}, .reload = {}}, "x");
+      swap_file({.path = directory + "/none/web.conf", .check = {}, .reload = {}}, "x");
   ASSERT_FALSE(swapped);
   EXPECT_NE(swapped.error().find("no such file"), std::string::npos) << swapped.error();
 }

@@ -152,11 +152,11 @@ std::string read_some(int socket, std::size_t bytes) {
   timeval most{.tv_sec = 60, .tv_usec = 0};
   setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most);
   std::string got;
-  std::array<char, 256> room;
+  std::array<char, 256> buffer;
   while (got.size() < bytes) {
-    const ssize_t count = recv(socket, room.data(), room.size(), 0);
+    const ssize_t count = recv(socket, buffer.data(), buffer.size(), 0);
     if (count <= 0) break;
-    got.append(room.data(), static_cast<std::size_t>(count));
+    got.append(buffer.data(), static_cast<std::size_t>(count));
   }
   return got;
 }
@@ -241,9 +241,9 @@ bool closes_within(int socket, Duration most) {
   const Instant start = EventLoop::now();
   timeval wait{.tv_sec = 0, .tv_usec = 20'000};
   setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
-  char room[4096];
+  char buffer[4096];
   while (EventLoop::now() - start < most) {
-    const ssize_t count = recv(socket, room, sizeof room, 0);
+    const ssize_t count = recv(socket, buffer, sizeof buffer, 0);
     if (count == 0 || (count < 0 && errno != EAGAIN)) return true;
   }
   return false;
@@ -328,7 +328,7 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
   // Whoever was held up for so long that a guess was forgotten may have waited less.
   const auto waited = [&](Instant since, Duration least) {
     const Instant now = EventLoop::now();
-    return now - since >= least || now - begun >= TokenGuesses::forgotten_after;
+    return now - since >= least || now - begun >= AuthThrottle::forgotten_after;
   };
   std::size_t guesses = 0;
   for (const Duration wait : {0ms, 100ms, 200ms, 400ms}) {
@@ -347,8 +347,8 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
   for (int tries = 0; tries < 5 && !at_once; ++tries) {
     const int guess = show(f, "guess"), good = show(f, "secret", INADDR_LOOPBACK + 1);
     EXPECT_EQ(read_some(good, let_in.size()), let_in);
-    std::array<char, 256> room;
-    const ssize_t heard = recv(guess, room.data(), room.size(), MSG_DONTWAIT);
+    std::array<char, 256> buffer;
+    const ssize_t heard = recv(guess, buffer.data(), buffer.size(), MSG_DONTWAIT);
     at_once = heard < std::ssize(token_refused);
     close(guess);
     close(good);

@@ -13,16 +13,16 @@ struct StreamsFixture {
     append_body(body);
     const auto record = nlohmann::json::from_msgpack(body);
     shown.push_back(std::to_string(stream) + " " + record.value("Event", ""));
-    return has_room;
+    return has_space;
   }};
-  bool has_room = true;
+  bool has_space = true;
 };
 
 HandlerEvent ordered_event(std::string topic) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
   event.name = "deploy";
-  event.place = EventPlace{.topic = std::move(topic), .order = "fifo", .sender = "a", .id = 5};
+  event.place = EventPosition{.topic = std::move(topic), .order = "fifo", .sender = "a", .id = 5};
   return event;
 }
 
@@ -59,7 +59,7 @@ TEST(RpcStreams, ShowChangesOfTheMapBelowAPrefix) {
 // Serf's own streams drop what finds no room; who follows a topic would not notice.
 TEST(RpcStreams, KnowWhenSomebodyHasMissedWhatHeReliesOn) {
   StreamsFixture f;
-  f.has_room = false;
+  f.has_space = false;
   f.streams.open(1, parse_event_filters("user"));
   f.streams.publish(ordered_event("web"), false);
   EXPECT_FALSE(f.streams.has_gaps());

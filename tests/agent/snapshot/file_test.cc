@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 
 #include "tests/agent/snapshot/text_snapshot.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -37,94 +37,94 @@ SnapshotFile opened(const std::string& path) {
 }
 
 TEST(SnapshotFile, IsCreatedAndAppendedTo) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   {
-    SnapshotFile file = opened(folder.path("s"));
+    SnapshotFile file = opened(directory.path("s"));
     EXPECT_TRUE(file.append("clock: 1\n"));
     EXPECT_TRUE(file.sync());
   }
-  SnapshotFile file = opened(folder.path("s"));
+  SnapshotFile file = opened(directory.path("s"));
   EXPECT_EQ(file.bytes(), 9U);
   EXPECT_TRUE(file.append("clock: 2\n"));
-  EXPECT_EQ(folder.read("s"), "clock: 1\nclock: 2\n");
-  const auto refused = SnapshotFile::open(folder.path("no/such"));
+  EXPECT_EQ(directory.read("s"), "clock: 1\nclock: 2\n");
+  const auto refused = SnapshotFile::open(directory.path("no/such"));
   ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error(), "open " + folder.path("no/such") + ": no such file or directory");
+  EXPECT_EQ(refused.error(), "open " + directory.path("no/such") + ": no such file or directory");
 }
 
 // After a crash at any byte the file goes on with whole lines.
 TEST(SnapshotFile, CutAtAnyByteGoesOn) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const std::string text =
       "alive: a 10.0.0.1:7946\nclock: 12\nalive: b 10.0.0.2:7946\nclock: 3456\n";
   for (std::size_t cut = 0; cut <= text.size(); ++cut) {
-    folder.write("s", text.substr(0, cut));
-    opened(folder.path("s")).append("clock: 99\n");
+    directory.write("s", text.substr(0, cut));
+    opened(directory.path("s")).append("clock: 99\n");
     const Recovered before = recover_text(text.substr(0, cut));
-    const Recovered after = recover_text(folder.read("s"));
+    const Recovered after = recover_text(directory.read("s"));
     EXPECT_EQ(nodes_of(after), nodes_of(before)) << cut;
     EXPECT_EQ(after.clock, 99U) << cut;
-    EXPECT_TRUE(after.warnings.empty()) << cut << ": " << folder.read("s");
+    EXPECT_TRUE(after.warnings.empty()) << cut << ": " << directory.read("s");
   }
 }
 
 // What is no snapshot at all is not cut to pieces.
 TEST(SnapshotFile, LeavesALongLineAlone) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   const std::string line(10'000, 'x');
-  folder.write("s", line);
-  opened(folder.path("s")).append("clock: 5\n");
-  EXPECT_EQ(folder.read("s"), line + "\nclock: 5\n");
+  directory.write("s", line);
+  opened(directory.path("s")).append("clock: 5\n");
+  EXPECT_EQ(directory.read("s"), line + "\nclock: 5\n");
 }
 
 TEST(SnapshotFile, IsReplacedInOneStep) {
-  const test::TemporaryFolder folder;
-  SnapshotFile file = opened(folder.path("s"));
+  const test::TemporaryDirectory directory;
+  SnapshotFile file = opened(directory.path("s"));
   ASSERT_TRUE(file.append("old\n"));
   ASSERT_TRUE(file.begin_compaction());
   ASSERT_TRUE(file.append_compacted("alive: a 1.1.1.1:1\n"));
   ASSERT_TRUE(file.append("not-alive: b\n"));
-  EXPECT_EQ(folder.read("s"), "old\nnot-alive: b\n") << "the old one until the end";
+  EXPECT_EQ(directory.read("s"), "old\nnot-alive: b\n") << "the old one until the end";
   ASSERT_TRUE(file.finish_compaction());
-  EXPECT_EQ(folder.read("s"), "alive: a 1.1.1.1:1\nnot-alive: b\n");
-  EXPECT_EQ(file.bytes(), folder.read("s").size());
+  EXPECT_EQ(directory.read("s"), "alive: a 1.1.1.1:1\nnot-alive: b\n");
+  EXPECT_EQ(file.bytes(), directory.read("s").size());
   ASSERT_TRUE(file.append("clock: 1\n"));
-  EXPECT_EQ(folder.read("s"), "alive: a 1.1.1.1:1\nnot-alive: b\nclock: 1\n");
-  EXPECT_FALSE(std::filesystem::exists(folder.path("s.compact")));
+  EXPECT_EQ(directory.read("s"), "alive: a 1.1.1.1:1\nnot-alive: b\nclock: 1\n");
+  EXPECT_FALSE(std::filesystem::exists(directory.path("s.compact")));
 
   ASSERT_TRUE(file.begin_compaction());
   file.abandon_compaction();
   EXPECT_FALSE(file.compacting());
-  EXPECT_FALSE(std::filesystem::exists(folder.path("s.compact")));
+  EXPECT_FALSE(std::filesystem::exists(directory.path("s.compact")));
 }
 
 TEST(SnapshotFile, AFailedAppendLeavesNothingBehind) {
-  const test::TemporaryFolder folder;
-  SnapshotFile file = opened(folder.path("s"));
+  const test::TemporaryDirectory directory;
+  SnapshotFile file = opened(directory.path("s"));
   ASSERT_TRUE(file.append("alive: a 10.0.0.1:7946\n"));
   {
     const FileSizeLimit limit(40);
     const auto failed = file.append("alive: bbbbbbbbbbbb 10.0.0.2:7946\nalive: c 10.0.0.3:7946\n");
     ASSERT_FALSE(failed);
-    EXPECT_EQ(failed.error(), "write " + folder.path("s") + ": file too large");
-    EXPECT_EQ(folder.read("s"), "alive: a 10.0.0.1:7946\n");
+    EXPECT_EQ(failed.error(), "write " + directory.path("s") + ": file too large");
+    EXPECT_EQ(directory.read("s"), "alive: a 10.0.0.1:7946\n");
     EXPECT_TRUE(file.append("clock: 7\n")) << "what fits is written";
   }
   EXPECT_TRUE(file.append("clock: 8888888888888888888\n"));
-  EXPECT_EQ(folder.read("s"), "alive: a 10.0.0.1:7946\nclock: 7\nclock: 8888888888888888888\n");
+  EXPECT_EQ(directory.read("s"), "alive: a 10.0.0.1:7946\nclock: 7\nclock: 8888888888888888888\n");
 }
 
 TEST(SnapshotFile, AFailedCompactionLeavesTheOldFile) {
-  const test::TemporaryFolder folder;
-  SnapshotFile file = opened(folder.path("s"));
+  const test::TemporaryDirectory directory;
+  SnapshotFile file = opened(directory.path("s"));
   ASSERT_TRUE(file.append("clock: 1\n"));
   const FileSizeLimit limit(30);
   ASSERT_TRUE(file.begin_compaction());
   EXPECT_FALSE(file.append_compacted("alive: bbbbbbbbbbbb 10.0.0.2:7946\n"));
   EXPECT_FALSE(file.compacting());
-  EXPECT_FALSE(std::filesystem::exists(folder.path("s.compact")));
+  EXPECT_FALSE(std::filesystem::exists(directory.path("s.compact")));
   EXPECT_TRUE(file.append("clock: 2\n"));
-  EXPECT_EQ(folder.read("s"), "clock: 1\nclock: 2\n");
+  EXPECT_EQ(directory.read("s"), "clock: 1\nclock: 2\n");
 
   // The line fits into the old file and no longer into the new one.
   ASSERT_TRUE(file.begin_compaction());
@@ -132,25 +132,25 @@ TEST(SnapshotFile, AFailedCompactionLeavesTheOldFile) {
   EXPECT_TRUE(file.append("clock: 3\n"));
   EXPECT_FALSE(file.compacting());
   EXPECT_NE(file.compaction_error().find("file too large"), std::string::npos);
-  EXPECT_EQ(folder.read("s"), "clock: 1\nclock: 2\nclock: 3\n");
+  EXPECT_EQ(directory.read("s"), "clock: 1\nclock: 2\nclock: 3\n");
 }
 
 TEST(SnapshotFile, ALinkStaysALink) {
-  const test::TemporaryFolder folder;
-  folder.write("real", "old\n");
-  std::filesystem::create_symlink("real", folder.path("s"));
-  SnapshotFile file = opened(folder.path("s"));
+  const test::TemporaryDirectory directory;
+  directory.write("real", "old\n");
+  std::filesystem::create_symlink("real", directory.path("s"));
+  SnapshotFile file = opened(directory.path("s"));
   ASSERT_TRUE(file.begin_compaction());
   ASSERT_TRUE(file.append_compacted("new\n"));
   ASSERT_TRUE(file.finish_compaction());
-  EXPECT_TRUE(std::filesystem::is_symlink(folder.path("s")));
-  EXPECT_EQ(folder.read("real"), "new\n");
+  EXPECT_TRUE(std::filesystem::is_symlink(directory.path("s")));
+  EXPECT_EQ(directory.read("real"), "new\n");
 }
 
 TEST(SnapshotFile, AMountedFileIsOverwritten) {
-  const test::TemporaryFolder folder;
-  const std::string path = folder.write("s", "");
-  const std::string volume = folder.write("volume", "");
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.write("s", "");
+  const std::string volume = directory.write("volume", "");
   if (mount(volume.c_str(), path.c_str(), nullptr, MS_BIND, nullptr) != 0) {
     GTEST_SKIP() << "no right to mount a file";
   }
@@ -165,14 +165,14 @@ TEST(SnapshotFile, AMountedFileIsOverwritten) {
     EXPECT_TRUE(file.append("clock: 4\n"));
   }
   EXPECT_EQ(umount(path.c_str()), 0);
-  EXPECT_EQ(folder.read("volume"), "clock: 3\nclock: 4\n");
+  EXPECT_EQ(directory.read("volume"), "clock: 3\nclock: 4\n");
   EXPECT_FALSE(std::filesystem::exists(path + ".compact"));
 }
 
 // A disk that is really full, where the test may mount one.
 TEST(SnapshotFile, OnAFullDisk) {
-  const test::TemporaryFolder folder;
-  const std::string disk = folder.path("disk");
+  const test::TemporaryDirectory directory;
+  const std::string disk = directory.path("disk");
   std::filesystem::create_directory(disk);
   if (mount("starling", disk.c_str(), "tmpfs", 0, "size=64k") != 0) {
     GTEST_SKIP() << "no right to mount a small file system";

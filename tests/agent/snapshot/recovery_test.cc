@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/agent/snapshot/text_snapshot.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 #include "tests/support/vectors.h"
 
 namespace starling::agent {
@@ -29,13 +29,13 @@ TEST(Recovery, AsSerfDoes) {
 }
 
 TEST(Recovery, OfRealFiles) {
-  const std::string folder = std::string(STARLING_SOURCE_DIR) + "/tests/vectors/";
-  auto left = recover_file(folder + "real_a_after_leave.snap", {});
+  const std::string directory = std::string(STARLING_SOURCE_DIR) + "/tests/vectors/";
+  auto left = recover_file(directory + "real_a_after_leave.snap", {});
   ASSERT_TRUE(left) << left.error();
   EXPECT_TRUE(left->nodes.empty());
   EXPECT_EQ(left->clock, 9U);
   auto all_the_same =
-      recover_file(folder + "real_a_after_leave.snap", {.rejoin_after_leave = true});
+      recover_file(directory + "real_a_after_leave.snap", {.rejoin_after_leave = true});
   EXPECT_EQ(nodes_of(*all_the_same), (Nodes{{"a", "127.0.0.11:7946"}, {"c", "127.0.0.13:7946"}}));
   EXPECT_EQ(all_the_same->event_clock, 3U);
   EXPECT_EQ(all_the_same->query_clock, 11U);
@@ -44,11 +44,11 @@ TEST(Recovery, OfRealFiles) {
 }
 
 TEST(Recovery, OfNoFileSaysNothing) {
-  const test::TemporaryFolder folder;
-  const auto recovered = recover_file(folder.path("none"), {});
+  const test::TemporaryDirectory directory;
+  const auto recovered = recover_file(directory.path("none"), {});
   ASSERT_TRUE(recovered);
   EXPECT_TRUE(recovered->nodes.empty());
-  const auto refused = recover_file(folder.path(""), {});
+  const auto refused = recover_file(directory.path(""), {});
   ASSERT_FALSE(refused);
   EXPECT_NE(refused.error().find("is a directory"), std::string::npos);
 }

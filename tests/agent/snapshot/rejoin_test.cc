@@ -8,12 +8,12 @@ namespace {
 
 struct RejoinFixture : EngineFixture {
   Log log{LogLevel::err, [](std::string_view) {}};
-  Rejoin rejoin{*engine, log};
+  SnapshotRejoin rejoin{*engine, log};
   std::optional<bool> reached;
 
   explicit RejoinFixture(std::string name) : EngineFixture(std::move(name)) {}
   void start(std::vector<SnapshotNode> nodes) {
-    const SnapshotNode own{"a", format_endpoint(engine->ports().bound())};
+    const SnapshotNode own{"a", format_endpoint(engine->transport().bound())};
     rejoin.start(std::move(nodes), own, [this](bool answer) { reached = answer; });
   }
   std::string logged() const {
@@ -23,12 +23,12 @@ struct RejoinFixture : EngineFixture {
   }
 };
 
-TEST(Rejoin, TriesUntilOneAnswers) {
+TEST(SnapshotRejoin, TriesUntilOneAnswers) {
   EngineFixture other("b");
   RejoinFixture f("a");
-  const std::string address = format_endpoint(other.engine->ports().bound());
+  const std::string address = format_endpoint(other.engine->transport().bound());
   f.start({{"a", "127.0.0.1:1"},  // ourselves
-           {"hosted", format_endpoint(f.engine->ports().bound())},
+           {"hosted", format_endpoint(f.engine->transport().bound())},
            {"odd", "127.0.0.1:7946\r"},  // not an address
            {"gone", "127.0.0.1:1"},      // nobody listens
            {"b", address},
@@ -45,7 +45,7 @@ TEST(Rejoin, TriesUntilOneAnswers) {
   EXPECT_EQ(logged.find("hosted"), std::string::npos);
 }
 
-TEST(Rejoin, SaysThatNobodyAnswered) {
+TEST(SnapshotRejoin, SaysThatNobodyAnswered) {
   RejoinFixture f("a");
   f.start({{"gone", "127.0.0.1:1"}, {"odd", "nonsense"}});
   EXPECT_TRUE(f.run_until([&] { return f.reached.has_value(); }));
@@ -55,13 +55,13 @@ TEST(Rejoin, SaysThatNobodyAnswered) {
 }
 
 // A damaged file may have any number of them; the stack must not grow with it.
-TEST(Rejoin, PassesOverAnyNumberOfThingsThatAreNoAddress) {
+TEST(SnapshotRejoin, PassesOverAnyNumberOfThingsThatAreNoAddress) {
   RejoinFixture f("a");
   f.start(std::vector<SnapshotNode>(300'000, {"odd", "nonsense"}));
   EXPECT_EQ(f.reached, false);
 }
 
-TEST(Rejoin, OfNobodyIsNothing) {
+TEST(SnapshotRejoin, OfNobodyIsNothing) {
   RejoinFixture f("a");
   f.start({{"a", "127.0.0.1:1"}});
   EXPECT_FALSE(f.reached);

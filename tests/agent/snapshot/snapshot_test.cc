@@ -7,7 +7,7 @@
 
 #include "tests/agent/member_event.h"
 #include "tests/agent/snapshot/text_snapshot.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 #include "tests/support/vectors.h"
 
 namespace starling::agent {
@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 using Nodes = std::map<std::string, std::string>;
 
 struct SnapshotFixture {
-  test::TemporaryFolder folder;
+  test::TemporaryDirectory directory;
   EventLoop loop;
   std::vector<std::string> logged;
   Log log{LogLevel::trace, [this](std::string_view line) { logged.emplace_back(line); }};
@@ -28,7 +28,7 @@ struct SnapshotFixture {
 
   SnapshotFixture() {
     log.open_gate();
-    options.path = folder.path("s");
+    options.path = directory.path("s");
     options.turn_interval = 5ms;
     options.repair_interval = 20ms;
   }
@@ -44,7 +44,7 @@ struct SnapshotFixture {
     numbers.members_alive = static_cast<std::uint32_t>(members.size());
   }
   void close() { snapshot.reset(); }
-  std::string text() { return folder.read("s"); }
+  std::string text() { return directory.read("s"); }
   Recovered recovered(bool rejoin = false) {
     return recover_text(text(), {.rejoin_after_leave = rejoin});
   }
@@ -90,7 +90,7 @@ TEST(Snapshot, NotesAQueryAtOnce) {
 
 TEST(Snapshot, GoesOnWhereItStopped) {
   SnapshotFixture f;
-  f.folder.write("s", "alive: x 10.0.0.1:7946\nclock: 5\nevent-clock: 7\nquery-clock: 2\nclo");
+  f.directory.write("s", "alive: x 10.0.0.1:7946\nclock: 5\nevent-clock: 7\nquery-clock: 2\nclo");
   f.open();
   EXPECT_EQ(nodes_of(f.snapshot->recovered()), (Nodes{{"x", "10.0.0.1:7946"}}));
   EXPECT_EQ(f.snapshot->recovered().clock, 5U);
@@ -106,7 +106,7 @@ TEST(Snapshot, GoesOnWhereItStopped) {
 TEST(Snapshot, OfSerfsOwnFileStaysReadableForSerf) {
   SnapshotFixture f;
   const test::ByteVector real = test::load_vector_file("real_snapshot_rejoin.snap");
-  f.folder.write("s", std::string(as_text(real)));
+  f.directory.write("s", std::string(as_text(real)));
   f.open();
   EXPECT_EQ(nodes_of(f.snapshot->recovered()), (Nodes{{"s2", "127.77.10.2:7946"}}));
   EXPECT_EQ(f.snapshot->recovered().clock, 6U);
@@ -243,8 +243,8 @@ TEST(Snapshot, KeepsTheEarlierMembersUntilOneIsReached) {
   for (const bool reached : {false, true}) {
     SnapshotFixture f;
     f.options.compaction_bytes_min = 1000;
-    f.folder.write("s", "alive: earlier 10.0.0.7:7946\nalive: me 127.0.0.1:7946\n" +
-                            std::string(2000, '#') + "\n");
+    f.directory.write("s", "alive: earlier 10.0.0.7:7946\nalive: me 127.0.0.1:7946\n" +
+                               std::string(2000, '#') + "\n");
     f.open();
     f.member(joined("me"));
     if (reached) f.snapshot->on_rejoined();
@@ -325,7 +325,7 @@ TEST(Snapshot, ForgetsTheQuietestOfTooManyTopics) {
 
 TEST(Snapshot, CannotBeOpened) {
   SnapshotFixture f;
-  f.options.path = f.folder.path("no/such/folder");
+  f.options.path = f.directory.path("no/such/directory");
   const auto opened = Snapshot::open(f.loop, f.log, f.members, f.options);
   ASSERT_FALSE(opened);
   EXPECT_EQ(opened.error(),

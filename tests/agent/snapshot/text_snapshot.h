@@ -12,10 +12,10 @@ namespace starling::agent {
 
 inline ReadAt reading(std::string_view text) {
   return [text](std::uint64_t offset,
-                std::span<char> room) -> std::expected<std::size_t, std::string> {
+                std::span<char> buffer) -> std::expected<std::size_t, std::string> {
     if (offset >= text.size()) return 0;
-    const std::string_view rest = text.substr(static_cast<std::size_t>(offset), room.size());
-    std::ranges::copy(rest, room.begin());
+    const std::string_view rest = text.substr(static_cast<std::size_t>(offset), buffer.size());
+    std::ranges::copy(rest, buffer.begin());
     return rest.size();
   };
 }

@@ -4,19 +4,19 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
 
 struct WriterFixture {
-  test::TemporaryFolder folder;
+  test::TemporaryDirectory directory;
   std::mutex mutex;
   std::vector<SnapshotReport> reports;  // guarded by mutex
   std::unique_ptr<SnapshotWriter> writer;
 
   WriterFixture() {
-    auto file = SnapshotFile::open(folder.path("s"));
+    auto file = SnapshotFile::open(directory.path("s"));
     EXPECT_TRUE(file) << file.error();
     writer = std::make_unique<SnapshotWriter>(std::move(*file), [this](const SnapshotReport& r) {
       const std::lock_guard lock(mutex);
@@ -44,8 +44,8 @@ TEST(SnapshotWriter, CarriesOutInOrderAndBeforeItEnds) {
   f.writer->finish_compaction();
   EXPECT_TRUE(f.writer->append("clock: 4\n"));
   f.writer->stop();
-  EXPECT_EQ(f.folder.read("s"), "alive: a 1.1.1.1:1\nclock: 3\nclock: 2\nclock: 4\n");
-  EXPECT_EQ(f.writer->bytes(), f.folder.read("s").size());
+  EXPECT_EQ(f.directory.read("s"), "alive: a 1.1.1.1:1\nclock: 3\nclock: 2\nclock: 4\n");
+  EXPECT_EQ(f.writer->bytes(), f.directory.read("s").size());
   EXPECT_EQ(f.kinds(),
             (std::vector{Kind::part_taken, Kind::part_taken, Kind::part_taken, Kind::compacted}));
   const SnapshotWriter::Timings timings = f.writer->timings();
@@ -57,7 +57,7 @@ TEST(SnapshotWriter, CarriesOutInOrderAndBeforeItEnds) {
 
 TEST(SnapshotWriter, SaysThatACompactionFailedOnce) {
   WriterFixture f;
-  std::filesystem::create_directory(f.folder.path("s.compact"));  // in the new file's way
+  std::filesystem::create_directory(f.directory.path("s.compact"));  // in the new file's way
   f.writer->begin_compaction();
   f.writer->compact_part("alive: a 1.1.1.1:1\n");
   f.writer->finish_compaction();
@@ -65,7 +65,7 @@ TEST(SnapshotWriter, SaysThatACompactionFailedOnce) {
   f.writer->stop();
   EXPECT_EQ(f.kinds(), std::vector{Kind::not_written});
   EXPECT_NE(f.reports.front().error.find("is a directory"), std::string::npos);
-  EXPECT_EQ(f.folder.read("s"), "clock: 4\n");
+  EXPECT_EQ(f.directory.read("s"), "clock: 4\n");
 }
 
 TEST(SnapshotWriter, AbandonsACompaction) {
@@ -75,8 +75,8 @@ TEST(SnapshotWriter, AbandonsACompaction) {
   f.writer->abandon_compaction();
   EXPECT_TRUE(f.writer->append("leave\n", true));
   f.writer->stop();
-  EXPECT_EQ(f.folder.read("s"), "leave\n");
-  EXPECT_FALSE(std::filesystem::exists(f.folder.path("s.compact")));
+  EXPECT_EQ(f.directory.read("s"), "leave\n");
+  EXPECT_FALSE(std::filesystem::exists(f.directory.path("s.compact")));
 }
 
 TEST(SnapshotWriter, RefusesMoreThanItsQueueHolds) {
@@ -84,7 +84,7 @@ TEST(SnapshotWriter, RefusesMoreThanItsQueueHolds) {
   EXPECT_FALSE(f.writer->append(std::string(SnapshotWriter::waiting_bytes_max + 1, '#')));
   EXPECT_TRUE(f.writer->append("clock: 1\n"));
   f.writer->stop();
-  EXPECT_EQ(f.folder.read("s"), "clock: 1\n");
+  EXPECT_EQ(f.directory.read("s"), "clock: 1\n");
 }
 
 }  // namespace

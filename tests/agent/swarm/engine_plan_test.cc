@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/swarm/observer.h"
+#include "agent/swarm/event_tally.h"
 #include "agent/swarm/population.h"
 #include "core/engine/engine.h"
 
@@ -27,8 +27,8 @@ TEST(EnginePlan, EnginesDifferAndCanRun) {
     options.encrypt = true;
     const EngineOptions first = plan_of(options, 0);
     const EngineOptions last = plan_of(options, options.engines - 1);
-    EXPECT_EQ(problem_with(first), std::nullopt);
-    EXPECT_EQ(problem_with(last), std::nullopt);
+    EXPECT_EQ(validate(first), std::nullopt);
+    EXPECT_EQ(validate(last), std::nullopt);
     EXPECT_EQ(first.name, "m0000000");
     EXPECT_NE(first.name, last.name);
     EXPECT_NE(first.advertise, last.advertise);
@@ -37,26 +37,26 @@ TEST(EnginePlan, EnginesDifferAndCanRun) {
     EXPECT_TRUE(last.keyring.contains(first.keyring.primary())) << "one key for all";
     EXPECT_GE(first.capacity.members_max, options.members);
     EXPECT_GE(first.capacity.hosted_max, options.members / options.engines);
-    EXPECT_EQ(first.traces, Observer::traces);
+    EXPECT_EQ(first.traces, EventTally::traces);
   }
 }
 
 TEST(EnginePlan, PortsAreWhereTheEngineSaysItIs) {
   SwarmOptions options;
-  options.port = SwarmPort::uring;
+  options.port = SwarmTransport::uring;
   const EngineOptions engine = plan_of(options, 3);
-  const io::PortOptions ports = port_options(options, engine);
-  EXPECT_EQ(ports.bind, engine.advertise);
-  EXPECT_EQ(ports.choice, io::PortChoice::uring);
-  EXPECT_GE(ports.packet_room_bytes, engine.packet_room_bytes());
+  const io::TransportOptions transport = transport_options(options, engine);
+  EXPECT_EQ(transport.bind, engine.advertise);
+  EXPECT_EQ(transport.choice, io::TransportChoice::uring);
+  EXPECT_GE(transport.tx_buffer_bytes, engine.tx_buffer_bytes());
 }
 
 TEST(EnginePlan, QueuesHaveRoomForTheLargestAct) {
   SwarmOptions options = million();
   const std::size_t least = plan_of(options, 0).capacity.queue_slab_bytes;
-  options.acts.push_back({.kind = ActKind::kill, .count = 10'000});
+  options.acts.push_back({.kind = StepKind::kill, .count = 10'000});
   EXPECT_GE(plan_of(options, 0).capacity.queue_slab_bytes, 10'000u * 100);
-  options.acts.push_back({.kind = ActKind::update, .count = 1'000'000});
+  options.acts.push_back({.kind = StepKind::update, .count = 1'000'000});
   EXPECT_LE(plan_of(options, 0).capacity.queue_slab_bytes, 8u << 20) << "it is bounded";
   EXPECT_LT(least, 1u << 20);
 }

@@ -5,11 +5,11 @@
 namespace starling::agent::swarm {
 namespace {
 
-class Ports : public testing::TestWithParam<SwarmPort> {};
+class Transports : public testing::TestWithParam<SwarmTransport> {};
 
-TEST_P(Ports, CarryAPoolOfEngines) {
+TEST_P(Transports, CarryAPoolOfEngines) {
 #ifndef STARLING_DPDK
-  if (GetParam() == SwarmPort::rings) GTEST_SKIP() << "this build has no DPDK";
+  if (GetParam() == SwarmTransport::rings) GTEST_SKIP() << "this build has no DPDK";
 #endif
   SwarmOptions options = small_options();
   options.port = GetParam();
@@ -21,17 +21,18 @@ TEST_P(Ports, CarryAPoolOfEngines) {
                                      swarm.stage().engines(),
                                      [](const Snapshot& engine) { return engine.populated; });
                                }),
-            Stage::Waited::done);
+            SwarmController::Waited::done);
   swarm.pool().stop();
   swarm.pool().stop();  // once more does nothing
 }
-INSTANTIATE_TEST_SUITE_P(EnginePool, Ports,
-                         testing::Values(SwarmPort::memory, SwarmPort::sockets, SwarmPort::rings),
+INSTANTIATE_TEST_SUITE_P(EnginePool, Transports,
+                         testing::Values(SwarmTransport::memory, SwarmTransport::sockets,
+                                         SwarmTransport::rings),
                          [](const auto& each) { return std::string(to_text(each.param)); });
 
 TEST(EnginePool, SaysWhichEngineCannotBe) {
   SwarmOptions options = small_options();
-  options.port = SwarmPort::sockets;
+  options.port = SwarmTransport::sockets;
   const SwarmPlan plan = make_plan(options, 2);
   const Population population(options.members, options.engines);
   const auto first = create_pool(plan, population);

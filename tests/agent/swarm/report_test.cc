@@ -12,11 +12,11 @@ class Reporting : public testing::Test {
  protected:
   Reporting() : plan_(make_plan(small_options("kill 3; kill-engine"), 2)) {
     result_.build_up = {.converged = true, .took = std::chrono::seconds(2), .exchanges = 5};
-    ActResult kill{.act = plan_.options.acts[0],
-                   .subjects = 3,
-                   .passed = true,
-                   .verdict = "all known",
-                   .bound = std::chrono::seconds(60)};
+    StepResult kill{.act = plan_.options.acts[0],
+                    .subjects = 3,
+                    .passed = true,
+                    .verdict = "all known",
+                    .bound = std::chrono::seconds(60)};
     kill.times.happened = kill.times.reported_by_all = 3;
     kill.times.detection.record(std::chrono::milliseconds(900));
     result_.acts.push_back(kill);

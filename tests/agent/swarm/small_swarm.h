@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/swarm/build_up.h"
-#include "agent/swarm/stage.h"
+#include "agent/swarm/bootstrap.h"
+#include "agent/swarm/controller.h"
 #include "agent/swarm/swarm.h"
 #include "core/swim/scaling.h"
 #include "io/clock.h"
@@ -18,7 +18,7 @@ inline SwarmOptions small_options(std::string_view acts = "") {
   options.threads = 2;
   // Long enough for a machine that is busy with other tests.
   options.period = std::chrono::milliseconds(200);
-  auto parsed = parse_acts(acts);
+  auto parsed = parse_scenario(acts);
   EXPECT_TRUE(parsed) << acts;
   options.acts = std::move(*parsed);
   return options;
@@ -54,7 +54,7 @@ class SmallSwarm {
     });
   }
 
-  Stage& stage() { return *stage_; }
+  SwarmController& stage() { return *stage_; }
   RunResult& result() { return result_; }
   EnginePool& pool() { return *pool_; }
   Population& population() { return population_; }
@@ -89,12 +89,13 @@ class SmallSwarm {
   std::string last_doing_;
   Instant last_tick_{};
   bool stood_still_ = false;
-  std::optional<Stage> stage_;
+  std::optional<SwarmController> stage_;
 };
 
 // Makes `swarm` and builds it up; anew if the machine was so busy that the result says nothing.
-inline BuildUp build_up_undisturbed(std::optional<SmallSwarm>& swarm, const SwarmOptions& options) {
-  BuildUp built;
+inline Bootstrap build_up_undisturbed(std::optional<SmallSwarm>& swarm,
+                                      const SwarmOptions& options) {
+  Bootstrap built;
   for (int tries = 0; tries < 5; ++tries) {
     swarm.emplace(options);
     built = build_up(swarm->stage());

@@ -21,9 +21,9 @@ class Turning : public testing::Test {
     const SerfOptions serf = serf_options(Profile::lan, milliseconds(100));
     for (std::uint32_t index = 0; index < 2; ++index) {
       const EngineOptions engine = engine_options(options, swim, serf, index);
-      auto ports = network_.open(port_options(options, engine));
-      EXPECT_TRUE(ports);
-      auto made = SwarmEngine::create(engine, std::move(*ports), population_, index, now_);
+      auto transport = network_.open(transport_options(options, engine));
+      EXPECT_TRUE(transport);
+      auto made = SwarmEngine::create(engine, std::move(*transport), population_, index, now_);
       EXPECT_TRUE(made) << made.error();
       engines_.push_back(std::move(*made));
     }
@@ -58,8 +58,8 @@ TEST_F(Turning, JoinsAndPerformsOrders) {
   EXPECT_EQ(engines_[0]->snapshot().joins_done, 1u);
   EXPECT_EQ(engines_[0]->snapshot().stats.members_alive, 20u);
 
-  auto watch = std::make_shared<Watch>(
-      Watch::Setting{
+  auto watch = std::make_shared<StepTracker>(
+      StepTracker::Setting{
           .expected = MemberEventKind::update, .members = 20, .engines = 2, .start = now_},
       std::vector<std::uint32_t>{3});
   for (const auto& engine : engines_) {
@@ -89,8 +89,8 @@ TEST_F(Turning, AFailedJoinIsCounted) {
 
 TEST_F(Turning, AnEndedEngineIsGone) {
   run(milliseconds(300));
-  auto watch = std::make_shared<Watch>(
-      Watch::Setting{.expected = MemberEventKind::failed, .members = 20, .engines = 2},
+  auto watch = std::make_shared<StepTracker>(
+      StepTracker::Setting{.expected = MemberEventKind::failed, .members = 20, .engines = 2},
       std::vector<std::uint32_t>{10, 11});
   engines_[1]->order({.kind = Order::Kind::watch, .watch = watch});
   engines_[1]->order({.kind = Order::Kind::end});
@@ -99,7 +99,7 @@ TEST_F(Turning, AnEndedEngineIsGone) {
   EXPECT_EQ(watch->happened_count(), 2u);
   EXPECT_EQ(engines_[1]->turn(now_).next_due, Instant::max());
   // Its address is free: nobody listens there.
-  io::PortOptions options;
+  io::TransportOptions options;
   options.bind = engine_endpoint(1);
   EXPECT_TRUE(network_.open(options));
 }

@@ -15,7 +15,7 @@ TEST(SwarmOptions, Defaults) {
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->members, 1'000u);
   EXPECT_EQ(options->engines, 16u);
-  EXPECT_EQ(options->port, SwarmPort::memory);
+  EXPECT_EQ(options->port, SwarmTransport::memory);
   EXPECT_TRUE(options->acts.empty());
   EXPECT_TRUE(options->view);
 }
@@ -29,7 +29,7 @@ TEST(SwarmOptions, EveryFlag) {
   EXPECT_EQ(options->members, 100'000u);
   EXPECT_EQ(options->engines, 32u);
   EXPECT_EQ(options->threads, 4u);
-  EXPECT_EQ(options->port, SwarmPort::sockets);
+  EXPECT_EQ(options->port, SwarmTransport::sockets);
   EXPECT_EQ(options->period, std::chrono::seconds(2));
   EXPECT_EQ(options->profile, Profile::wan);
   EXPECT_TRUE(options->encrypt);
@@ -45,7 +45,7 @@ TEST(SwarmOptions, ActsInOrder) {
   const auto options = read({"--acts", "kill 3; kill-engine; loss 5%"});
   ASSERT_TRUE(options) << options.error();
   std::vector<std::string> texts;
-  for (const Act& act : options->acts) texts.push_back(act.text);
+  for (const ScenarioStep& act : options->acts) texts.push_back(act.text);
   EXPECT_EQ(texts, (std::vector<std::string>{"kill 3", "kill-engine", "loss 5%"}));
 }
 
@@ -71,8 +71,9 @@ TEST(SwarmOptions, RefusesWhatCannotBe) {
 }
 
 TEST(SwarmOptions, PortNamesReadBack) {
-  for (const SwarmPort port : {SwarmPort::memory, SwarmPort::uring, SwarmPort::sockets}) {
-    EXPECT_EQ(swarm_port_from(to_text(port)), port);
+  for (const SwarmTransport port :
+       {SwarmTransport::memory, SwarmTransport::uring, SwarmTransport::sockets}) {
+    EXPECT_EQ(swarm_transport_from(to_text(port)), port);
   }
 }
 

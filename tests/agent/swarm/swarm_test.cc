@@ -7,16 +7,16 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/agent/swarm/small_swarm.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent::swarm {
 namespace {
 
 TEST(Swarm, FormsLosesTwoMembersAndPasses) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   SwarmOptions options = small_options("kill 2");
   options.encrypt = true;
-  options.json_path = folder.path("swarm.json");
+  options.json_path = directory.path("swarm.json");
   std::ostringstream out;
   SwarmConsole console{.out = out};
   std::expected<bool, std::string> passed = false;
@@ -27,7 +27,7 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
     passed = run_swarm(options, console);
     ASSERT_TRUE(passed) << passed.error();
     json = nlohmann::json::parse(std::ifstream(options.json_path));
-    if (json["counters"]["late_turns"] == 0) break;
+    if (json["counters"]["overload_episodes"] == 0) break;
   }
   EXPECT_EQ(passed, true) << out.str();
   EXPECT_NE(out.str().find("passed: 1 of 1 acts"), std::string::npos) << out.str();

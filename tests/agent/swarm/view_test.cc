@@ -4,7 +4,7 @@
 
 #include <sstream>
 
-#include "agent/base/figures.h"
+#include "agent/base/humanize.h"
 #include "tests/agent/swarm/small_swarm.h"
 
 namespace starling::agent::swarm {

@@ -21,17 +21,17 @@ TEST(Commands, ArriveAsTheyWereSent) {
                              .want_acks = true,
                              .relay_factor = 7,
                              .flags = 2};
-  ASSERT_TRUE(writer.send({.token = 0xfedc'ba98'7654'3210, .what = sent}));
-  ASSERT_TRUE(writer.send_record(record_of({.token = 2, .what = commands::Leave{}})));
+  ASSERT_TRUE(writer.send({.request_id = 0xfedc'ba98'7654'3210, .what = sent}));
+  ASSERT_TRUE(writer.send_record(record_of({.request_id = 2, .what = commands::Leave{}})));
   std::size_t seen = 0;
   read_end.drain(10, [&](Bytes record) {
     const Command command = decode_command(record);
     if (seen++ == 1) {
       EXPECT_TRUE(std::holds_alternative<commands::Leave>(command.what));
-      EXPECT_EQ(command.token, 2u);
+      EXPECT_EQ(command.request_id, 2u);
       return;
     }
-    EXPECT_EQ(command.token, 0xfedc'ba98'7654'3210);
+    EXPECT_EQ(command.request_id, 0xfedc'ba98'7654'3210);
     const auto& query = std::get<commands::Query>(command.what);
     EXPECT_EQ(query.name, "load");
     EXPECT_TRUE(equal(query.payload, payload));
@@ -50,13 +50,13 @@ TEST(Commands, AFullRingTakesNothing) {
   auto [write_end, read_end] = make_ring(memory.arena(), 1024);
   CommandWriter writer(std::move(write_end));
   std::size_t sent = 0;
-  while (sent < 1000 && writer.send({.token = sent + 1, .what = commands::Leave{}})) ++sent;
+  while (sent < 1000 && writer.send({.request_id = sent + 1, .what = commands::Leave{}})) ++sent;
   EXPECT_GT(sent, 0u);
   EXPECT_LT(sent, 1000u);
   std::uint64_t next = 1;
-  read_end.drain(1000, [&](Bytes record) { EXPECT_EQ(decode_command(record).token, next++); });
+  read_end.drain(1000, [&](Bytes record) { EXPECT_EQ(decode_command(record).request_id, next++); });
   EXPECT_EQ(next, sent + 1);
-  EXPECT_TRUE(writer.send({.token = 1, .what = commands::Leave{}}));
+  EXPECT_TRUE(writer.send({.request_id = 1, .what = commands::Leave{}}));
 }
 
 }  // namespace

@@ -32,7 +32,7 @@ TEST(Events, ArriveAsTheyWereSent) {
                             .text = "why",
                             .error = {"crc", "sum", WireFault::mismatch, 4}};
   ASSERT_TRUE(writer.send(Instant{}, trace));
-  events::Stats stats{.token = 3, .stats = {}};
+  events::Stats stats{.request_id = 3, .stats = {}};
   stats.stats.counters.probes_sent = 12;
   stats.stats.encrypted = true;
   ASSERT_TRUE(writer.send(Instant{}, stats));
@@ -59,7 +59,7 @@ TEST(Events, ArriveAsTheyWereSent) {
       EXPECT_EQ(got->error.fault, WireFault::mismatch);
     } else {
       const auto& last = std::get<events::Stats>(event.what);
-      EXPECT_EQ(last.token, 3u);
+      EXPECT_EQ(last.request_id, 3u);
       EXPECT_EQ(last.stats.counters.probes_sent, 12u);
       EXPECT_TRUE(last.stats.encrypted);
     }

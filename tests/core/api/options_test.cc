@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
 namespace starling::test {
@@ -12,35 +12,35 @@ using namespace std::chrono_literals;
 
 TEST(SwimLimits, RefusesOptionsThatCannotRun) {
   EngineOptions options = LoneNode::options_named("");
-  EXPECT_TRUE(problem_with(options).has_value());
+  EXPECT_TRUE(validate(options).has_value());
   options = LoneNode::options_named("me");
-  EXPECT_EQ(problem_with(options), std::nullopt);
+  EXPECT_EQ(validate(options), std::nullopt);
   options.meta.assign(513, 'x');
-  EXPECT_EQ(problem_with(options), "Encoded length of tags exceeds limit of 512 bytes");
+  EXPECT_EQ(validate(options), "Encoded length of tags exceeds limit of 512 bytes");
   options.meta.clear();
   options.serf.user_event_bytes_max = 9217;
-  EXPECT_EQ(problem_with(options), "user event size limit exceeds limit of 9216 bytes");
+  EXPECT_EQ(validate(options), "user event size limit exceeds limit of 9216 bytes");
 }
 
 TEST(Entropy, IsNeededWithAKeyring) {
   EngineOptions options;  // as an embedder begins
   options.name = "me";
   options.advertise = {IpAddress::v4(127, 0, 0, 1), 7946};
-  EXPECT_EQ(problem_with(options), std::nullopt);
+  EXPECT_EQ(validate(options), std::nullopt);
   std::array<std::byte, 16> key{};
   ASSERT_TRUE(options.keyring.add(*AesKey::from(key)));
-  EXPECT_EQ(problem_with(options),
+  EXPECT_EQ(validate(options),
             "entropy is missing: a keyring needs 32 random bytes, new ones for every start");
   options.entropy[3] = std::byte{9};
-  EXPECT_EQ(problem_with(options), std::nullopt);
+  EXPECT_EQ(validate(options), std::nullopt);
 }
 
 TEST(SwimLimits, BoundsTheByteRateOfGossip) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.gossip_bytes_per_second_max = 1'000'000'000;
-  EXPECT_EQ(problem_with(options), std::nullopt);
+  EXPECT_EQ(validate(options), std::nullopt);
   options.swim.gossip_bytes_per_second_max = 1'000'000'001;
-  EXPECT_EQ(problem_with(options),
+  EXPECT_EQ(validate(options),
             "gossip_bytes_per_second_max is 1000000001, the bound is 1000000000");
 }
 
@@ -49,18 +49,18 @@ TEST(SwimLimits, BoundsTheStreamsOfOneSource) {
   options.capacity.streams_max = 64;
   EXPECT_EQ(options.capacity.source_streams(), 48u);
   options.capacity.streams_per_source_max = 65;
-  EXPECT_EQ(problem_with(options), "streams_per_source_max is 65, the bound is 64");
+  EXPECT_EQ(validate(options), "streams_per_source_max is 65, the bound is 64");
   options.capacity.streams_per_source_max = 64;
-  EXPECT_EQ(problem_with(options), std::nullopt);
+  EXPECT_EQ(validate(options), std::nullopt);
 }
 
 TEST(SwimLimits, NamesANetworkThatIsNone) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.cidrs_allowed = {"10.0.0.0/8", "10.0.0.0/33"};
-  EXPECT_EQ(problem_with(options),
+  EXPECT_EQ(validate(options),
             "cidrs_allowed: \"10.0.0.0/33\" is not a network, or is one too many");
   options.swim.cidrs_allowed.pop_back();
-  EXPECT_EQ(problem_with(options), std::nullopt);
+  EXPECT_EQ(validate(options), std::nullopt);
 }
 
 }  // namespace

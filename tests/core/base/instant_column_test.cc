@@ -60,11 +60,11 @@ TEST(InstantColumn, KeepsTheOrderOfInstantsATickApart) {
 // The counter wraps after 2.1 years; rows written around the wrap must not notice, nor later ones.
 TEST(InstantColumn, GoesOnForDecades) {
   Column c(3);
-  constexpr Duration wrap = InstantColumn::tick * (1ll << 32);
-  static_assert(wrap > std::chrono::hours(24 * 365 * 2));
+  constexpr Duration encode_envelope = InstantColumn::tick * (1ll << 32);
+  static_assert(encode_envelope > std::chrono::hours(24 * 365 * 2));
   for (int year = 0; year < 30; ++year) {
     for (int step = -3; step <= 3; ++step) {
-      const Instant now = Instant{} + wrap * (year + 1) + InstantColumn::tick * step;
+      const Instant now = Instant{} + encode_envelope * (year + 1) + InstantColumn::tick * step;
       c.column.set(0, now - 48h);
       c.column.set(1, now - 1s);
       c.column.set(2, now);

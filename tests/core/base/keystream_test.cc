@@ -36,12 +36,12 @@ TEST(Keystream, GivesBlockAfterBlock) {
   }
 }
 
-TEST(Keystream, NothingComesTwiceWhateverTheLaneAndThePurpose) {
+TEST(Keystream, NothingComesTwiceWhateverTheShardAndThePurpose) {
   std::set<std::string> seen;
   std::size_t drawn = 0;
   for (const std::uint32_t purpose : {1u, 2u}) {
-    for (const std::uint32_t lane : {0u, 1u, 31u}) {
-      Keystream stream(counting_key(), purpose, lane);
+    for (const std::uint32_t shard : {0u, 1u, 31u}) {
+      Keystream stream(counting_key(), purpose, shard);
       for (int i = 0; i < 1000; ++i, ++drawn) {
         std::array<std::byte, 12> bytes;
         stream.fill(bytes);

@@ -71,7 +71,7 @@ TEST(Ring, AnUncommittedClaimIsForgotten) {
   EXPECT_EQ(bytes, 0u);
 }
 
-TEST(Ring, ARecordThatIsTooLongForTheRingFindsNoRoom) {
+TEST(Ring, ARecordThatIsTooLongForTheRingFindsNoBuffer) {
   Pair ring(256);
   const std::vector<std::byte> longest(ring.writer().record_bytes_max() + 1);
   EXPECT_FALSE(ring.writer().write(longest));
@@ -93,17 +93,17 @@ TEST(Ring, RoomIsExactlyWhatAClaimGets) {
   Pair ring(256);
   bool was_full = false, was_roomy = false;
   for (int step = 0; step < 5000; ++step) {
-    const std::size_t room = ring.writer().room();
-    if (room > 0) {
-      ASSERT_EQ(ring.writer().claim(room).size(), room);
+    const std::size_t space = ring.writer().space();
+    if (space > 0) {
+      ASSERT_EQ(ring.writer().claim(space).size(), space);
       was_roomy = true;
     }
-    if (room < ring.writer().record_bytes_max()) {
-      ASSERT_TRUE(ring.writer().claim(room + 1).empty());
+    if (space < ring.writer().record_bytes_max()) {
+      ASSERT_TRUE(ring.writer().claim(space + 1).empty());
       was_full = true;
     }
     const std::size_t size = 1 + rng.below<std::size_t>(60);
-    ASSERT_EQ(ring.writer().write(numbered(1, size)), size <= room);
+    ASSERT_EQ(ring.writer().write(numbered(1, size)), size <= space);
     if (rng.chance(0.5)) ring.reader().drain(rng.below<std::size_t>(4), [](Bytes) {});
   }
   EXPECT_TRUE(was_full && was_roomy);
@@ -120,13 +120,13 @@ TEST(Ring, OneThreadAgreesWithAQueue) {
     for (int step = 0; step < 3000; ++step) {
       if (rng.chance(0.5)) {
         const std::size_t claimed = 1 + rng.below(longest);
-        const MutableBytes room = ring.writer().claim(claimed);
-        if (room.empty()) {
+        const MutableBytes buffer = ring.writer().claim(claimed);
+        if (buffer.empty()) {
           ++lost;
           continue;
         }
         const std::vector<std::byte> record = numbered(++number, rng.below(claimed + 1));
-        std::copy(record.begin(), record.end(), room.begin());
+        std::copy(record.begin(), record.end(), buffer.begin());
         ring.writer().commit(record.size());
         expected.push_back(record);
       } else {
@@ -158,13 +158,13 @@ TEST(Ring, TwoThreadsPassEveryRecordOnce) {
   std::thread writer([&] {
     for (std::uint64_t number = 0; number < records;) {
       const std::size_t size = 8 + number % 90;
-      const MutableBytes room = ring.writer().claim(size + 16);
-      if (room.empty()) {
+      const MutableBytes buffer = ring.writer().claim(size + 16);
+      if (buffer.empty()) {
         std::this_thread::yield();
         continue;
       }
       const std::vector<std::byte> record = numbered(number, size);
-      std::copy(record.begin(), record.end(), room.begin());
+      std::copy(record.begin(), record.end(), buffer.begin());
       ring.writer().commit(size);
       ++number;
     }

@@ -53,9 +53,9 @@ TEST(Slab, KeepsStringsOfEveryLength) {
 TEST(Slab, AReservedStringIsFilledInByItsOwner) {
   Store store(1000);
   const SlabRef ref = store.reserve(5).value();
-  const MutableBytes room = store.slab.edit(ref);
-  ASSERT_EQ(room.size(), 5u);
-  std::ranges::copy(as_bytes("hello"), room.begin());
+  const MutableBytes buffer = store.slab.edit(ref);
+  ASSERT_EQ(buffer.size(), 5u);
+  std::ranges::copy(as_bytes("hello"), buffer.begin());
   EXPECT_EQ(as_text(store.slab.get(ref)), "hello");
   EXPECT_FALSE(store.reserve(Slab::bytes_max + 1));
   EXPECT_FALSE(store.reserve(1000));

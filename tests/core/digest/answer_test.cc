@@ -45,14 +45,15 @@ struct Answers {
   }
 };
 
-Answers ask(test::MemberBag& bag, const SyncBody& body, std::size_t room = sync_message_bytes_max) {
+Answers ask(test::MemberBag& bag, const SyncBody& body,
+            std::size_t space = sync_message_bytes_max) {
   Answers answers;
   bag.on_send([&](const Endpoint& to, Bytes message) {
     EXPECT_EQ(to, asker);
-    EXPECT_LE(message.size(), room);
+    EXPECT_LE(message.size(), space);
     answers.bytes.emplace_back(message.begin(), message.end());
   });
-  answer(asker, {asked_header, body}, room, bag);
+  answer(asker, {asked_header, body}, space, bag);
   return answers;
 }
 
@@ -177,11 +178,11 @@ TEST(Answer, ADigestOfNothing) {
 TEST(Answer, PagesAreAllRowsOnce) {
   test::MemberBag bag({});
   put_members(bag, 0, 1500);
-  for (const std::size_t room : {std::size_t{900}, std::size_t{1400}}) {
+  for (const std::size_t space : {std::size_t{900}, std::size_t{1400}}) {
     std::map<std::string, int> seen;
     std::uint32_t pages = 1;
     for (std::uint16_t page = 0; page < pages; ++page) {
-      const Answers answers = ask(bag, SyncRangeWanted{.buckets = 2000, .page = page}, room);
+      const Answers answers = ask(bag, SyncRangeWanted{.buckets = 2000, .page = page}, space);
       ASSERT_EQ(answers.size(), 1U);
       const auto records = answers.as<SyncRecords>(0);
       ASSERT_TRUE(records.of_range());
@@ -199,8 +200,8 @@ TEST(Answer, PagesAreAllRowsOnce) {
     };
     bag.for_each_in_buckets(Bucket{0}, 2000, RecordVisitor(visit));
     EXPECT_EQ(seen.size(), expected);
-    const Answers beyond =
-        ask(bag, SyncRangeWanted{.buckets = 2000, .page = static_cast<std::uint16_t>(pages)}, room);
+    const Answers beyond = ask(
+        bag, SyncRangeWanted{.buckets = 2000, .page = static_cast<std::uint16_t>(pages)}, space);
     EXPECT_TRUE(beyond.names().empty());
   }
 }
@@ -242,8 +243,8 @@ TEST(Answer, RecordsOfADeadMemberAreContradicted) {
   record.state = MemberState::dead;
   bag.put(record);
   record.state = MemberState::alive;
-  std::array<std::byte, 200> room;
-  Writer out(room);
+  std::array<std::byte, 200> buffer;
+  Writer out(buffer);
   SyncRecordWriter(out).add(to_wire(record));
   const Answers answers = ask(bag, SyncRecords{.records = out.written()});
   ASSERT_EQ(answers.size(), 1U);

@@ -28,7 +28,7 @@ TEST(CellSender, SendsAsManyAsARequestMayAskForInOrder) {
   test::MemberBag bag({.cells = 1000});
   std::string name;
   for (std::uint32_t i = 0; i < 300; ++i) bag.put(test::made_up_record(i, true, name));
-  for (const std::size_t room : {std::size_t{900}, std::size_t{1400}}) {
+  for (const std::size_t space : {std::size_t{900}, std::size_t{1400}}) {
     for (const auto& [first, count] : {std::pair{0U, 1000U},
                                        {0U, 0U},
                                        {5U, 1U},
@@ -37,7 +37,7 @@ TEST(CellSender, SendsAsManyAsARequestMayAskForInOrder) {
                                        {4'000'000'000U, 4'000'000'000U}}) {
       std::uint32_t next = first;
       bag.on_send([&](const Endpoint&, Bytes bytes) {
-        EXPECT_LE(bytes.size(), room);
+        EXPECT_LE(bytes.size(), space);
         const auto message = decode_sync(bytes.subspan(1));
         const auto& part = std::get<SyncCellsPart>(message->body);
         EXPECT_EQ(part.root, bag.digest().root().sum);
@@ -46,21 +46,21 @@ TEST(CellSender, SendsAsManyAsARequestMayAskForInOrder) {
           EXPECT_EQ(part.cells[i], wire_cell(bag.cells()[next]));
         }
       });
-      SyncOutbox out(bag, {}, room);
+      SyncOutbox out(bag, {}, space);
       send_cells({}, first, count, out);
       const std::uint32_t end =
           first >= 1000 ? first : first + std::min({count, 1000U - first, request_cells_max});
       EXPECT_EQ(next, end);
-      EXPECT_LE(out.traffic().messages, 1000 / (room / sync_cell_bytes - 2) + 1);
+      EXPECT_LE(out.traffic().messages, 1000 / (space / sync_cell_bytes - 2) + 1);
     }
-    EXPECT_LE(cells_of_a_request(room), 8 * room / sync_cell_bytes);
-    EXPECT_LE(cells_of_a_request(room), request_cells_max) << "all that is asked for is sent";
+    EXPECT_LE(cells_of_a_request(space), 8 * space / sync_cell_bytes);
+    EXPECT_LE(cells_of_a_request(space), request_cells_max) << "all that is asked for is sent";
   }
 }
 
 TEST(CellSender, WireAndBackButForTheCount) {
-  const Cell cell{.sum = 7, .check = 8, .count = -1};
-  EXPECT_EQ(cell_of(wire_cell(cell)), (Cell{.sum = 7, .check = 8, .count = 255}));
+  const CodedSymbol cell{.sum = 7, .check = 8, .count = -1};
+  EXPECT_EQ(cell_of(wire_cell(cell)), (CodedSymbol{.sum = 7, .check = 8, .count = 255}));
 }
 
 }  // namespace

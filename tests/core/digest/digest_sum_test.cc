@@ -5,7 +5,7 @@
 #include <thread>
 #include <vector>
 
-#include "tests/support/digest_marks.h"
+#include "tests/support/digest_terms.h"
 
 namespace starling {
 namespace {
@@ -29,8 +29,8 @@ TEST(DigestSum, TablesAddUp) {
   }
   ASSERT_EQ(sum.cells(), 100u);
   for (const std::uint32_t first : {0u, 1u, 99u}) {
-    std::array<Cell, 100> room;
-    const std::span<Cell> cells = std::span(room).first(100 - first);
+    std::array<CodedSymbol, 100> buffer;
+    const std::span<CodedSymbol> cells = std::span(buffer).first(100 - first);
     EXPECT_EQ(sum.copy_cells(first, cells), whole.digest.root());
     EXPECT_TRUE(std::ranges::equal(cells, whole.digest.cells().subspan(first)));
   }
@@ -91,14 +91,14 @@ TEST(DigestSum, CellsAreOfOneInstantWhileRowsChange) {
   Decoder decoder(DecoderSpace::make(block.arena(), cells_count));
   int whole = 0, wrong = 0;
   while (whole < 1'000 && wrong < 100) {
-    std::array<Cell, cells_count> cells;
+    std::array<CodedSymbol, cells_count> cells;
     const bool begun_in_change = steps % 2 != 0;
     const Root root = sum.copy_cells(0, cells);
     // All tries meet a change, of a microsecond, only when the system stops the writer in it.
     if (begun_in_change || steps % 2 != 0) continue;
     decoder.begin(ours.digest.key(), ours.digest.cells());
     for (std::uint32_t i = 0; i < cells_count; ++i) decoder.give(i, cells[i]);
-    if (decoder.peel() != Decoder::Progress::decoded) continue;
+    if (decoder.decode_envelope() != Decoder::Progress::decoded) continue;
     const std::size_t differences = decoder.differences().size();
     const bool right = differences <= 1 && root.count == 50 + differences;
     ++(right ? whole : wrong);

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "tests/support/digest_marks.h"
+#include "tests/support/digest_terms.h"
 
 namespace starling {
 namespace {
@@ -26,12 +26,12 @@ TEST(DigestTable, ForgetsNothingAndKeepsNothing) {
   const auto marks = random_marks(500, 1);
   const auto news = random_marks(500, 2);
   Table table, expected;
-  for (const DigestMark& mark : marks) table.digest.add(mark);
+  for (const DigestTerm& mark : marks) table.digest.add(mark);
   EXPECT_EQ(table.digest.count(), 500U);
   for (std::size_t i = 0; i < 500; ++i) table.digest.replace(marks[i], news[i]);
   for (std::size_t i = 500; i-- > 0;) expected.digest.add(news[i]);
   expect_equal(table.digest, expected.digest);
-  for (const DigestMark& mark : news) table.digest.remove(mark);
+  for (const DigestTerm& mark : news) table.digest.remove(mark);
   expect_equal(table.digest, Table().digest);
 }
 
@@ -39,7 +39,7 @@ TEST(DigestTable, AllAtOnceIsTheSame) {
   for (const std::size_t count : {0, 1, 3, 4, 5, 1001}) {
     const auto marks = random_marks(count, count);
     Table one_by_one, at_once;
-    for (const DigestMark& mark : marks) one_by_one.digest.add(mark);
+    for (const DigestTerm& mark : marks) one_by_one.digest.add(mark);
     at_once.digest.add_all(marks);
     expect_equal(one_by_one.digest, at_once.digest);
   }
@@ -48,8 +48,8 @@ TEST(DigestTable, AllAtOnceIsTheSame) {
 // Rows change while the cells are away, and while they are put in again.
 TEST(DigestTable, CellsCanBeLetGoAndMadeAnew) {
   using InCells = DigestTable::InCells;
-  std::vector<DigestMark> marks = random_marks(600, 1);
-  const std::vector<DigestMark> news = random_marks(600, 2);
+  std::vector<DigestTerm> marks = random_marks(600, 1);
+  const std::vector<DigestTerm> news = random_marks(600, 2);
   Table table, expected;
   table.digest.add_all(marks);
   EXPECT_EQ(table.digest.cells_held(), 100U);
@@ -90,7 +90,7 @@ TEST(DigestTable, CellsTellTablesApart) {
   Decoder decoder(DecoderSpace::make(block.arena(), 100));
   decoder.begin(ours.digest.key(), ours.digest.cells());
   for (std::uint32_t i = 0; i < 100; ++i) decoder.give(i, theirs.digest.cells()[i]);
-  ASSERT_EQ(decoder.peel(), Decoder::Progress::decoded);
+  ASSERT_EQ(decoder.decode_envelope(), Decoder::Progress::decoded);
   EXPECT_EQ(decoder.differences().size(), 40U);
 }
 

@@ -152,10 +152,10 @@ TEST(Exchange, DifferentPrefixes) {
   }
 }
 
-TEST(Exchange, SmallRoom) {
+TEST(Exchange, SmallBuffer) {
   test::MemberBag ours({}), theirs({});
   differ(ours, theirs, 20'000, {100, 100, 100, 100}, false);
-  EXPECT_TRUE(test::SyncLink(ours, theirs, {.room = sync_room_min}).run().converged());
+  EXPECT_TRUE(test::SyncLink(ours, theirs, {.space = sync_room_min}).run().converged());
 }
 
 TEST(Exchange, LossDuplicationAndReordering) {
@@ -285,11 +285,11 @@ TEST(Exchange, LiarsCostBoundedWork) {
       if (rng.chance(0.3)) return false;
       const SyncHeader header{.exchange = asked.header.exchange, .from_responder = true};
       for (std::uint32_t i = rng.below(8U); i > 0; --i) {
-        std::array<std::byte, 1400> room;
+        std::array<std::byte, 1400> buffer;
         std::array<std::byte, 832> noise;
         rng.fill(noise);
         if (rng.chance(0.3)) noise.fill(std::byte{0xff});
-        Writer out(room);
+        Writer out(buffer);
         switch (rng.below(7U)) {
           case 0:
             encode(header,
@@ -361,7 +361,7 @@ TEST(Exchange, TheDeadlineHolds) {
   test::MemberBag ours({}), theirs({});
   differ(ours, theirs, 3000, {300, 300, 0, 0}, true);
   test::SyncLink link(ours, theirs, {.deadline = milliseconds(3)});
-  EXPECT_EQ(link.run().end, ExchangeEnd::overrun);
+  EXPECT_EQ(link.run().end, ExchangeEnd::is_overloaded);
   EXPECT_LE(link.took(), milliseconds(4));
 }
 

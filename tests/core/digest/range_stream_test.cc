@@ -155,8 +155,8 @@ TEST(RangeStream, TakesOnlyWhatItAskedFor) {
   pair.stream.clear();
   pair.stream.mark(12, 7);
   pair.begin(1'000'000);
-  std::array<std::byte, 100> room;
-  Writer packed(room);
+  std::array<std::byte, 100> buffer;
+  Writer packed(buffer);
   std::string name;
   SyncRecordWriter(packed).add(to_wire(test::made_up_record(77, true, name)));
   const auto give = [&](SyncRange range) {

@@ -20,7 +20,7 @@ std::vector<Symbol> random_symbols(std::size_t count, Rng& rng) {
   return symbols;
 }
 
-void put(const DigestKey& key, std::span<const Symbol> symbols, std::span<Cell> cells) {
+void put(const DigestKey& key, std::span<const Symbol> symbols, std::span<CodedSymbol> cells) {
   for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::in, 0, cells);
 }
 
@@ -66,18 +66,18 @@ TEST(CellWalk, IsTheSameEverywhere) {
 TEST(Accumulate, OutUndoesIn) {
   const DigestKey key;
   Rng rng(2);
-  std::vector<Cell> cells(300);
+  std::vector<CodedSymbol> cells(300);
   const std::vector<Symbol> symbols = random_symbols(50, rng);
   put(key, symbols, cells);
   EXPECT_EQ(cells[0].count, 50);
   for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::out, 0, cells);
-  EXPECT_EQ(cells, std::vector<Cell>(300));
+  EXPECT_EQ(cells, std::vector<CodedSymbol>(300));
 }
 
 TEST(Accumulate, PiecesAreThePrefix) {
   const DigestKey key;
   Rng rng(3);
-  std::vector<Cell> whole(500), pieces(500);
+  std::vector<CodedSymbol> whole(500), pieces(500);
   for (const Symbol symbol : random_symbols(100, rng)) {
     accumulate(key, symbol, Sign::in, 0, whole);
     for (std::uint32_t first = 0; first < 500; first += 100) {
@@ -100,7 +100,7 @@ TEST(EstimateDifference, IsTheFormula) {
 }
 
 struct Sets {
-  std::vector<Cell> ours, theirs;
+  std::vector<CodedSymbol> ours, theirs;
   std::map<Symbol, Holder> difference;
 
   Sets(std::size_t common, std::size_t ours_alone, std::size_t theirs_alone, std::uint32_t cells,
@@ -133,7 +133,7 @@ std::uint32_t decode(Decoder& decoder, const DigestKey& key, const Sets& sets) {
   decoder.begin(key, sets.ours);
   for (std::uint32_t i = 0; i < decoder.cells_max(); ++i) {
     decoder.give(i, sets.theirs[i]);
-    const Progress progress = decoder.peel();
+    const Progress progress = decoder.decode_envelope();
     if (progress == Progress::decoded) return i + 1;
     EXPECT_TRUE(progress == Progress::more || i + 1 == decoder.cells_max());
   }
@@ -168,9 +168,9 @@ TEST(Decoder, NeedsAsFewCellsAsPublished) {
   for (const auto& [difference, trials] : std::map<std::size_t, std::uint32_t>{
            {10, 400}, {30, 200}, {100, 100}, {1000, 20}, {5000, 4}}) {
     double cells = 0;
-    for (std::uint32_t trial = 0; trial < trials; ++trial) {
+    for (std::uint32_t dry_run = 0; dry_run < trials; ++dry_run) {
       const Sets sets(10, difference / 2, difference - difference / 2, 8192,
-                      1000 * difference + trial, key);
+                      1000 * difference + dry_run, key);
       const std::uint32_t took = decode(space.decoder, key, sets);
       ASSERT_GT(took, 0U);
       cells += took;
@@ -196,7 +196,7 @@ TEST(Decoder, TakesCellsInAnyOrderAndTwice) {
     Progress progress = Progress::more;
     for (const std::uint32_t i : order) {
       space.decoder.give(i, sets.theirs[i]);
-      progress = space.decoder.peel();
+      progress = space.decoder.decode_envelope();
       if (progress != Progress::more) break;
     }
     ASSERT_EQ(progress, Progress::decoded);
@@ -209,14 +209,14 @@ TEST(Decoder, SaysWhenAllCellsAreNotEnough) {
   Space space(64);
   const Sets sets(100, 100, 100, 64, 6, key);
   EXPECT_EQ(decode(space.decoder, key, sets), 0U);
-  EXPECT_EQ(space.decoder.peel(), Progress::hopeless);
+  EXPECT_EQ(space.decoder.decode_envelope(), Progress::hopeless);
 }
 
 TEST(Decoder, CountsWrapOnTheWire) {
   const DigestKey key;
   Space space(2048);
   Sets sets(0, 700, 300, 2048, 7, key);
-  for (Cell& cell : sets.theirs) cell.count &= 0xff;
+  for (CodedSymbol& cell : sets.theirs) cell.count &= 0xff;
   EXPECT_GT(decode(space.decoder, key, sets), 0U);
   sets.expect_found(space.decoder.differences());
 }
@@ -235,11 +235,11 @@ TEST(Decoder, RefusesASymbolInTheWrongCell) {
   const Symbol symbol{12345};
   std::set<std::uint64_t> places;
   for (CellWalk walk(key.hash(symbol)); walk.cell() < 64; walk.next()) places.insert(walk.cell());
-  const std::vector<Cell> ours(64);
+  const std::vector<CodedSymbol> ours(64);
   for (std::uint32_t i = 0; i < 64; ++i) {
     space.decoder.begin(key, ours);
     space.decoder.give(i, {to_number(symbol), check_of(key.hash(symbol)), 1});
-    EXPECT_EQ(space.decoder.peel() == Progress::hopeless, !places.contains(i));
+    EXPECT_EQ(space.decoder.decode_envelope() == Progress::hopeless, !places.contains(i));
   }
 }
 
@@ -253,13 +253,13 @@ TEST(Decoder, RefusesASymbolFoundBefore) {
     places.push_back(static_cast<std::uint32_t>(walk.cell()));
   }
   ASSERT_GE(places.size(), 2U);
-  const std::vector<Cell> ours(64);
+  const std::vector<CodedSymbol> ours(64);
   space.decoder.begin(key, ours);
   space.decoder.give(places[0], {to_number(symbol), check_of(key.hash(symbol)), 1});
-  EXPECT_EQ(space.decoder.peel(), Progress::decoded);
+  EXPECT_EQ(space.decoder.decode_envelope(), Progress::decoded);
   // The peer takes its word back: seen from here the symbol is ours now.
   space.decoder.give(places[1], {0, 0, 0});
-  EXPECT_EQ(space.decoder.peel(), Progress::hopeless);
+  EXPECT_EQ(space.decoder.decode_envelope(), Progress::hopeless);
 }
 
 // Whatever the cells are, peeling ends and finds no more than there are cells.
@@ -267,9 +267,9 @@ TEST(Decoder, LiesCostBoundedWork) {
   const DigestKey key;
   Space space(512);
   Rng rng(9);
-  for (int trial = 0; trial < 300; ++trial) {
+  for (int dry_run = 0; dry_run < 300; ++dry_run) {
     Sets sets(10, rng.below(100U), rng.below(100U), 512, rng.next(), key);
-    for (Cell& cell : sets.theirs) {
+    for (CodedSymbol& cell : sets.theirs) {
       if (!rng.chance(0.2)) continue;
       const Symbol symbol{rng.below<std::uint64_t>(20)};
       cell = {to_number(symbol), check_of(key.hash(symbol)),
@@ -278,7 +278,7 @@ TEST(Decoder, LiesCostBoundedWork) {
     space.decoder.begin(key, sets.ours);
     for (std::uint32_t i = 0; i < 512; ++i) {
       space.decoder.give(i, sets.theirs[i]);
-      if (space.decoder.peel() == Progress::hopeless) break;
+      if (space.decoder.decode_envelope() == Progress::hopeless) break;
       ASSERT_LE(space.decoder.differences().size(), i + 1U);
     }
   }

@@ -14,9 +14,9 @@ struct Sent {
   std::vector<std::string> names;
 };
 
-void collect(test::MemberBag& bag, Sent& sent, std::size_t room = sync_message_bytes_max) {
-  bag.on_send([&sent, room](const Endpoint&, Bytes bytes) {
-    EXPECT_LE(bytes.size(), room);
+void collect(test::MemberBag& bag, Sent& sent, std::size_t space = sync_message_bytes_max) {
+  bag.on_send([&sent, space](const Endpoint&, Bytes bytes) {
+    EXPECT_LE(bytes.size(), space);
     const auto message = decode_sync(bytes.subspan(1));
     ASSERT_TRUE(message.has_value());
     const auto& records = std::get<SyncRecords>(message->body);
@@ -63,7 +63,7 @@ TEST(RecordSender, NothingIsSentUnlessItIsTheLast) {
   EXPECT_EQ(sender.sent(), 1U);
 }
 
-TEST(RecordSender, LargestRecordsInTheLeastRoom) {
+TEST(RecordSender, LargestRecordsInTheLeastBuffer) {
   test::MemberBag bag({});
   Sent sent;
   collect(bag, sent, 900);
@@ -140,8 +140,8 @@ TEST(ApplyRecords, AnswersWhatItKnowsBetterButNoReply) {
     test::MemberBag bag({});
     bag.put(record(1, 5));
     bag.put(record(2, 5));
-    std::array<std::byte, 1400> room;
-    Writer packed(room);
+    std::array<std::byte, 1400> buffer;
+    Writer packed(buffer);
     SyncRecordWriter writer(packed);
     writer.add(to_wire(record(1, 4)));
     writer.add(to_wire(record(2, 6)));

@@ -25,7 +25,7 @@ TEST(Symbol, HasTheNamesTopBits) {
     MemberRecord record = sample();
     record.name = name;
     record.hash = hash_name(name);
-    const DigestMark mark = mark_of(key, record);
+    const DigestTerm mark = mark_of(key, record);
     EXPECT_EQ(to_number(mark.symbol) >> 40, to_number(record.hash) >> 40);
     EXPECT_EQ(name_part(mark.symbol), to_number(record.hash) >> 40);
     EXPECT_EQ(bucket_of(mark.symbol), bucket_of(record.hash));
@@ -60,7 +60,7 @@ TEST(Symbol, EveryFieldCounts) {
   records[2].name = std::string_view("node-1\0", 7);
   std::set<std::uint64_t> symbols, weights;
   for (const MemberRecord& record : records) {
-    const DigestMark mark = mark_of(key, record);
+    const DigestTerm mark = mark_of(key, record);
     EXPECT_EQ(mark, mark_of(key, record));
     symbols.insert(to_number(mark.symbol) & 0xffffffffff);
     weights.insert(mark.weight);
@@ -98,7 +98,7 @@ TEST(Symbol, LongestFields) {
   const std::string name(255, 'n'), meta(512, 'm');
   record.name = name;
   record.meta = as_bytes(meta);
-  const DigestMark mark = mark_of(key, record);
+  const DigestTerm mark = mark_of(key, record);
   record.meta = record.meta.first(511);
   EXPECT_NE(mark_of(key, record), mark);
 }

@@ -13,8 +13,8 @@ namespace {
 using namespace std::chrono_literals;
 
 ByteVector encoded(const auto& message) {
-  std::array<std::byte, 2048> room;
-  Writer out(room);
+  std::array<std::byte, 2048> buffer;
+  Writer out(buffer);
   encode(message, out);
   return to_vector(out.written());
 }
@@ -40,29 +40,29 @@ TEST(HotPath, AllocatesNothing) {
   for (std::uint32_t i = 1; i < 20; ++i) {
     datagrams.push_back(encoded(Ping{.sequence = SequenceNumber{i}, .node = "me"}));
     datagrams.push_back(encoded(Ack{.sequence = SequenceNumber{i}, .payload = {}}));
-    std::array<std::byte, 256> room;
-    Writer out(room);
+    std::array<std::byte, 256> buffer;
+    Writer out(buffer);
     out.u8(8);
     encode(UserEvent{.time = LamportTime{i}, .name = "deploy", .payload = as_bytes("x")}, out);
     datagrams.push_back(to_vector(out.written()));
   }
   datagrams.push_back(from_hex("ff00"));
 
-  std::vector<std::byte> rooms(Lane::blanks_wanted * options.packet_room_bytes());
-  std::array<TxPacket, Lane::blanks_wanted> blanks;
+  std::vector<std::byte> buffers(Shard::tx_buffers_preferred * options.tx_buffer_bytes());
+  std::array<TxPacket, Shard::tx_buffers_preferred> tx_buffers;
   std::uint64_t filled = 0;
   const AllocationCounter allocations;
   for (int round = 0; round < 20; ++round) {
     for (const ByteVector& datagram : datagrams) {
       const RxPacket packet{
-          .from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = datagram, .cookie = 0};
-      for (std::size_t i = 0; i < blanks.size(); ++i) {
-        blanks[i].room = MutableBytes(rooms).subspan(i * options.packet_room_bytes(),
-                                                     options.packet_room_bytes());
+          .from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = datagram, .user_data = 0};
+      for (std::size_t i = 0; i < tx_buffers.size(); ++i) {
+        tx_buffers[i].buffer =
+            MutableBytes(buffers).subspan(i * options.tx_buffer_bytes(), options.tx_buffer_bytes());
       }
       now += 3ms;
-      filled += engine->lane().poll(now, std::span(&packet, 1), blanks).filled;
-      engine->lane().take_stream_ops();
+      filled += engine->shard().poll(now, std::span(&packet, 1), tx_buffers).tx_count;
+      engine->shard().take_stream_ops();
       engine->events().drain(1000, [](const Event&) {});
     }
   }
@@ -111,16 +111,16 @@ TEST(FullRings, MemberRowsArriveLaterAndNoneIsLost) {
   auto engine = Engine::create(options, memory.arena().bytes(Engine::footprint(options)), now);
   ASSERT_TRUE(engine) << engine.error();
   const auto turn = [&](Bytes datagram) {
-    std::vector<std::byte> rooms(Lane::blanks_wanted * options.packet_room_bytes());
-    std::array<TxPacket, Lane::blanks_wanted> blanks;
-    for (std::size_t i = 0; i < blanks.size(); ++i) {
-      blanks[i].room =
-          MutableBytes(rooms).subspan(i * options.packet_room_bytes(), options.packet_room_bytes());
+    std::vector<std::byte> buffers(Shard::tx_buffers_preferred * options.tx_buffer_bytes());
+    std::array<TxPacket, Shard::tx_buffers_preferred> tx_buffers;
+    for (std::size_t i = 0; i < tx_buffers.size(); ++i) {
+      tx_buffers[i].buffer =
+          MutableBytes(buffers).subspan(i * options.tx_buffer_bytes(), options.tx_buffer_bytes());
     }
     const RxPacket packet{
-        .from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = datagram, .cookie = 0};
+        .from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = datagram, .user_data = 0};
     now += 1ms;
-    engine->lane().poll(now, std::span(&packet, datagram.empty() ? 0u : 1u), blanks);
+    engine->shard().poll(now, std::span(&packet, datagram.empty() ? 0u : 1u), tx_buffers);
   };
   for (std::uint8_t host = 2; host < 252; ++host) {
     const std::string name = "member-" + std::to_string(host);

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/node_talk.h"
-#include "tests/support/stream_talk.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/stream_helpers.h"
 
 namespace starling::test {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
 #include "tests/support/sync_cookie.h"
 
 namespace starling::test {
@@ -20,9 +20,9 @@ EventId deploy_id(std::uint64_t time) {
 }
 
 template <class Message>
-ByteVector tale_datagram(SyncCookie cookie, const Message& message) {
-  std::array<std::byte, 64> room;
-  Writer out(room);
+ByteVector report_datagram(SyncCookie cookie, const Message& message) {
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode(cookie, message, out);
   return to_vector(out.written());
 }
@@ -30,7 +30,7 @@ ByteVector tale_datagram(SyncCookie cookie, const Message& message) {
 struct Question {
   Endpoint to;
   SyncCookie cookie;
-  RumourTaleWanted wanted;
+  TraceRequest wanted;
   std::size_t bytes;
 };
 template <class AnyNode>
@@ -38,10 +38,10 @@ std::vector<Question> questions(AnyNode& node) {
   std::vector<Question> found;
   for (const SentPacket& packet : node.take_packets()) {
     for (const ByteVector& message : packet.messages) {
-      if (message[0] != std::byte{rumour_message_type}) continue;
-      const auto rumour = decode_rumour(body_of(message));
-      if (const auto* wanted = std::get_if<RumourTaleWanted>(&rumour->body)) {
-        found.push_back({packet.to, rumour->cookie, *wanted, message.size()});
+      if (message[0] != std::byte{extension_message_type}) continue;
+      const auto extension = decode_extension(body_of(message));
+      if (const auto* wanted = std::get_if<TraceRequest>(&extension->body)) {
+        found.push_back({packet.to, extension->cookie, *wanted, message.size()});
       }
     }
   }
@@ -51,7 +51,7 @@ std::vector<Question> questions(AnyNode& node) {
 // A node with so many members of its kind, and one of Serf's.
 LoneNode node_among(int members) {
   LoneNode node = quiet_node();
-  const VersionNumbers versions = write_versions({.abilities = ability_rumours});
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (int i = 0; i <= members; ++i) {
     const std::string name = "member-" + std::to_string(i);
     const Peer peer{.name = name, .host = static_cast<std::uint8_t>(100 + i)};
@@ -65,10 +65,10 @@ LoneNode node_among(int members) {
   return node;
 }
 
-std::vector<events::EventTale> tales(const std::vector<KeptEvent>& events) {
-  std::vector<events::EventTale> found;
+std::vector<events::DeliveryReport> reports(const std::vector<KeptEvent>& events) {
+  std::vector<events::DeliveryReport> found;
   for (const KeptEvent& event : events) {
-    if (event.is<events::EventTale>()) found.push_back(*event.as<events::EventTale>());
+    if (event.is<events::DeliveryReport>()) found.push_back(*event.as<events::DeliveryReport>());
   }
   return found;
 }
@@ -81,12 +81,12 @@ TEST(EventTrace, AsksMembersOfOurKindAndEndsWithTheLastAnswer) {
   LoneNode node = node_among(3);
   node.advance(5s);
   node.take_packets();
-  node.command({.token = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 10}});
+  node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 10}});
   const std::vector<Question> asked = questions(node);
   ASSERT_EQ(asked.size(), 3u) << "Serf's member is not asked";
-  const auto own = tales(node.take_events());
+  const auto own = reports(node.take_events());
   ASSERT_EQ(own.size(), 1u);
-  EXPECT_EQ(own[0].token, 9u);
+  EXPECT_EQ(own[0].request_id, 9u);
   EXPECT_EQ(own[0].members, 4u);
   EXPECT_EQ(own[0].time, LamportTime{1});
   EXPECT_EQ(node.now() - own[0].came, 5s);
@@ -95,17 +95,18 @@ TEST(EventTrace, AsksMembersOfOurKindAndEndsWithTheLastAnswer) {
   for (const Question& question : asked) {
     EXPECT_EQ(question.wanted.id, deploy_id(1));
     const bool last = &question == &asked.back();
-    const RumourTale tale{.id = question.wanted.id,
-                          .echo = question.wanted.echo,
-                          .age = 4'000'000,
-                          .has = !last,
-                          .account = {.source = EventSource::asked, .copies = 1}};
-    node.receive(tale_datagram(SyncCookie{1}, tale), question.to);
-    EXPECT_TRUE(tales(node.take_events()).empty()) << "who has not seen the question cannot answer";
-    const ByteVector answer = tale_datagram(question.cookie, tale);
+    const TraceResponse delivery_report{.id = question.wanted.id,
+                                        .echo = question.wanted.echo,
+                                        .age = 4'000'000,
+                                        .has = !last,
+                                        .account = {.source = EventSource::asked, .copies = 1}};
+    node.receive(report_datagram(SyncCookie{1}, delivery_report), question.to);
+    EXPECT_TRUE(reports(node.take_events()).empty())
+        << "who has not seen the question cannot answer";
+    const ByteVector answer = report_datagram(question.cookie, delivery_report);
     node.receive(answer, question.to);
     const std::vector<KeptEvent> events = node.take_events();
-    const auto told = tales(events);
+    const auto told = reports(events);
     ASSERT_EQ(told.size(), 1u);
     EXPECT_EQ(told[0].at, question.to);
     EXPECT_EQ(told[0].has, !last);
@@ -113,15 +114,15 @@ TEST(EventTrace, AsksMembersOfOurKindAndEndsWithTheLastAnswer) {
     EXPECT_EQ(told[0].came, node.now() - 10ms - 4s);
     EXPECT_EQ(ended(events), last);
     node.receive(answer, question.to);
-    EXPECT_TRUE(tales(node.take_events()).empty()) << "an answer counts once";
+    EXPECT_TRUE(reports(node.take_events()).empty()) << "an answer counts once";
   }
 }
 
 TEST(EventTrace, AsksAgainWhoDoesNotAnswerAndEndsWithoutThem) {
   LoneNode node = node_among(2);
-  node.command({.token = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
+  node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
   EXPECT_EQ(questions(node).size(), 1u);
-  node.command({.token = 10, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
+  node.command({.request_id = 10, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
   EXPECT_EQ(finished(node),
             (std::vector<Done>{{10, CommandResult::no_capacity, "another event is being traced"}}));
   node.advance(3 * node.options().swim.probe_timeout + 10ms);
@@ -131,14 +132,14 @@ TEST(EventTrace, AsksAgainWhoDoesNotAnswerAndEndsWithoutThem) {
   EXPECT_TRUE(questions(node).empty());
 }
 
-// An engine that hosts many members has some in the table of each lane.
-TEST(EventTrace, AsksAnAddressOnceWhateverTheLanes) {
-  LanedNode node(LoneNode::options_named("me"), 3);
-  const VersionNumbers versions = write_versions({.abilities = ability_rumours});
+// An engine that hosts many members has some in the table of each shard.
+TEST(EventTrace, AsksAnAddressOnceWhateverTheShards) {
+  ShardedNode node(LoneNode::options_named("me"), 3);
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (int i = 0; i < 60; ++i) {
     const std::string name = "guest-" + std::to_string(i);
-    const Peer guest{.name = name, .host = 100};
-    Alive alive = guest.alive(1);
+    const Peer hosted_member{.name = name, .host = 100};
+    Alive alive = hosted_member.alive(1);
     alive.versions = versions;
     node.receive_message(0, alive);
   }
@@ -146,15 +147,16 @@ TEST(EventTrace, AsksAnAddressOnceWhateverTheLanes) {
   node.advance(10ms);
   node.take_packets();
   node.take_events();
-  node.command({.token = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 30}});
-  node.advance(5ms);  // the other lanes answer by mail
+  node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 30}});
+  node.advance(5ms);  // the other shards answer by mail
   const std::vector<Question> asked = questions(node);
   ASSERT_EQ(asked.size(), 1u);
-  const RumourTale tale{.id = deploy_id(1), .echo = asked[0].wanted.echo, .has = true};
-  node.receive(0, tale_datagram(asked[0].cookie, tale), asked[0].to);
+  const TraceResponse delivery_report{
+      .id = deploy_id(1), .echo = asked[0].wanted.echo, .has = true};
+  node.receive(0, report_datagram(asked[0].cookie, delivery_report), asked[0].to);
   node.advance(node.options().swim.probe_timeout + 10ms);
   const std::vector<KeptEvent> events = node.take_events();
-  EXPECT_EQ(tales(events).size(), 2u) << "our own and theirs";
+  EXPECT_EQ(reports(events).size(), 2u) << "our own and theirs";
   EXPECT_TRUE(ended(events));
 }
 
@@ -163,17 +165,17 @@ TEST(EventTrace, ListsTheNewestEventsWithoutAName) {
   for (const std::uint64_t time : {2, 3}) node.receive(user_datagram(deploy(time)));
   node.take_events();
   node.take_packets();
-  node.command({.token = 9, .what = commands::TraceEvent{.name = {}, .sample = 2}});
+  node.command({.request_id = 9, .what = commands::TraceEvent{.name = {}, .sample = 2}});
   const std::vector<KeptEvent> events = node.take_events();
-  const auto told = tales(events);
+  const auto told = reports(events);
   ASSERT_EQ(told.size(), 2u);
   EXPECT_EQ(told[0].time, LamportTime{3});
   EXPECT_EQ(told[1].time, LamportTime{2});
   EXPECT_TRUE(ended(events));
   EXPECT_TRUE(questions(node).empty());
-  node.command({.token = 9, .what = commands::TraceEvent{.name = "other", .sample = 2}});
+  node.command({.request_id = 9, .what = commands::TraceEvent{.name = "other", .sample = 2}});
   const std::vector<KeptEvent> none = node.take_events();
-  EXPECT_TRUE(tales(none).empty());
+  EXPECT_TRUE(reports(none).empty());
   EXPECT_TRUE(ended(none));
 }
 
@@ -185,21 +187,21 @@ TEST(EventTrace, TellsOthersNoMoreThanTheyAskWith) {
   node.take_packets();
   for (const std::uint64_t time : {1, 2}) {
     const ByteVector question =
-        tale_datagram(SyncCookie{77}, RumourTaleWanted{.id = deploy_id(time), .echo = 5});
+        report_datagram(SyncCookie{77}, TraceRequest{.id = deploy_id(time), .echo = 5});
     node.receive(question);
     const std::vector<SentPacket> packets = node.take_packets();
     ASSERT_EQ(packets.size(), 1u);
     EXPECT_EQ(packets[0].to, usual_sender);
     const ByteVector& answer = packets[0].messages.at(0);
     EXPECT_EQ(answer.size(), question.size());
-    const auto rumour = decode_rumour(body_of(answer));
-    ASSERT_TRUE(rumour);
-    EXPECT_EQ(rumour->cookie, SyncCookie{77});
-    const auto& tale = std::get<RumourTale>(rumour->body);
-    EXPECT_EQ(tale.echo, 5u);
-    EXPECT_EQ(tale.has, time == 1) << "the other never came";
-    EXPECT_EQ(tale.age, time == 1 ? 2'000'000u : 0u);
-    EXPECT_EQ(tale.account.copies, time == 1 ? 2 : 0);
+    const auto extension = decode_extension(body_of(answer));
+    ASSERT_TRUE(extension);
+    EXPECT_EQ(extension->cookie, SyncCookie{77});
+    const auto& delivery_report = std::get<TraceResponse>(extension->body);
+    EXPECT_EQ(delivery_report.echo, 5u);
+    EXPECT_EQ(delivery_report.has, time == 1) << "the other never came";
+    EXPECT_EQ(delivery_report.age, time == 1 ? 2'000'000u : 0u);
+    EXPECT_EQ(delivery_report.account.copies, time == 1 ? 2 : 0);
   }
 }
 

@@ -15,7 +15,7 @@ class Merging : public testing::Test {
  protected:
   Merging()
       : options_(LoneNode::options_named("me")),
-        memory_(Node::footprint(options_) + (1 << 20)),
+        memory_(ShardState::footprint(options_) + (1 << 20)),
         ring_(make_ring(memory_.arena(), 1 << 16)),
         node_(memory_.arena(), options_, Instant{}, EventWriter(std::move(ring_.first))),
         session_(*node_.sessions.acquire(Session::Kind::inbound)) {
@@ -39,7 +39,7 @@ class Merging : public testing::Test {
   EngineOptions options_;
   ArenaBlock memory_;
   std::pair<RingWriter, RingReader> ring_;
-  Node node_;
+  ShardState node_;
   Session& session_;
 };
 
@@ -132,7 +132,7 @@ TEST_F(Merging, EventsOfAStateAreNotTalkedAbout) {
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
   sink.on_event({.time = LamportTime{1}, .name = "deploy", .payload = {}});
   EXPECT_EQ(node_.counters.user_events, 1u);
-  EXPECT_EQ(node_.talking.events_count, 0u) << "to members of our kind";
+  EXPECT_EQ(node_.event_gossip.events_count, 0u) << "to members of our kind";
   EXPECT_EQ(node_.event_queue.size(), 0u) << "to Serf's";
 }
 

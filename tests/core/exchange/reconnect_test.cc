@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 namespace {
@@ -27,12 +27,12 @@ TEST(SerfReconnect, TriesAFailedMemberAgain) {
   EXPECT_EQ(ops[0].to, a.endpoint());
 }
 
-// Whichever lane has the member, and however many there are.
-TEST(SerfReconnect, TriesAsOftenWithSeveralLanes) {
+// Whichever shard has the member, and however many there are.
+TEST(SerfReconnect, TriesAsOftenWithSeveralShards) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
-  LanedNode node(options, 8);
+  ShardedNode node(options, 8);
   node.advance(31s);
   node.receive_message(0, Peer{.name = "a"}.alive(1));
   node.receive_message(0, dead("a", 1, "b"));

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
 namespace starling::test {
@@ -48,8 +48,8 @@ TEST(SwimAlive, PassesOnSixBytesOfVersionsHoweverManyCome) {
   const Peer peer{.name = "peer"};
   Alive alive = peer.alive(1);
   alive.versions = versions;
-  std::vector<std::byte> room(6000);
-  Writer out(room);
+  std::vector<std::byte> buffer(6000);
+  Writer out(buffer);
   encode(alive, out);
   node.receive(out.written());
   node.advance(1s);
@@ -67,10 +67,10 @@ TEST(SwimAlive, PassesOnSixBytesOfVersionsHoweverManyCome) {
 
 TEST(SwimAlive, PassesOnNothingThatStandsBehindTheMessage) {
   LoneNode node = node_named("me");
-  std::array<std::byte, 1'024> room{};
-  Writer out(room);
+  std::array<std::byte, 1'024> buffer{};
+  Writer out(buffer);
   encode(Peer{.name = "peer"}.alive(1), out);
-  node.receive(room);
+  node.receive(buffer);
   node.advance(1s);
   EXPECT_GT(std::ranges::count(node.take_messages(MessageType::alive), to_vector(out.written())),
             0);
@@ -89,8 +89,8 @@ TEST(SwimAlive, TheLongestStatementsArePassedOn) {
     node.receive_message(peer.alive(0xffff'ffff - 1, as_bytes(meta)));
     node.receive_message(suspect(name, 0xffff'ffff - 1, accuser));
     node.receive_message(dead(name, 0xffff'ffff, accuser));
-    EXPECT_EQ(node.stats().counters.alives_applied, 2u - beyond) << "our own is one";
-    EXPECT_EQ(node.stats().counters.deads_applied, 1u - beyond);
+    EXPECT_EQ(node.stats().counters.alive_messages_applied, 2u - beyond) << "our own is one";
+    EXPECT_EQ(node.stats().counters.dead_messages_applied, 1u - beyond);
   }
 }
 
@@ -301,7 +301,7 @@ TEST(SwimAlive, AMemberWhoseMetadataFindsNoRoomIsKnownWithoutIt) {
   }
   const Stats stats = node.stats();
   EXPECT_EQ(stats.nodes, 501u);
-  EXPECT_GT(stats.counters.metas_refused, 400u);
+  EXPECT_GT(stats.counters.metadata_rejected, 400u);
   EXPECT_EQ(stats.counters.members_refused, 0u);
   EXPECT_EQ(traces_about_room(node), 1u);
 }
@@ -317,7 +317,7 @@ TEST(SwimAlive, MetadataInCommonTakesTheRoomOfOne) {
     node.receive_message(numbered("n" + std::to_string(i), i).alive(1, as_bytes(meta)));
   }
   EXPECT_EQ(node.stats().nodes, 901u);
-  EXPECT_EQ(node.stats().counters.metas_refused, 0u);
+  EXPECT_EQ(node.stats().counters.metadata_rejected, 0u);
 }
 
 TEST(SwimRefute, AnswersEveryAccusationWithAHigherIncarnation) {

@@ -2,7 +2,7 @@ core_members_test = executable('core_members_test',
   files(
     'alive_test.cc',
     'dead_test.cc',
-    'event_order_test.cc',
+    'lamport_order_test.cc',
     'status_test.cc',
     'suspect_test.cc',
     'user_events_test.cc',

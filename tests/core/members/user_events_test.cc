@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 #include "wire/serf_messages.h"
 
@@ -46,7 +46,7 @@ TEST(SerfEvents, FiredHereAreStampedDeliveredAndGossiped) {
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_packets();
   node.command(
-      {.token = 5,
+      {.request_id = 5,
        .what = commands::UserEvent{.name = "deploy", .payload = as_bytes("v2"), .coalesce = true}});
   const std::vector<ByteVector> sent = gossiped(node, SerfType::user_event);
   ASSERT_FALSE(sent.empty());
@@ -62,7 +62,7 @@ TEST(SerfEvents, FiredHereAreStampedDeliveredAndGossiped) {
 TEST(SerfEvents, TooLargeOnesAreRefusedWithSerfsWords) {
   LoneNode node = quiet_node();
   node.command(
-      {.token = 6,
+      {.request_id = 6,
        .what = commands::UserEvent{.name = "deploy", .payload = as_bytes(std::string(600, 'x'))}});
   EXPECT_EQ(
       finished(node),
@@ -76,8 +76,8 @@ TEST(SerfEvents, OneThatIsTooLongForTheEventRingIsLostAndCounted) {
   options.capacity.event_ring_bytes = 64u << 10;  // a small appliance
   LoneNode node(options);
   const std::string payload(40'000, 'x');
-  std::vector<std::byte> room(64'000);
-  Writer out(room);
+  std::vector<std::byte> buffer(64'000);
+  Writer out(buffer);
   out.u8(static_cast<std::uint8_t>(MessageType::user));
   encode(UserEvent{.time = LamportTime{1}, .name = "e", .payload = as_bytes(payload)}, out);
   node.receive(out.written());

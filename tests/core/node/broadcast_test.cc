@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 
 namespace starling::test {
 namespace {
@@ -14,8 +14,8 @@ using namespace std::chrono_literals;
 TEST(Broadcasts, MembershipGoesBeforeIntentsBeforeQueriesBeforeEvents) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(UserEvent{.time = LamportTime{1}, .name = "event", .payload = {}}));
-  std::array<std::byte, 512> room;
-  Writer query(room);
+  std::array<std::byte, 512> buffer;
+  Writer query(buffer);
   query.u8(8);
   encode(Query{.time = LamportTime{1}, .id = 1, .name = "query"}, query,
          SignedStyle::unsigned_form);
@@ -41,13 +41,13 @@ TEST(Broadcasts, TransmitLimitsFollowTheMemberCount) {
   node.receive_message(Peer{.name = "peer"}.alive(1));
   node.advance(5s);
   node.take_packets();
-  node.command({.token = 1, .what = commands::UserEvent{.name = "x"}});
+  node.command({.request_id = 1, .what = commands::UserEvent{.name = "x"}});
   EXPECT_EQ(gossiped(node, SerfType::user_event, 5s).size(), 4u);
   for (std::uint8_t host = 3; host < 14; ++host) {
     const std::string name = "m" + std::to_string(host);
     node.receive_message(Peer{.name = name, .host = host}.alive(1));
   }
-  node.command({.token = 2, .what = commands::UserEvent{.name = "y"}});
+  node.command({.request_id = 2, .what = commands::UserEvent{.name = "y"}});
   EXPECT_EQ(gossiped(node, SerfType::user_event, 5s).size(), 8u)
       << "13 members: ceil(log10 14) = 2";
 }
@@ -59,7 +59,7 @@ TEST(Broadcasts, AWaitEndsWhenItsMessageCannotBeSentInTime) {
   options.swim.gossip_interval = Duration::zero();  // nothing is ever sent
   LoneNode node(options);
   node.receive_message(Peer{.name = "peer"}.alive(1));
-  node.command({.token = 4, .what = commands::SetMeta{.meta = as_bytes("x")}});
+  node.command({.request_id = 4, .what = commands::SetMeta{.meta = as_bytes("x")}});
   node.advance(4900ms);
   EXPECT_TRUE(finished(node).empty());
   node.advance(200ms);

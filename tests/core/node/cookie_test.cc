@@ -11,9 +11,9 @@ namespace {
 
 TEST(Cookie, IsOfAnAddressHoweverItIsWritten) {
   const EngineOptions options = LoneNode::options_named("me");
-  ArenaBlock memory(Node::footprint(options) + (8 << 20));
-  Node node(memory.arena(), options, Instant{},
-            EventWriter(std::move(make_ring(memory.arena(), 4 << 20).first)));
+  ArenaBlock memory(ShardState::footprint(options) + (8 << 20));
+  ShardState node(memory.arena(), options, Instant{},
+                  EventWriter(std::move(make_ring(memory.arena(), 4 << 20).first)));
   const IpAddress one = IpAddress::v4(10, 0, 0, 1);
   EXPECT_EQ(cookie_for(node, one), cookie_for(node, one));
   EXPECT_EQ(cookie_for(node, one), cookie_for(node, mapped_into_16(one)));

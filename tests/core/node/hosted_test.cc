@@ -96,7 +96,7 @@ TEST_F(HostedTest, AgreesWithAMapOverRandomComingsAndGoings) {
 TEST_F(HostedTest, CountsWhoStaysAndWhoIsThere) {
   Hosted* const a = add("a");
   Hosted* const b = add("b");
-  EXPECT_EQ(hosted_.present(), 0u) << "only those with a row: the others are another lane's";
+  EXPECT_EQ(hosted_.present(), 0u) << "only those with a row: the others are another shard's";
   hosted_.settle(*a, Slot{1});
   hosted_.settle(*b, Slot{2});
   hosted_.settle(*b, Slot{2});

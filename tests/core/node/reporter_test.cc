@@ -8,13 +8,13 @@
 namespace starling {
 namespace {
 
-class SlowOwner : public testing::Test {
+class SlowApplication : public testing::Test {
  protected:
-  SlowOwner()
+  SlowApplication()
       : memory_(16 << 20),
         ring_(make_ring(memory_.arena(), 2048)),
         reader_(std::move(ring_.second)),
-        members_(memory_.arena(), 64, 1 << 16, PlaceKey(1)),
+        members_(memory_.arena(), 64, 1 << 16, HashKey(1)),
         serf_(memory_.arena(), 64),
         reporter_(memory_.arena(), {.members_max = 64, .answers_max = 100},
                   EventWriter(std::move(ring_.first))) {
@@ -56,7 +56,7 @@ class SlowOwner : public testing::Test {
   std::vector<Slot> sent_;  // rows that had to wait
 };
 
-TEST_F(SlowOwner, HearsOfEveryMemberOnce) {
+TEST_F(SlowApplication, HearsOfEveryMemberOnce) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   EXPECT_GT(counters_.member_events_deferred, 0u) << "the ring must have been too small";
   EXPECT_FALSE(reporter_.calm());
@@ -68,7 +68,7 @@ TEST_F(SlowOwner, HearsOfEveryMemberOnce) {
   }
 }
 
-TEST_F(SlowOwner, HearsTheNewestChangeOfAMemberThatHadToWait) {
+TEST_F(SlowApplication, HearsTheNewestChangeOfAMemberThatHadToWait) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   ASSERT_TRUE(reporter_.pending(slots_[63]));
   report(63, MemberEventKind::failed);
@@ -79,7 +79,7 @@ TEST_F(SlowOwner, HearsTheNewestChangeOfAMemberThatHadToWait) {
   EXPECT_FALSE(reporter_.pending(slots_[63]));
 }
 
-TEST_F(SlowOwner, HearsThatAMemberJoinedThoughItHasChangedMeanwhile) {
+TEST_F(SlowApplication, HearsThatAMemberJoinedThoughItHasChangedMeanwhile) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   report(63, MemberEventKind::update);
   report(62, MemberEventKind::failed);
@@ -92,47 +92,47 @@ TEST_F(SlowOwner, HearsThatAMemberJoinedThoughItHasChangedMeanwhile) {
   EXPECT_EQ(sent_.back(), slots_[63]) << "its row may go now";
 }
 
-TEST_F(SlowOwner, HearsEveryAnswerInOrderBeforeTheMembersThatWait) {
+TEST_F(SlowApplication, HearsEveryAnswerInOrderBeforeTheMembersThatWait) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   constexpr std::uint64_t answers = 100;
-  for (std::uint64_t token = 1; token <= answers; ++token) {
-    reporter_.done(Instant{}, token, CommandResult::ok, 0, std::string(200, 'x'));
+  for (std::uint64_t request_id = 1; request_id <= answers; ++request_id) {
+    reporter_.done(Instant{}, request_id, CommandResult::ok, 0, std::string(200, 'x'));
   }
   EXPECT_TRUE(reporter_.behind()) << "no further command is to be taken";
   EXPECT_FALSE(reporter_.send(Instant{}, events::User{})) << "what may be lost gives way";
-  std::vector<std::uint64_t> tokens;
+  std::vector<std::uint64_t> request_ids;
   std::size_t members = 0, members_before_the_last = 0;
   for (int i = 0; i < 1000 && reporter_.waits(); ++i) {
     reader_.drain(100, [&](const Event& event) {
       members += event.as<events::Member>() != nullptr;
       const auto* const done = event.as<events::Done>();
       if (done == nullptr) return;
-      tokens.push_back(done->token);
+      request_ids.push_back(done->request_id);
       members_before_the_last = members;
     });
     flush();
   }
-  ASSERT_EQ(tokens.size(), answers);
-  EXPECT_TRUE(std::ranges::is_sorted(tokens));
+  ASSERT_EQ(request_ids.size(), answers);
+  EXPECT_TRUE(std::ranges::is_sorted(request_ids));
   EXPECT_LT(members_before_the_last, slots_.size());
   EXPECT_FALSE(reporter_.behind());
 }
 
 // It would wait for ever, and no command would be taken any more.
-TEST_F(SlowOwner, NeverWaitsForRoomForAnAnswerThatIsLongerThanTheRingTakes) {
+TEST_F(SlowApplication, NeverWaitsForRoomForAnAnswerThatIsLongerThanTheRingTakes) {
   const std::string payload(1500, 'x');
-  const events::QueryResponse response{.token = 7, .from = {}, .payload = as_bytes(payload)};
+  const events::QueryResponse response{.request_id = 7, .from = {}, .payload = as_bytes(payload)};
   ASSERT_FALSE(reporter_.ever_takes(response));
   EXPECT_FALSE(reporter_.offer(Instant{}, response));
   EXPECT_FALSE(reporter_.behind());
 }
 
-TEST_F(SlowOwner, LosesWhatOthersSayToAQueryBeforeItsEnd) {
+TEST_F(SlowApplication, LosesWhatOthersSayToAQueryBeforeItsEnd) {
   const std::string payload(100, 'x');
-  const events::QueryResponse response{.token = 7, .from = {}, .payload = as_bytes(payload)};
+  const events::QueryResponse response{.request_id = 7, .from = {}, .payload = as_bytes(payload)};
   std::size_t kept = 0;
   while (reporter_.offer(Instant{}, response)) ASSERT_LT(++kept, 10'000u);
-  reporter_.answer(Instant{}, events::QueryDone{.token = 7});
+  reporter_.answer(Instant{}, events::QueryDone{.request_id = 7});
   std::size_t responses = 0, ends = 0;
   for (int i = 0; i < 10'000 && ends == 0; ++i) {
     reader_.drain(100, [&](const Event& event) {
@@ -145,7 +145,7 @@ TEST_F(SlowOwner, LosesWhatOthersSayToAQueryBeforeItsEnd) {
   EXPECT_EQ(ends, 1u) << "and it comes last";
 }
 
-TEST_F(SlowOwner, LosesTracesBeforeMembers) {
+TEST_F(SlowApplication, LosesTracesBeforeMembers) {
   for (int i = 0; i < 100; ++i) {
     reporter_.trace(Instant{}, TraceKind::probe, {.name = "x"}, counters_);
   }
@@ -154,7 +154,7 @@ TEST_F(SlowOwner, LosesTracesBeforeMembers) {
   EXPECT_FALSE(reporter_.pending(slots_[0])) << "there was room left for it";
 }
 
-TEST_F(SlowOwner, HearsOnlyTheTracesItWants) {
+TEST_F(SlowApplication, HearsOnlyTheTracesItWants) {
   reporter_.want_traces(trace_bit(TraceKind::refuted));
   reporter_.trace(Instant{}, TraceKind::probe, {.name = "x"}, counters_);
   reporter_.trace(Instant{}, TraceKind::refuted, {.name = "y"}, counters_);

@@ -1,47 +1,48 @@
-// Which lane a message belongs to.
+// Which shard a message belongs to.
 #include "core/node/route.h"
 
 #include <gtest/gtest.h>
 
 #include "tests/support/arena_block.h"
-#include "tests/support/laned_node.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
+#include "tests/support/sharded_node.h"
 #include "wire/serf_messages.h"
 
 namespace starling::test {
 namespace {
 
-constexpr std::uint32_t lanes = 4;
+constexpr std::uint32_t shards = 4;
 
 class Routing : public testing::Test {
  protected:
   Routing()
       : options_(LoneNode::options_named("me")),
-        memory_(4 * (Node::footprint(laned()) + (1 << 20))),
-        view_(memory_.arena(), lanes, options_.capacity.hosted_max),
-        boxes_(make_mailboxes(memory_.arena(), lanes, 1 << 16)),
+        memory_(4 * (ShardState::footprint(sharded()) + (1 << 20))),
+        view_(memory_.arena(), shards, options_.capacity.hosted_max),
+        boxes_(make_shard_queues(memory_.arena(), shards, 1 << 16)),
         ring_(make_ring(memory_.arena(), 1 << 16)),
-        node_(memory_.arena(), laned(), Instant{}, EventWriter(std::move(ring_.first)),
-              LanePlace{
-                  .id = ShardId{2}, .lanes = lanes, .view = &view_, .mail = std::move(boxes_[2])}) {
-  }
-  EngineOptions laned() const {
+        node_(memory_.arena(), sharded(), Instant{}, EventWriter(std::move(ring_.first)),
+              ShardPlacement{.id = ShardId{2},
+                             .shards = shards,
+                             .view = &view_,
+                             .queues = std::move(boxes_[2])}) {}
+  EngineOptions sharded() const {
     EngineOptions options = options_;
-    options.lanes = lanes;
+    options.shards = shards;
     return options;
   }
   template <class Message>
   ShardId owner(const Message& message) {
-    std::array<std::byte, 2048> room;
-    Writer out(room);
+    std::array<std::byte, 2048> buffer;
+    Writer out(buffer);
     encode(message, out);
     return route_of(node_, out.written()).owner;
   }
   template <class Message>
   ShardId owner_of_user(const Message& message) {
-    std::array<std::byte, 2048> room;
-    Writer out(room);
+    std::array<std::byte, 2048> buffer;
+    Writer out(buffer);
     out.u8(static_cast<std::uint8_t>(MessageType::user));
     encode(message, out);
     return route_of(node_, out.written()).owner;
@@ -50,13 +51,13 @@ class Routing : public testing::Test {
   EngineOptions options_;
   ArenaBlock memory_;
   NodeView view_;
-  std::vector<Mailbox> boxes_;
+  std::vector<ShardQueues> boxes_;
   std::pair<RingWriter, RingReader> ring_;
-  Node node_;
+  ShardState node_;
 };
 
 TEST_F(Routing, FactsAndIntentsGoToTheOwnerOfTheirSubject) {
-  std::array<int, lanes> owned{};
+  std::array<int, shards> owned{};
   for (int i = 0; i < 400; ++i) {
     const std::string name = "member" + std::to_string(i);
     const ShardId expected = node_.buckets.owner(hash_name(name));
@@ -77,29 +78,29 @@ TEST_F(Routing, AnAliveThatIsNotLaidOutAsGoDoesIsDecoded) {
 }
 
 TEST_F(Routing, AcksGoWhereTheirNumberSays) {
-  for (std::uint32_t lane = 0; lane < lanes; ++lane) {
-    const SequenceNumber sequence{lane << 24 | 99};
-    EXPECT_EQ(owner(Ack{.sequence = sequence, .payload = {}}), ShardId{std::uint8_t(lane)});
-    EXPECT_EQ(owner(Nack{.sequence = sequence}), ShardId{std::uint8_t(lane)});
+  for (std::uint32_t shard = 0; shard < shards; ++shard) {
+    const SequenceNumber sequence{shard << 24 | 99};
+    EXPECT_EQ(owner(Ack{.sequence = sequence, .payload = {}}), ShardId{std::uint8_t(shard)});
+    EXPECT_EQ(owner(Nack{.sequence = sequence}), ShardId{std::uint8_t(shard)});
   }
   EXPECT_EQ(owner(Ack{.sequence = SequenceNumber{0xff00'0001}, .payload = {}}), node_.id)
-      << "no such lane: it stays, and nobody waits for it";
+      << "no such shard: it stays, and nobody waits for it";
 }
 
 TEST_F(Routing, EventsGoToTheFrontAndTheRestStays) {
   EXPECT_EQ(owner_of_user(UserEvent{.time = LamportTime{1}, .name = "e", .payload = {}}),
-            front_lane);
+            shard_zero);
   EXPECT_EQ(owner(Ping{.sequence = SequenceNumber{1}, .node = "me", .source = {}}), node_.id);
   for (const char* garbage : {"", "03", "0481", "08", "0800ff", "02", "c1", "0881"}) {
     EXPECT_EQ(route_of(node_, from_hex(garbage)).owner, node_.id) << garbage;
   }
 }
 
-TEST(TwoNames, InOneAliveMessageMakeNoRowInTheWrongLane) {
-  LanedNode node(LoneNode::options_named("me"), 4);
+TEST(TwoNames, InOneAliveMessageMakeNoRowInTheWrongShard) {
+  ShardedNode node(LoneNode::options_named("me"), 4);
   for (char first = 'a'; first < 'q'; ++first) {
-    std::array<std::byte, 256> room;
-    Writer out(room);
+    std::array<std::byte, 256> buffer;
+    Writer out(buffer);
     encode(Peer{.name = std::string_view(&first, 1)}.alive(1), out);
     std::string message(as_text(out.written()));
     message.replace(message.find("Port"), 7, "Node\xa2yy");

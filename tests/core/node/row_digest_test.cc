@@ -9,7 +9,7 @@
 #include "core/members/status.h"
 #include "core/members/suspect.h"
 #include "core/rounds/reap.h"
-#include "core/rounds/suspicions.h"
+#include "core/rounds/suspicion_timeout.h"
 #include "core/shard/hosting.h"
 #include "tests/support/arena_block.h"
 #include "tests/support/lone_node.h"
@@ -22,7 +22,7 @@ class Digested : public testing::Test {
  protected:
   Digested()
       : options_(LoneNode::options_named("me")),
-        memory_(Node::footprint(options_) + (8 << 20)),
+        memory_(ShardState::footprint(options_) + (8 << 20)),
         ring_(make_ring(memory_.arena(), 4 << 20)),
         node_(memory_.arena(), options_, Instant{}, EventWriter(std::move(ring_.first))) {
     EXPECT_EQ(host(node_, Instant{}, {"me", options_.advertise, {}}), HostProblem::none);
@@ -42,7 +42,7 @@ class Digested : public testing::Test {
   EngineOptions options_;
   ArenaBlock memory_;
   std::pair<RingWriter, RingReader> ring_;
-  Node node_;
+  ShardState node_;
 };
 
 TEST_F(Digested, StaysRightOverRandomHistories) {

@@ -12,7 +12,7 @@ class CellsOfPair : public testing::TestWithParam<std::uint32_t> {
  protected:
   // Both nodes come to know so many members, one after the other, without asking each other.
   static NodePair both_know(std::uint32_t members) {
-    NodePair pair({.lanes_a = GetParam(), .lanes_b = GetParam(), .strangers_answer = true});
+    NodePair pair({.shards_a = GetParam(), .shards_b = GetParam(), .strangers_answer = true});
     NodePair::teach(pair.a, 0, members);
     NodePair::teach(pair.b, 0, members);
     return pair;
@@ -30,14 +30,14 @@ TEST_P(CellsOfPair, AreThereForAnExchangeAfterManyChanges) {
   EXPECT_LT(pair.bytes, 20'000u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Lanes, CellsOfPair, testing::Values(1u, 2u));
+INSTANTIATE_TEST_SUITE_P(Shards, CellsOfPair, testing::Values(1u, 2u));
 
 // What the node itself does with them.
 class LoneCells : public testing::Test {
  protected:
   LoneCells()
       : options_(NodePair::options_at("me", 1)),
-        memory_(Node::footprint(options_) + (8 << 20)),
+        memory_(ShardState::footprint(options_) + (8 << 20)),
         ring_(make_ring(memory_.arena(), 4 << 20)),
         node_(memory_.arena(), options_, Instant{}, EventWriter(std::move(ring_.first))) {}
   std::uint32_t held() const { return node_.sync->digest.cells_held(); }
@@ -45,7 +45,7 @@ class LoneCells : public testing::Test {
   EngineOptions options_;
   ArenaBlock memory_;
   std::pair<RingWriter, RingReader> ring_;
-  Node node_;
+  ShardState node_;
 };
 
 TEST_F(LoneCells, ComeWhenWantedAndGoAfterManyChangesUnlessSomebodyReadsThem) {

@@ -31,12 +31,12 @@ TEST(SyncState, TakesWhatItsFootprintSays) {
   }
 }
 
-// Cells of lanes are added, so each lane has as many as one lane with all members would.
-TEST(SyncState, LanesHaveAsManyCellsAsTheNodeNeeds) {
+// Cells of shards are added, so each shard has as many as one shard with all members would.
+TEST(SyncState, ShardsHaveAsManyCellsAsTheNodeNeeds) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 1'000'000;
   const std::size_t alone = SyncState::footprint(options);
-  options.lanes = 4;
+  options.shards = 4;
   options.capacity.members_max = 250'000;
   EXPECT_EQ(SyncState::footprint(options), alone);
 }
@@ -44,7 +44,7 @@ TEST(SyncState, LanesHaveAsManyCellsAsTheNodeNeeds) {
 TEST(SyncState, LeavesRoomForWhatWrapsAMessage) {
   EngineOptions options = LoneNode::options_named("me");
   options.label = std::string(200, 'l');
-  EXPECT_LE(SyncState::room(options) + 200 + 29, options.swim.udp_buffer_bytes);
+  EXPECT_LE(SyncState::space(options) + 200 + 29, options.swim.udp_buffer_bytes);
 }
 
 }  // namespace

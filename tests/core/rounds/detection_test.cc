@@ -1,13 +1,13 @@
 // Detection times among peers whose answers take as long as the test says, or never come: watching,
-// juries, comebacks and fallen hosts together (core/rounds/watch.h).
+// quorum_probes, comebacks and fallen hosts together (core/rounds/heartbeat.h).
 #include <gtest/gtest.h>
 
 #include <functional>
 #include <map>
 
-#include "core/rounds/watch.h"
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "core/rounds/heartbeat.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
 #include "wire/tags.h"
 
 namespace starling::test {
@@ -17,8 +17,8 @@ using namespace std::chrono_literals;
 
 ByteVector meta_of(std::string_view detect) {
   if (detect.empty()) return {};
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   const Tag tag{detect_tag, detect};
   encode_meta({&tag, 1}, out);
   return to_vector(out.written());
@@ -35,7 +35,7 @@ EngineOptions quiet_options() {
 // Peers p0, p1, ... at hosts 10, 11, ...; each answer comes after a delay, or never (nullopt).
 struct World {
   using Delay = std::function<std::optional<Duration>(int peer)>;
-  using Relay = std::function<std::optional<Duration>(int juror, int accused)>;
+  using Relay = std::function<std::optional<Duration>(int voter, int accused)>;
 
   World(LoneNode& tested, int peers, std::string_view detect, std::string_view first = "")
       : node(tested) {
@@ -73,7 +73,7 @@ struct World {
       const auto type = static_cast<MessageType>(message.front());
       if (type == MessageType::ping) {
         const auto ping = decode_ping(body_of(message), scratch);
-        if (ping->standing.size() == 1) ++watched[to];
+        if (ping->digest_summary.size() == 1) ++watched[to];
         if (const auto after = direct(to)) due.emplace(node.now() + *after, ping->sequence);
       } else if (type == MessageType::indirect_ping) {
         const auto ping = decode_indirect_ping(body_of(message), scratch);
@@ -95,8 +95,8 @@ struct World {
   // Only these do not answer.
   void silent(std::set<int> who) {
     direct = [who](int peer) { return who.contains(peer) ? std::nullopt : std::optional(0ms); };
-    relay = [who](int juror, int accused) {
-      return who.contains(juror) || who.contains(accused) ? std::nullopt : std::optional(0ms);
+    relay = [who](int voter, int accused) {
+      return who.contains(voter) || who.contains(accused) ? std::nullopt : std::optional(0ms);
     };
   }
 
@@ -160,7 +160,7 @@ TEST(Detection, OfTwoMembersOneThatAnswersHalfOfThePingsHasNotFailed) {
   };
   world.run(60s);
   // SWIM, which hears no refutation here, may find otherwise.
-  EXPECT_EQ(node.stats().counters.silences_failed, 0u);
+  EXPECT_EQ(node.stats().counters.heartbeat_failures, 0u);
 }
 
 // Dead for five minutes, back, and dead again.
@@ -229,7 +229,7 @@ TEST(Detection, WhoHasLeftDoesNotComeBack) {
   world.run(100ms);
   ASSERT_EQ(world.own_alive, 2u);
   node.receive_message(dead("me", 2, "p0"));
-  node.command({.token = 9, .what = commands::Leave{}});
+  node.command({.request_id = 9, .what = commands::Leave{}});
   world.run(3s);
   EXPECT_GT(world.left_with, 0u);
   EXPECT_LE(world.own_alive, world.left_with) << "alive again after the leave";
@@ -248,7 +248,7 @@ TEST(Detection, WhoIsAbandonedMeanwhileIsNotRefutedFor) {
   node.receive_message(dead("me", 2, "p0"));
   world.run(20ms);
   const auto refuted_with = world.own_alive;
-  node.command({.token = 9, .what = commands::Abandon{.name = "me"}});
+  node.command({.request_id = 9, .what = commands::Abandon{.name = "me"}});
   node.receive_message(dead("me", refuted_with, "p0"));
   world.run(1s);
   EXPECT_EQ(world.own_alive, refuted_with);
@@ -261,8 +261,8 @@ TEST(Detection, WhoSaysNothingIsNotMissedSoonerForTheSakeOfItsNeighbour) {
   node.receive_message(Peer{.name = "neighbour", .host = 10}.alive(1));
   const ByteVector patient = meta_of("1m");
   node.receive_message(Peer{.name = "patient", .host = 10}.alive(1, patient));
-  const ByteVector trial = meta_of("1s,trial");
-  node.receive_message(Peer{.name = "trial", .host = 10}.alive(1, trial));
+  const ByteVector dry_run = meta_of("1s,trial");
+  node.receive_message(Peer{.name = "trial", .host = 10}.alive(1, dry_run));
   world.run(5s);
   world.silent({0});
   const Instant began = node.now();
@@ -279,7 +279,7 @@ TEST(Detection, WhoseWatchersDieWithItIsFoundByTheNext) {
   LoneNode node(quiet_options());
   World world(node, 0, "");
   const VersionNumbers versions =
-      write_versions({.abilities = std::uint8_t{ability_rumours | ability_watches}});
+      write_versions({.abilities = std::uint8_t{ability_extensions | ability_heartbeats}});
   const ByteVector meta = meta_of("1s");
   std::map<std::uint64_t, int> order;  // by distance behind us
   for (int i = 0; i < 40; ++i) {
@@ -324,22 +324,22 @@ TEST(Detection, AReturnIsUrgentHoweverLongItTook) {
 }
 
 // Who was cut off for long takes everybody for dead and gossips to nobody: only the ack of the ping
-// that comes with the accusation can say that he is back, whichever lane it reaches.
+// that comes with the accusation can say that he is back, whichever shard it reaches.
 TEST(Detection, TheAckTellsTheAccuserOfTheRefutation) {
   const Endpoint accuser = World::peer(5).endpoint();
-  for (const std::uint32_t lanes : {1U, 4U}) {
-    for (std::size_t lane = 0; lane < lanes; ++lane) {
-      LanedNode node(quiet_options(), lanes);
+  for (const std::uint32_t shards : {1U, 4U}) {
+    for (std::size_t shard = 0; shard < shards; ++shard) {
+      ShardedNode node(quiet_options(), shards);
       node.advance(10s);
       node.take_packets();
-      std::array<std::byte, 256> dead_room, ping_room, room;
-      Writer accusation(dead_room), ping(ping_room);
+      std::array<std::byte, 256> dead_buffer, ping_buffer, buffer;
+      Writer accusation(dead_buffer), ping(ping_buffer);
       encode(dead("me", 1, "p5"), accusation);
       encode(Ping{.sequence = SequenceNumber{7}, .node = "me", .source = {}}, ping);
-      CompoundBuilder builder(room);
+      CompoundBuilder builder(buffer);
       builder.add(accusation.written());
       builder.add(ping.written());
-      node.receive(lane, builder.finish(), accuser);
+      node.receive(shard, builder.finish(), accuser);
       std::uint32_t told = 0;
       for (const SentPacket& packet : node.take_packets()) {
         for (const ByteVector& message : packet.messages) {
@@ -349,7 +349,7 @@ TEST(Detection, TheAckTellsTheAccuserOfTheRefutation) {
           told = std::max(told, to_number(alive->incarnation));
         }
       }
-      EXPECT_EQ(told, 2U) << lane << " of " << lanes;
+      EXPECT_EQ(told, 2U) << shard << " of " << shards;
     }
   }
 }
@@ -378,7 +378,7 @@ TEST(Detection, AGatewayIsOneJurorAmongOthersHoweverManyItHosts) {
   world.run(10s);
   world.silent({0, 1, 2, 3, 4, 5, 6});  // we are cut off, with the gateway
   world.run(3s);
-  EXPECT_GT(node.stats().counters.juries, 0u);
+  EXPECT_GT(node.stats().counters.quorum_probes, 0u);
   EXPECT_TRUE(world.failed.empty());
 }
 
@@ -411,7 +411,7 @@ TEST(Detection, ABrokenWayIsTriedAgainAfterHundredsOfJuries) {
   world.run(3s);
   world.direct = [](int peer) { return peer == 0 ? std::nullopt : std::optional(0ms); };
   world.run(45s);
-  ASSERT_GT(node.stats().counters.juries, 256u);
+  ASSERT_GT(node.stats().counters.quorum_probes, 256u);
   world.watched.clear();
   world.run(1s);
   EXPECT_GT(world.watched[0], 0);
@@ -449,7 +449,7 @@ TEST(Detection, WhoWasNeverHeardHasHalfOfItsTimeToo) {
   world.silent({0});
   while (world.watched[0] == 0) world.run(1ms);
   world.run(4900ms);
-  EXPECT_EQ(node.stats().counters.silences_failed, 0u);
+  EXPECT_EQ(node.stats().counters.heartbeat_failures, 0u);
 }
 
 TEST(Detection, AHostThatReturnsIsShownOurTableForTheSakeOfItsGuests) {
@@ -459,7 +459,7 @@ TEST(Detection, AHostThatReturnsIsShownOurTableForTheSakeOfItsGuests) {
   world.silent({0});
   world.run(2s);
   world.silent({});
-  const VersionNumbers versions = write_versions({.abilities = ability_rumours});
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   const ByteVector meta = meta_of("1s");
   const Peer host = World::peer(0);
   Alive back = host.alive(2, meta);

@@ -4,10 +4,10 @@
 #include <map>
 #include <set>
 
-#include "tests/support/laned_node.h"
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 namespace {
@@ -210,17 +210,17 @@ TEST(SwimGossip, AnUpdateIsSentAsOftenAsEverHoweverSoon) {
   for (const auto& [name, times] : sent) EXPECT_EQ(times, Churn::transmits) << name;
 }
 
-TEST(SwimGossip, ALaneThatIsOverrunSendsNoSurplus) {
+TEST(SwimGossip, AShardThatIsOverrunSendsNoSurplus) {
   Churn churn(4'000'000);
   for (std::uint32_t i = 0; i < 1000; ++i) churn.update();
   churn.node().take_packets();
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   encode(Nack{.sequence = SequenceNumber{77}}, out);
   const std::uint32_t before = churn.queued();
   const auto answer_to_ping = [&](std::size_t others) {
-    std::array<std::byte, 256> ping_room;
-    Writer ping(ping_room);
+    std::array<std::byte, 256> ping_buffer;
+    Writer ping(ping_buffer);
     const Peer asker{.name = "member-that-asks"};
     encode(Ping{.sequence = SequenceNumber{5},
                 .node = "me",
@@ -237,7 +237,7 @@ TEST(SwimGossip, ALaneThatIsOverrunSendsNoSurplus) {
   }
   EXPECT_GE(churn.node().take_packets().size(), 15u) << "the ordinary packets of a second go on";
   EXPECT_GT(churn.queued(), before - 200);
-  EXPECT_LT(answer_to_ping(burst_usual), 300u) << "an overrun lane answers quickly";
+  EXPECT_LT(answer_to_ping(burst_usual), 300u) << "an overrun shard answers quickly";
   churn.node().advance(1s);
   EXPECT_GT(churn.node().take_packets().size(), 200u) << "afterwards it catches up";
 }
@@ -254,7 +254,7 @@ TEST(SwimGossip, StaysBelowTheByteRate) {
   }
 }
 
-TEST(SwimGossip, TheLanesOfANodeShareItsByteRate) {
+TEST(SwimGossip, TheShardsOfANodeShareItsByteRate) {
   constexpr std::uint64_t rate = 400'000;
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 2000;
@@ -262,7 +262,7 @@ TEST(SwimGossip, TheLanesOfANodeShareItsByteRate) {
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
   options.swim.gossip_bytes_per_second_max = rate;
-  LanedNode node(options, 4);
+  ShardedNode node(options, 4);
   const std::string meta(200, 'm');
   std::uint64_t before = 0;
   for (std::uint32_t i = 0; i < 10'000; ++i) {

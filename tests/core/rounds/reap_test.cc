@@ -1,12 +1,12 @@
 // Reaping and reconnecting (protocol/serf section 8).
 #include <gtest/gtest.h>
 
-#include "core/node/node.h"
+#include "core/node/shard_state.h"
 #include "tests/support/hand_node.h"
-#include "tests/support/laned_node.h"
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
+#include "tests/support/sharded_node.h"
 #include "wire/push_pull.h"
 
 namespace starling::test {
@@ -124,10 +124,10 @@ TEST(SerfReap, RowsAreFreeAgainThoughTheOwnerWasLate) {
   EXPECT_EQ(node.stats().members, members + 1);
 }
 
-// A node with as many lanes, and peers that answer its pings. Nothing but the round of probes
+// A node with as many shards, and peers that answer its pings. Nothing but the round of probes
 // forgets members here.
 struct Cluster {
-  explicit Cluster(std::uint32_t lanes) : node(options(), lanes) {}
+  explicit Cluster(std::uint32_t shards) : node(options(), shards) {}
   static EngineOptions options() {
     EngineOptions options = LoneNode::options_named("me");
     options.swim.push_pull_interval = Duration::zero();
@@ -144,15 +144,15 @@ struct Cluster {
       }
     }
   }
-  LanedNode node;
+  ShardedNode node;
 };
-class LanesThatForget : public testing::TestWithParam<std::uint32_t> {};
+class ShardsThatForget : public testing::TestWithParam<std::uint32_t> {};
 
-// Each of four members dies in turn and comes back at another address. Some lanes own none that
+// Each of four members dies in turn and comes back at another address. Some shards own none that
 // lives meanwhile.
-TEST_P(LanesThatForget, AMemberComesBackAtAnotherAddress) {
+TEST_P(ShardsThatForget, AMemberComesBackAtAnotherAddress) {
   Cluster cluster(GetParam());
-  LanedNode& node = cluster.node;
+  ShardedNode& node = cluster.node;
   for (std::uint8_t i = 0; i < 4; ++i) {
     node.receive_message(0, numbered("peer" + std::to_string(i), i).alive(1));
   }
@@ -166,9 +166,9 @@ TEST_P(LanesThatForget, AMemberComesBackAtAnotherAddress) {
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
 }
 
-TEST_P(LanesThatForget, WhatAMemberSpokeThatHasGoneStopsNoPushPull) {
+TEST_P(ShardsThatForget, WhatAMemberSpokeThatHasGoneStopsNoPushPull) {
   Cluster cluster(GetParam());
-  LanedNode& node = cluster.node;
+  ShardedNode& node = cluster.node;
   node.receive_message(0, numbered("old", 1).alive(1));
   const auto odd = write_versions({.protocol_min = 1, .protocol_max = 9, .protocol_current = 9});
   const Peer odd_peer{.name = "odd"};
@@ -178,8 +178,8 @@ TEST_P(LanesThatForget, WhatAMemberSpokeThatHasGoneStopsNoPushPull) {
   node.receive_message(0, dead("odd", 1, "old"));
   cluster.run(60s);
   const StreamId id{stream_accepted_bit | 1};
-  std::array<std::byte, 4096> room;
-  Writer request(room);
+  std::array<std::byte, 4096> buffer;
+  Writer request(buffer);
   encode(PushPullHeader{.nodes = 1, .user_state_bytes = 0, .join = true}, request,
          SignedStyle::unsigned_form);
   const Peer fresh{.name = "fresh", .host = 3};
@@ -197,7 +197,7 @@ TEST_P(LanesThatForget, WhatAMemberSpokeThatHasGoneStopsNoPushPull) {
   EXPECT_EQ(node.stats().counters.push_pulls_refused, 0u);
   EXPECT_EQ(node.stats().nodes, 3u);
 }
-INSTANTIATE_TEST_SUITE_P(Lanes, LanesThatForget, testing::Values(1u, 2u, 8u));
+INSTANTIATE_TEST_SUITE_P(Shards, ShardsThatForget, testing::Values(1u, 2u, 8u));
 
 }  // namespace
 }  // namespace starling::test

@@ -5,8 +5,8 @@
 
 #include <set>
 
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 namespace {
@@ -100,8 +100,8 @@ TEST(Urgent, ManyGoInFullPackets) {
   EXPECT_LE(packets, 40U);
 }
 
-// The lane gives up in the middle of telling its followers; what comes later begins anew.
-TEST(Urgent, WhatAnOverrunLaneLeavesDoesNotReachIntoTheNextNews) {
+// The shard gives up in the middle of telling its followers; what comes later begins anew.
+TEST(Urgent, WhatAnOverrunShardLeavesDoesNotReachIntoTheNextNews) {
   EngineOptions options = without_push_pulls();
   options.swim.stream_pings = false;
   options.capacity.members_max = 400;
@@ -113,8 +113,8 @@ TEST(Urgent, WhatAnOverrunLaneLeavesDoesNotReachIntoTheNextNews) {
   }
   node.advance(5s);
   // Many deaths in one datagram: more packets than a turn has blanks.
-  std::array<std::byte, 16'384> room, one;
-  CompoundBuilder many(room);
+  std::array<std::byte, 16'384> buffer, one;
+  CompoundBuilder many(buffer);
   for (int i = 0; i < 30; ++i) {
     Writer out(one);
     encode(dead("p" + std::to_string(i) + tail, 1, "p99"), out);
@@ -132,8 +132,8 @@ TEST(Urgent, WhatAnOverrunLaneLeavesDoesNotReachIntoTheNextNews) {
   EXPECT_GE(told_of(node.take_packets(), last).size(), 3U + 239U - 30U);
 }
 
-TEST(Urgent, TheFollowersOfAllLanesAreTold) {
-  LanedNode node(without_push_pulls(), 2);
+TEST(Urgent, TheFollowersOfAllShardsAreTold) {
+  ShardedNode node(without_push_pulls(), 2);
   const auto tell = [&](const Alive& alive) { node.receive_message(0, alive); };
   settle(node, 20, tell);
   node.receive_message(0, dead("p0", 1, "p1"));

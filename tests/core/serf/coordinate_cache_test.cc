@@ -12,7 +12,7 @@ namespace {
 struct CoordinateCacheFixture {
   explicit CoordinateCacheFixture(std::uint32_t entries_max)
       : block(CoordinateCache::footprint(entries_max)),
-        cache(block.arena(), entries_max, PlaceKey(1)) {}
+        cache(block.arena(), entries_max, HashKey(1)) {}
   void put(std::uint64_t hash) {
     cache.touch(NameHash{hash}).coordinate.height = static_cast<double>(hash);
   }

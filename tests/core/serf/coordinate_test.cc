@@ -27,10 +27,10 @@ Coordinate coordinate_of(const nlohmann::json& json) {
 
 // The bytes of the number, most significant first.
 std::string bits(double value) {
-  std::array<std::byte, 8> room;
-  Writer out(room);
+  std::array<std::byte, 8> buffer;
+  Writer out(buffer);
   out.u64(std::bit_cast<std::uint64_t>(value));
-  return to_hex(room);
+  return to_hex(buffer);
 }
 
 void expect_bits(const Coordinate& coordinate, const nlohmann::json& expected,

@@ -19,7 +19,7 @@ using EventVerdict = EventBuffer::Verdict;
 
 struct SeenEvents {
   explicit SeenEvents(EventBufferLimits limits)
-      : memory(EventBuffer::footprint(limits)), events(memory.arena(), limits, PlaceKey(1)) {}
+      : memory(EventBuffer::footprint(limits)), events(memory.arena(), limits, HashKey(1)) {}
   EventVerdict accept(std::uint64_t time, std::string_view name, std::string_view payload = "") {
     return events.accept(LamportTime{time}, name, as_bytes(payload));
   }
@@ -301,9 +301,9 @@ TEST(EventBuffer, IdsOfShortNamesDiffer) {
 // Two members may send the same words at the same time, each in its own order.
 TEST(EventBuffer, EqualWordsWithOtherStampsAreOtherEvents) {
   SeenEvents buffer({.slots = 8});
-  std::array<std::byte, 16> room;
+  std::array<std::byte, 16> storage;
   const auto stamped = [&](std::string_view stamp) {
-    Writer out(room);
+    Writer out(storage);
     put_event_part(EventPart::stamp, as_bytes(stamp), out);
     return out.written();
   };
@@ -340,9 +340,9 @@ TEST(EventBuffer, TheSameWordsWithManyStampsDoNotLieTogether) {
   SeenEvents buffer({.slots = 8, .events_max = 8192, .storage_bytes = 1 << 20});
   const std::string payload = "same";
   const EventBuffer::Event words{"tick", as_bytes(payload)};
-  std::array<std::byte, 32> room;
+  std::array<std::byte, 32> storage;
   const auto take = [&](int number) {
-    Writer out(room);
+    Writer out(storage);
     put_event_part(EventPart::stamp, as_bytes(std::to_string(number)), out);
     return buffer.events.accept(LamportTime{5}, words.name, words.payload,
                                 {.parts = out.written()});

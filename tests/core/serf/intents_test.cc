@@ -17,7 +17,7 @@ constexpr Instant began{};
 
 TEST(RecentIntents, KeepTheNewestOfAName) {
   test::ArenaMemory memory(RecentIntents::footprint(8));
-  RecentIntents intents(memory.arena(), 8, PlaceKey(1));
+  RecentIntents intents(memory.arena(), 8, HashKey(1));
   const NameHash a = hash_name("a");
 
   EXPECT_EQ(intents.find(a), std::nullopt);
@@ -34,7 +34,7 @@ TEST(RecentIntents, KeepTheNewestOfAName) {
 
 TEST(RecentIntents, ExpireByWhenTheyWereLastRenewed) {
   test::ArenaMemory memory(RecentIntents::footprint(8));
-  RecentIntents intents(memory.arena(), 8, PlaceKey(1));
+  RecentIntents intents(memory.arena(), 8, HashKey(1));
   intents.upsert(hash_name("a"), IntentKind::join, LamportTime{1}, began);
   intents.upsert(hash_name("b"), IntentKind::join, LamportTime{1}, began + seconds(1));
   intents.upsert(hash_name("a"), IntentKind::join, LamportTime{2}, began + seconds(2));
@@ -49,7 +49,7 @@ TEST(RecentIntents, ExpireByWhenTheyWereLastRenewed) {
 
 TEST(RecentIntents, AFullTableForgetsTheOldest) {
   test::ArenaMemory memory(RecentIntents::footprint(3));
-  RecentIntents intents(memory.arena(), 3, PlaceKey(1));
+  RecentIntents intents(memory.arena(), 3, HashKey(1));
   for (std::uint64_t name = 1; name <= 3; ++name) {
     intents.upsert(NameHash{name}, IntentKind::join, LamportTime{1}, began);
   }
@@ -65,7 +65,7 @@ TEST(RecentIntents, AFullTableForgetsTheOldest) {
 TEST(RecentIntents, AgreeWithAMapThroughEvictionsAndCollisions) {
   constexpr std::uint32_t intents_max = 20;
   test::ArenaMemory memory(RecentIntents::footprint(intents_max));
-  RecentIntents intents(memory.arena(), intents_max, PlaceKey(1));
+  RecentIntents intents(memory.arena(), intents_max, HashKey(1));
 
   struct Reference {
     RecentIntent intent;

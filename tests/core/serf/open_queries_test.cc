@@ -16,7 +16,7 @@ using OpenVerdict = OpenQueries::Verdict;
 
 struct OpenTable {
   explicit OpenTable(OpenQueryLimits limits)
-      : memory(OpenQueries::footprint(limits)), queries(memory.arena(), limits, PlaceKey(1)) {}
+      : memory(OpenQueries::footprint(limits)), queries(memory.arena(), limits, HashKey(1)) {}
   OpenQuery* open(std::uint64_t time) { return queries.open({.time = LamportTime{time}}); }
   OpenVerdict note(OpenQuery* query, AnswerKind kind, std::string_view from) {
     return queries.note(*query, kind, hash_name(from));

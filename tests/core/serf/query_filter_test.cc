@@ -10,8 +10,8 @@ namespace starling {
 namespace {
 
 bool matches(std::vector<std::string_view> names, std::string_view self) {
-  std::array<std::byte, 256> room;
-  Writer writer{MutableBytes(room)};
+  std::array<std::byte, 256> buffer;
+  Writer writer{MutableBytes(buffer)};
   encode_node_filter(names, writer);
   EXPECT_TRUE(writer.ok());
   const Bytes filter = writer.written();
@@ -40,12 +40,12 @@ TEST(NodeFilter, AListWithAnythingButNamesMatchesNobody) {
 // The list as it stands in a query.
 struct Filters {
   Filters(std::vector<std::string_view> names, std::vector<TagFilter> tags) {
-    Writer out{MutableBytes(room)};
+    Writer out{MutableBytes(buffer)};
     const auto count = write_filters(names, tags, out, scratch);
     EXPECT_TRUE(count);
     list = BytesList(out.written(), count.value_or(0));
   }
-  std::array<std::byte, 512> room, scratch;
+  std::array<std::byte, 512> buffer, scratch;
   BytesList list;
 };
 
@@ -69,9 +69,9 @@ TEST(QueryFilters, NamesDecideAndTagsAreLeftToTheOwner) {
 }
 
 TEST(QueryFilters, WhatCannotBeDecodedMatchesNobody) {
-  std::array<std::byte, 64> room;
+  std::array<std::byte, 64> buffer;
   const auto judged = [&](std::string_view element) {
-    Writer out{MutableBytes(room)};
+    Writer out{MutableBytes(buffer)};
     msgpack::write_text(out, element);
     return judge_filters(BytesList(out.written(), 1), "self");
   };

@@ -27,7 +27,7 @@ TEST(StatusRules, JoinedMakesAliveFromAnyStatus) {
       const bool leaves = status == none && recent == IntentKind::leave;
       EXPECT_EQ(transition.status, leaves ? leaving : alive);
       EXPECT_EQ(transition.event, MemberEventKind::join);
-      EXPECT_EQ(transition.gone, GoneMark::clear);
+      EXPECT_EQ(transition.gone, LeftTerm::clear);
       EXPECT_EQ(transition.move, move_between(status, transition.status));
       EXPECT_TRUE(transition.applies);
     }
@@ -38,11 +38,11 @@ TEST(StatusRules, GoneDependsOnTheLeaveIntent) {
   EXPECT_EQ(on_gone(leaving), (Transition{.status = left,
                                           .event = MemberEventKind::leave,
                                           .move = ListMove::to_left,
-                                          .gone = GoneMark::set}));
+                                          .gone = LeftTerm::set}));
   EXPECT_EQ(on_gone(alive), (Transition{.status = failed,
                                         .event = MemberEventKind::failed,
                                         .move = ListMove::to_failed,
-                                        .gone = GoneMark::set}));
+                                        .gone = LeftTerm::set}));
   for (const MemberStatus status : {none, left, failed}) {
     EXPECT_EQ(on_gone(status),
               (Transition{.status = status, .event = std::nullopt, .applies = false}));
@@ -78,9 +78,9 @@ TEST(StatusRules, ListsAlwaysFollowTheStatus) {
 }
 
 TEST(StatusRules, OnlyNewerIntentsAreNews) {
-  EXPECT_TRUE(is_news(LamportTime{5}, LamportTime{4}));
-  EXPECT_FALSE(is_news(LamportTime{4}, LamportTime{4}));
-  EXPECT_FALSE(is_news(LamportTime{3}, LamportTime{4}));
+  EXPECT_TRUE(is_new(LamportTime{5}, LamportTime{4}));
+  EXPECT_FALSE(is_new(LamportTime{4}, LamportTime{4}));
+  EXPECT_FALSE(is_new(LamportTime{3}, LamportTime{4}));
 }
 
 }  // namespace

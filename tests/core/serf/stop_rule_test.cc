@@ -24,14 +24,14 @@ std::vector<StopRule> many_rules() {
 }
 
 TEST(StopRule, tells_as_many_as_reach_everybody) {
-  EXPECT_EQ(rumour_fanout(1), 1u);
-  EXPECT_EQ(rumour_fanout(2), 1u);
-  EXPECT_EQ(rumour_fanout(6), 5u);  // everybody
-  EXPECT_EQ(rumour_fanout(100), 8u);
-  EXPECT_EQ(rumour_fanout(1'000), 10u);
-  EXPECT_EQ(rumour_fanout(10'000), 13u);
-  EXPECT_EQ(rumour_fanout(100'000), 15u);
-  EXPECT_EQ(rumour_fanout(1'000'000), 17u);
+  EXPECT_EQ(event_fanout(1), 1u);
+  EXPECT_EQ(event_fanout(2), 1u);
+  EXPECT_EQ(event_fanout(6), 5u);  // everybody
+  EXPECT_EQ(event_fanout(100), 8u);
+  EXPECT_EQ(event_fanout(1'000), 10u);
+  EXPECT_EQ(event_fanout(10'000), 13u);
+  EXPECT_EQ(event_fanout(100'000), 15u);
+  EXPECT_EQ(event_fanout(1'000'000), 17u);
 }
 
 TEST(StopRule, knows_when_the_last_member_falls_silent) {
@@ -43,43 +43,45 @@ TEST(StopRule, knows_when_the_last_member_falls_silent) {
 
 TEST(StopRule, says_what_the_table_says) {
   const std::uint32_t members = 1'000;
-  const auto step = [&](StopRule rule, Course course, std::uint32_t draw = 0) {
-    return next_step(rule, course, members, draw);
+  const auto step = [&](StopRule rule, GossipProgress progress, std::uint32_t draw = 0) {
+    return next_step(rule, progress, members, draw);
   };
   const Step ended{.over = true};
   const StopRule automatic;
-  EXPECT_EQ(step(automatic, {.hop = 0}), (Step{.say = Say::event, .peers = 10}));
-  EXPECT_EQ(step(automatic, {.hop = 1}), (Step{.say = Say::id, .peers = 10}));
+  EXPECT_EQ(step(automatic, {.hop = 0}), (Step{.say = GossipAction::event, .peers = 10}));
+  EXPECT_EQ(step(automatic, {.hop = 1}), (Step{.say = GossipAction::id, .peers = 10}));
   EXPECT_EQ(step(automatic, {.rounds = 1}), ended);
 
   const StopRule count{.kind = StopKind::count};
-  EXPECT_EQ(step(count, {}), (Step{.say = Say::event, .peers = 3}));
-  EXPECT_EQ(step(count, {.sent = 15}), (Step{.say = Say::event, .peers = 1}));
+  EXPECT_EQ(step(count, {}), (Step{.say = GossipAction::event, .peers = 3}));
+  EXPECT_EQ(step(count, {.sent = 15}), (Step{.say = GossipAction::event, .peers = 1}));
   EXPECT_EQ(step(count, {.sent = 16}), ended);
 
   const StopRule saturate{.kind = StopKind::saturate};
-  EXPECT_EQ(step(saturate, {.rounds = 9, .heard = 2}), (Step{.say = Say::event, .peers = 3}));
+  EXPECT_EQ(step(saturate, {.rounds = 9, .heard = 2}),
+            (Step{.say = GossipAction::event, .peers = 3}));
   EXPECT_EQ(step(saturate, {.heard = 3}), ended);
   EXPECT_EQ(step(saturate, {.rounds = 24}), ended);
 
   const StopRule hops{.kind = StopKind::hops};
-  EXPECT_EQ(step(hops, {.hop = 6}), (Step{.say = Say::event, .peers = 10}));
+  EXPECT_EQ(step(hops, {.hop = 6}), (Step{.say = GossipAction::event, .peers = 10}));
   EXPECT_EQ(step(hops, {.hop = 7}), ended);
   EXPECT_EQ(step(hops, {.rounds = 1}), ended);
 
   const StopRule decay{.kind = StopKind::decay, .limit = 50};
-  EXPECT_EQ(step(decay, {.rounds = 1}, 0x7fff'ffff), (Step{.say = Say::event, .peers = 3}));
+  EXPECT_EQ(step(decay, {.rounds = 1}, 0x7fff'ffff),
+            (Step{.say = GossipAction::event, .peers = 3}));
   EXPECT_EQ(step(decay, {.rounds = 1}, 0x8000'0000), Step{});
   EXPECT_EQ(step(decay, {.rounds = 7}), ended);  // 0.5^7 < 0.01
-  EXPECT_EQ(step(decay, {.hop = 9}, UINT32_MAX - 1), (Step{.say = Say::event, .peers = 3}))
+  EXPECT_EQ(step(decay, {.hop = 9}, UINT32_MAX - 1), (Step{.say = GossipAction::event, .peers = 3}))
       << "the chance is the member's: multiplied at each hop it would end the event";
 
   const StopRule compare{.kind = StopKind::compare};
-  EXPECT_EQ(step(compare, {.rounds = 5, .idle = 2}), (Step{.say = Say::id, .peers = 3}));
+  EXPECT_EQ(step(compare, {.rounds = 5, .idle = 2}), (Step{.say = GossipAction::id, .peers = 3}));
   EXPECT_EQ(step(compare, {.idle = 3}), ended);
 
   const StopRule digest{.kind = StopKind::digest};
-  EXPECT_EQ(step(digest, {.rounds = 5}), (Step{.say = Say::checksum, .peers = 3}));
+  EXPECT_EQ(step(digest, {.rounds = 5}), (Step{.say = GossipAction::checksum, .peers = 3}));
   EXPECT_EQ(step(digest, {.idle = 3}), ended);
 }
 
@@ -87,22 +89,22 @@ TEST(StopRule, says_what_the_table_says) {
 TEST(StopRule, ends_whatever_the_rule) {
   for (const std::uint32_t members : {1u, 2u, 10u, 1'000u, 1'000'000u, UINT32_MAX}) {
     for (const StopRule& rule : many_rules()) {
-      Course course;
+      GossipProgress progress;
       std::uint32_t rounds = 0, messages = 0;
       for (Step step; rounds <= stop_rounds_max; ++rounds) {
-        step = next_step(rule, course, members, 0);
+        step = next_step(rule, progress, members, 0);
         if (step.over) break;
         ASSERT_LE(step.peers, stop_fanout_max);
         messages += step.peers;
-        course.sent = static_cast<std::uint8_t>(std::min(255, course.sent + step.peers));
-        ++course.rounds;
+        progress.sent = static_cast<std::uint8_t>(std::min(255, progress.sent + step.peers));
+        ++progress.rounds;
       }
       ASSERT_LE(rounds, stop_rounds_max) << to_text(rule) << " of " << members;
       ASSERT_LE(messages, stop_messages_max + stop_fanout_max) << to_text(rule);
       // Over is over.
       for (int i = 0; i < 5; ++i) {
-        ++course.rounds;
-        ASSERT_TRUE(next_step(rule, course, members, 0).over) << to_text(rule);
+        ++progress.rounds;
+        ASSERT_TRUE(next_step(rule, progress, members, 0).over) << to_text(rule);
       }
     }
   }

@@ -12,11 +12,11 @@
 namespace starling {
 namespace {
 
-using Room = std::array<std::byte, meta_bytes_max>;
+using Buffer = std::array<std::byte, meta_bytes_max>;
 
 std::string written(std::vector<Tag> tags, std::uint8_t protocol = 5) {
-  Room room;
-  const auto meta = write_tags(tags, protocol, room);
+  Buffer buffer;
+  const auto meta = write_tags(tags, protocol, buffer);
   return meta ? test::to_hex(*meta) : std::string(to_text(meta.error()));
 }
 
@@ -47,10 +47,10 @@ TEST(Tags, TheLimitIs512Bytes) {
 }
 
 TEST(Tags, AreWrittenWithoutAllocating) {
-  Room room;
+  Buffer buffer;
   std::array<Tag, 2> tags = {Tag{"role", "web"}, Tag{"dc", "east"}};
   const test::AllocationCounter allocations;
-  const auto meta = write_tags(tags, 5, room);
+  const auto meta = write_tags(tags, 5, buffer);
   EXPECT_EQ(allocations.count(), 0u);
   EXPECT_TRUE(meta);
 }

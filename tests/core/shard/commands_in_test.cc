@@ -5,7 +5,7 @@
 
 #include "tests/support/hand_node.h"
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
 namespace starling::test {
@@ -19,7 +19,7 @@ TEST(SerfTags, ANewMetaGoesOutWithAHigherIncarnation) {
   node.advance(2s);
   node.take_packets();
   node.take_events();
-  node.command({.token = 3, .what = commands::SetMeta{.meta = as_bytes("meta")}});
+  node.command({.request_id = 3, .what = commands::SetMeta{.meta = as_bytes("meta")}});
   EXPECT_EQ(member_changes(node, "me"), (std::vector<std::string>{"member-update"}));
   node.advance(5s);
   std::uint32_t incarnation = 0;
@@ -49,7 +49,7 @@ std::vector<Told> told_events(LoneNode& node) {
   return told;
 }
 void send_ordered(LoneNode& node, std::string_view payload, std::string_view stamp) {
-  node.command({.token = 4,
+  node.command({.request_id = 4,
                 .what = commands::UserEvent{
                     .name = "deploy", .payload = as_bytes(payload), .stamp = as_bytes(stamp)}});
 }
@@ -93,7 +93,7 @@ TEST(Answers, ArriveHoweverManyMembersJoinMeanwhile) {
     const std::string name = "worker-" + std::to_string(i);
     node.receive(0, datagram_of(Peer{.name = name}.alive(1)));
   }
-  std::uint64_t token = 0;
+  std::uint64_t request_id = 0;
   std::uint64_t stats = 0, ends = 0;
   for (int round = 0; round < 10; ++round) {
     for (const commands::Any& what : std::initializer_list<commands::Any>{
@@ -103,7 +103,7 @@ TEST(Answers, ArriveHoweverManyMembersJoinMeanwhile) {
              commands::Query{.name = "worker-7", .timeout = 1s}}) {
       stats += std::holds_alternative<commands::Stats>(what);
       ends += std::holds_alternative<commands::Query>(what);
-      ASSERT_TRUE(node.command({.token = ++token, .what = what}));
+      ASSERT_TRUE(node.command({.request_id = ++request_id, .what = what}));
     }
     node.turn_all();
   }
@@ -115,9 +115,9 @@ TEST(Answers, ArriveHoweverManyMembersJoinMeanwhile) {
   std::set<std::uint64_t> answered;
   for (const KeptEvent& kept : node.events()) {
     if (!kept.is<events::Done>() && !kept.is<events::Stats>()) continue;
-    EXPECT_TRUE(answered.insert(kept.token()).second) << "token " << kept.token();
+    EXPECT_TRUE(answered.insert(kept.request_id()).second) << "token " << kept.request_id();
   }
-  EXPECT_EQ(answered.size(), token);
+  EXPECT_EQ(answered.size(), request_id);
   EXPECT_EQ(node.count<events::Stats>(), stats);
   EXPECT_EQ(node.count<events::QueryDone>(), ends);
 }

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
 namespace starling::test {
@@ -13,9 +13,9 @@ using namespace std::chrono_literals;
 
 Explanation explained(LoneNode& node, std::string_view name) {
   node.take_events();
-  node.command({.token = 9, .what = commands::Explain{.name = name}});
+  node.command({.request_id = 9, .what = commands::Explain{.name = name}});
   for (const KeptEvent& kept : node.take_events()) {
-    if (!kept.is<events::Done>() || kept.token() != 9) continue;
+    if (!kept.is<events::Done>() || kept.request_id() != 9) continue;
     if (const auto explanation = decode_explanation(kept.payload())) return *explanation;
   }
   ADD_FAILURE() << "no explanation of " << name;
@@ -37,11 +37,11 @@ TEST(Explain, TheRowOfAMemberThatIsWell) {
   EXPECT_NEAR(std::chrono::duration<double>(a.now - a.state_changed).count(), 3.0, 0.05);
 
   EXPECT_FALSE(a.event_ids) << "it speaks as Serf's members do";
-  const VersionNumbers versions = write_versions({.abilities = ability_rumours});
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   const Peer peer{.name = "kin", .host = 3};
-  Alive kin = peer.alive(1);
-  kin.versions = versions;
-  node.receive_message(kin);
+  Alive starling_peers = peer.alive(1);
+  starling_peers.versions = versions;
+  node.receive_message(starling_peers);
   EXPECT_TRUE(explained(node, "kin").event_ids);
 
   const Explanation me = explained(node, "me");

@@ -7,8 +7,8 @@
 #include <set>
 
 #include "core/members/alive.h"
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 namespace {
@@ -16,9 +16,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr std::size_t guests = 9;
+constexpr std::size_t hosted_members = 9;
 
-EngineOptions crowded(std::size_t count = guests) {
+EngineOptions crowded(std::size_t count = hosted_members) {
   EngineOptions options = LoneNode::options_named("me0");
   options.swim.push_pull_interval = Duration::zero();
   for (std::size_t i = 1; i <= count; ++i) {
@@ -49,11 +49,11 @@ TEST(Hosting, GossipsAnAliveMessageForEach) {
     metas[std::string(alive->node)] = std::string(as_text(alive->meta));
   }
   EXPECT_TRUE(metas.contains("me0"));
-  for (std::size_t i = 1; i <= guests; ++i) {
+  for (std::size_t i = 1; i <= hosted_members; ++i) {
     EXPECT_EQ(metas["me" + std::to_string(i)], "tag" + std::to_string(i));
   }
-  EXPECT_EQ(node.stats().hosted, guests + 1);
-  EXPECT_EQ(node.stats().members_alive, guests + 2);
+  EXPECT_EQ(node.stats().hosted, hosted_members + 1);
+  EXPECT_EQ(node.stats().members_alive, hosted_members + 2);
 }
 
 TEST(Hosting, AnswersPingsForEachNameAndNoOther) {
@@ -91,7 +91,7 @@ TEST(Hosting, EachProbesOncePerPeriodEvenlySpread) {
       }
       EXPECT_LE(in_slice, 2);
     }
-    ASSERT_EQ(pings.size(), guests + 1);
+    ASSERT_EQ(pings.size(), hosted_members + 1);
     for (const auto& [name, count] : pings) EXPECT_EQ(count, 1) << name;
   }
   EXPECT_EQ(node.stats().counters.probes_failed, 0u);
@@ -153,26 +153,26 @@ TEST(Hosting, TakesMembersInAtRunTime) {
   LoneNode node(crowded(0));
   add_peers(node, 1);
   const Endpoint at{IpAddress::v4(127, 0, 0, 1), 7946};
-  node.command({.token = 1, .what = commands::Host{.advertise = at, .name = "late"}});
+  node.command({.request_id = 1, .what = commands::Host{.advertise = at, .name = "late"}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{1, CommandResult::ok, ""}}));
   EXPECT_EQ(gossiped_incarnation(node, "late"), 1u);
-  node.command({.token = 2, .what = commands::Host{.advertise = at, .name = "late"}});
+  node.command({.request_id = 2, .what = commands::Host{.advertise = at, .name = "late"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::name_taken);
-  node.command({.token = 3, .what = commands::Host{.advertise = at, .name = "peer0"}});
+  node.command({.request_id = 3, .what = commands::Host{.advertise = at, .name = "peer0"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::name_taken);
-  node.command({.token = 4, .what = commands::Host{.advertise = {}, .name = "nowhere"}});
+  node.command({.request_id = 4, .what = commands::Host{.advertise = {}, .name = "nowhere"}});
   EXPECT_EQ(finished(node).front(),
             (Done{4, CommandResult::too_large, "advertise has no address"}));
-  node.command({.token = 5, .what = commands::Unhost{.name = "stranger"}});
+  node.command({.request_id = 5, .what = commands::Unhost{.name = "stranger"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::not_hosted);
 }
 
 // The gateway that hosted it has died; another takes its devices over.
 TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
-  for (const std::uint32_t lanes : {1u, 2u, 8u}) {
+  for (const std::uint32_t shards : {1u, 2u, 8u}) {
     EngineOptions options = crowded(0);
     options.swim.probe_interval = Duration::zero();
-    LanedNode node(options, lanes);
+    ShardedNode node(options, shards);
     for (int i = 0; i < 8; ++i) {
       const std::string name = "lamp" + std::to_string(i);
       node.receive_message(0, Peer{.name = name, .host = 9}.alive(4));
@@ -182,13 +182,13 @@ TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
     node.receive_message(0, Peer{.name = "peer", .host = 3}.alive(1));
     node.take_events();
     for (std::uint64_t i = 0; i < 8; ++i) {
-      node.command({.token = 10 + i,
+      node.command({.request_id = 10 + i,
                     .what = commands::Host{.advertise = options.advertise,
                                            .name = "lamp" + std::to_string(i)}});
     }
     std::map<std::uint64_t, CommandResult> answers;
     for (const KeptEvent& kept : node.take_events()) {
-      if (kept.is<events::Done>()) answers[kept.token()] = kept.result();
+      if (kept.is<events::Done>()) answers[kept.request_id()] = kept.result();
     }
     for (std::uint64_t i = 0; i < 8; ++i) {
       EXPECT_EQ(answers[10 + i], i % 2 == 0 ? CommandResult::ok : CommandResult::name_taken);
@@ -206,7 +206,7 @@ TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
     EXPECT_EQ(said["lamp0"], 5u);
     EXPECT_FALSE(said.contains("lamp1"));
     const Stats stats = node.stats();
-    EXPECT_EQ(stats.members_failed, 0u) << lanes;
+    EXPECT_EQ(stats.members_failed, 0u) << shards;
     EXPECT_EQ(stats.members_alive, 10u);
     EXPECT_EQ(stats.counters.conflicts, 0u);
   }
@@ -214,20 +214,20 @@ TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
 
 // It left behind another gateway, which this engine has heard of, and of nothing else about it.
 TEST(Hosting, WhoHasLeftElsewhereStaysHere) {
-  for (const std::uint32_t lanes : {1u, 2u, 8u}) {
+  for (const std::uint32_t shards : {1u, 2u, 8u}) {
     EngineOptions options = crowded(0);
     options.swim.probe_interval = Duration::zero();
-    LanedNode node(options, lanes);
+    ShardedNode node(options, shards);
     node.receive_message(0, Peer{.name = "peer", .host = 3}.alive(1));
     node.receive(0, user_datagram(LeaveIntent{.time = LamportTime{9}, .node = "lamp"}));
     node.command(
-        {.token = 1, .what = commands::Host{.advertise = options.advertise, .name = "lamp"}});
+        {.request_id = 1, .what = commands::Host{.advertise = options.advertise, .name = "lamp"}});
     MemberStatus shown = MemberStatus::none;
     for (const KeptEvent& kept : node.take_events()) {
       const auto* const member = kept.as<events::Member>();
       if (member != nullptr && member->name == "lamp") shown = member->status;
     }
-    EXPECT_EQ(shown, MemberStatus::alive) << lanes;
+    EXPECT_EQ(shown, MemberStatus::alive) << shards;
     node.take_packets();
     node.advance(seconds(1));
     LamportTime told{};
@@ -236,7 +236,7 @@ TEST(Hosting, WhoHasLeftElsewhereStaysHere) {
       const auto intent = decode_join_intent(std::span(message).subspan(2));
       if (intent && intent->node == "lamp") told = intent->time;
     }
-    EXPECT_GT(told, LamportTime{9}) << lanes;
+    EXPECT_GT(told, LamportTime{9}) << shards;
   }
 }
 
@@ -245,8 +245,8 @@ TEST(Hosting, RefusesMoreThanItsPlaces) {
   options.capacity.hosted_max = 2;
   LoneNode node(options);
   const Endpoint at = options.advertise;
-  node.command({.token = 1, .what = commands::Host{.advertise = at, .name = "second"}});
-  node.command({.token = 2, .what = commands::Host{.advertise = at, .name = "third"}});
+  node.command({.request_id = 1, .what = commands::Host{.advertise = at, .name = "second"}});
+  node.command({.request_id = 2, .what = commands::Host{.advertise = at, .name = "third"}});
   const std::vector<Done> done = finished(node);
   ASSERT_EQ(done.size(), 2u);
   EXPECT_EQ(done[0].result, CommandResult::ok);
@@ -259,7 +259,7 @@ TEST(Hosting, AMemberLeavesAloneAndItsPlaceIsFreeAfterwards) {
   node.advance(seconds(3));
   node.take_packets();
   node.take_events();
-  node.command({.token = 9, .what = commands::Unhost{.name = "me4"}});
+  node.command({.request_id = 9, .what = commands::Unhost{.name = "me4"}});
   node.advance(seconds(15));
   bool said_so = false;
   for (const ByteVector& message : node.take_messages(MessageType::dead)) {
@@ -271,13 +271,13 @@ TEST(Hosting, AMemberLeavesAloneAndItsPlaceIsFreeAfterwards) {
   bool answered = false;
   for (const Done& done : finished(node)) answered |= done == Done{9, CommandResult::ok, ""};
   EXPECT_TRUE(answered);
-  EXPECT_EQ(node.stats().hosted, guests);
+  EXPECT_EQ(node.stats().hosted, hosted_members);
   EXPECT_EQ(node.stats().members_left, 1u);
   node.receive_message(Ping{.sequence = SequenceNumber{1}, .node = "me4", .source = {}});
   EXPECT_TRUE(node.take_messages(MessageType::ack).empty());
   // It may come back, above its earlier life.
-  node.command(
-      {.token = 10, .what = commands::Host{.advertise = node.options().advertise, .name = "me4"}});
+  node.command({.request_id = 10,
+                .what = commands::Host{.advertise = node.options().advertise, .name = "me4"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::ok);
   EXPECT_GE(gossiped_incarnation(node, "me4"), 2u);
 }
@@ -287,23 +287,23 @@ TEST(Hosting, TheLivingBesidesTheHostedAreCounted) {
   LoneNode node(crowded());
   add_peers(node, 3);
   node.advance(seconds(3));
-  EXPECT_EQ(node.stats().hosted_alive, guests + 1);
-  node.command({.token = 9, .what = commands::Unhost{.name = "me4"}});
-  for (int i = 0; i < 150 && node.stats().hosted > guests; ++i) {
+  EXPECT_EQ(node.stats().hosted_alive, hosted_members + 1);
+  node.command({.request_id = 9, .what = commands::Unhost{.name = "me4"}});
+  for (int i = 0; i < 150 && node.stats().hosted > hosted_members; ++i) {
     const Stats stats = node.stats();
     EXPECT_EQ(stats.members_alive - stats.hosted_alive, 3u) << i;
     node.advance(milliseconds(100));
   }
-  EXPECT_EQ(node.stats().hosted_alive, guests);
+  EXPECT_EQ(node.stats().hosted_alive, hosted_members);
 }
 
 TEST(Hosting, TheEngineLeavesWhenAllHaveLeft) {
   LoneNode node(crowded(2));
-  node.command({.token = 5, .what = commands::Leave{}});
+  node.command({.request_id = 5, .what = commands::Leave{}});
   node.advance(seconds(20));
   EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::ok, ""}}));
   EXPECT_EQ(node.stats().members_left, 3u);
-  node.command({.token = 6, .what = commands::Leave{}});
+  node.command({.request_id = 6, .what = commands::Leave{}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{6, CommandResult::ok, ""}}));
 }
 
@@ -318,7 +318,7 @@ TEST(Hosting, ACrowdThatLeavesSaysSoForEach) {
   add_peers(node, 1);
   node.advance(seconds(1));
   node.take_packets();
-  node.command({.token = 5, .what = commands::Leave{}});
+  node.command({.request_id = 5, .what = commands::Leave{}});
   std::set<std::string> intents;
   for (const ByteVector& message : gossiped(node, SerfType::leave, seconds(30))) {
     const auto intent = decode_leave_intent(body_of(message));
@@ -336,7 +336,7 @@ TEST(Hosting, AnAbandonedMemberIsFoundDeadByItsOwnEngine) {
   add_peers(node, 1);
   node.advance(seconds(1));
   node.take_events();
-  node.command({.token = 3, .what = commands::Abandon{.name = "me2"}});
+  node.command({.request_id = 3, .what = commands::Abandon{.name = "me2"}});
   bool failed = false;
   for (int step = 0; step < 600 && !failed; ++step) {
     node.advance(milliseconds(100));
@@ -361,23 +361,23 @@ TEST(Hosting, AnAbandonedMemberIsFoundDeadByItsOwnEngine) {
 
 // The application that it stands for has crashed, and its host knows.
 TEST(Hosting, WhoHasDiedIsDeclaredDeadByAnother) {
-  for (const std::uint32_t lanes : {1u, 2u, 8u}) {
+  for (const std::uint32_t shards : {1u, 2u, 8u}) {
     EngineOptions options = crowded(8);
     options.swim.probe_interval = Duration::zero();
-    LanedNode node(options, lanes);
+    ShardedNode node(options, shards);
     node.receive_message(0, Peer{.name = "peer", .host = 3}.alive(1));
     node.advance(seconds(3));
     node.take_packets();
     node.take_events();
     // The first of them, too, which speaks for the others as a rule.
     for (const std::string name : {"me0", "me3", "me5"}) {
-      node.command({.token = 7, .what = commands::Fail{.name = name}});
+      node.command({.request_id = 7, .what = commands::Fail{.name = name}});
       std::size_t failed = 0, done = 0;
       for (const KeptEvent& kept : node.take_events()) {
         failed += kept.is(MemberEventKind::failed) && kept.name() == name;
         done += kept.is<events::Done>() && kept.result() == CommandResult::ok;
       }
-      EXPECT_EQ(failed, 1u) << name << ", " << lanes << " lanes";
+      EXPECT_EQ(failed, 1u) << name << ", " << shards << " shards";
       EXPECT_EQ(done, 1u);
     }
     node.advance(seconds(1));
@@ -400,7 +400,7 @@ TEST(Hosting, WhoHasDiedIsDeclaredDeadByAnother) {
     EXPECT_EQ(stats.counters.refutations, 0u);
     // The application runs again.
     node.command(
-        {.token = 8, .what = commands::Host{.advertise = options.advertise, .name = "me3"}});
+        {.request_id = 8, .what = commands::Host{.advertise = options.advertise, .name = "me3"}});
     stats = node.stats();
     EXPECT_EQ(stats.hosted, 7u);
     EXPECT_EQ(stats.members_failed, 2u);
@@ -412,9 +412,9 @@ TEST(Hosting, TheLastOneDiesAndHasNotLeft) {
   add_peers(node, 1);
   node.advance(seconds(3));
   node.take_packets();
-  node.command({.token = 1, .what = commands::Fail{.name = "me0"}});
-  node.command({.token = 2, .what = commands::Fail{.name = "me0"}});
-  node.command({.token = 3, .what = commands::Fail{.name = "peer0"}});
+  node.command({.request_id = 1, .what = commands::Fail{.name = "me0"}});
+  node.command({.request_id = 2, .what = commands::Fail{.name = "me0"}});
+  node.command({.request_id = 3, .what = commands::Fail{.name = "peer0"}});
   const std::vector<Done> done = finished(node);
   ASSERT_EQ(done.size(), 3u);
   EXPECT_EQ(done[0].result, CommandResult::ok);
@@ -432,9 +432,9 @@ TEST(Hosting, WhoLeavesHasNotFailed) {
   LoneNode node(crowded(2));
   add_peers(node, 1);
   node.advance(seconds(1));
-  node.command({.token = 1, .what = commands::Unhost{.name = "me1"}});
+  node.command({.request_id = 1, .what = commands::Unhost{.name = "me1"}});
   node.take_events();
-  node.command({.token = 2, .what = commands::Fail{.name = "me1"}});
+  node.command({.request_id = 2, .what = commands::Fail{.name = "me1"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::leave_in_progress);
   node.advance(seconds(15));
   EXPECT_EQ(finished(node).front(), (Done{1, CommandResult::ok, ""}));
@@ -444,14 +444,14 @@ TEST(Hosting, WhoLeavesHasNotFailed) {
 TEST(HostingOptions, NameTheMemberAtFault) {
   EngineOptions options = crowded(1);
   options.hosted[0].meta.assign(513, 'x');
-  EXPECT_EQ(problem_with(options).value_or(""),
+  EXPECT_EQ(validate(options).value_or(""),
             "hosted member \"me1\": Encoded length of tags exceeds limit of 512 bytes");
   options = crowded(1);
   options.hosted[0].name.clear();
-  EXPECT_EQ(problem_with(options).value_or(""), "hosted member \"\": name is empty");
+  EXPECT_EQ(validate(options).value_or(""), "hosted member \"\": name is empty");
   options = crowded(3);
   options.capacity.hosted_max = 3;
-  EXPECT_EQ(problem_with(options).value_or(""), "hosted members is 4, the bound is 3");
+  EXPECT_EQ(validate(options).value_or(""), "hosted members is 4, the bound is 3");
 }
 
 }  // namespace

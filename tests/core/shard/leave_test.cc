@@ -4,7 +4,7 @@
 #include <set>
 
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
 namespace starling::test {
@@ -16,14 +16,14 @@ TEST(SerfLeave, AloneItEndsAfterThePropagateDelay) {
   LoneNode node = quiet_node();
   node.turn();
   node.take_events();
-  node.command({.token = 9, .what = commands::Leave{}});
+  node.command({.request_id = 9, .what = commands::Leave{}});
   node.advance(999ms);
   EXPECT_TRUE(finished(node).empty());
   node.advance(2ms);
   EXPECT_EQ(finished(node), (std::vector<Done>{{9, CommandResult::ok, ""}}));
-  node.command({.token = 10, .what = commands::Leave{}});
+  node.command({.request_id = 10, .what = commands::Leave{}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{10, CommandResult::ok, ""}}));
-  node.command({.token = 11, .what = commands::Announce{}});
+  node.command({.request_id = 11, .what = commands::Announce{}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{11, CommandResult::not_alive, ""}}));
 }
 
@@ -33,8 +33,8 @@ TEST(SerfLeave, SendsTheIntentThenTheDeathOfItself) {
   node.advance(2s);
   node.take_packets();
   node.take_events();
-  node.command({.token = 9, .what = commands::Leave{}});
-  node.command({.token = 10, .what = commands::Leave{}});
+  node.command({.request_id = 9, .what = commands::Leave{}});
+  node.command({.request_id = 10, .what = commands::Leave{}});
   node.advance(5s);
   bool intent_seen = false;
   bool death_seen = false;
@@ -68,7 +68,7 @@ TEST(SerfLeave, SaysTheIntentAgainWithANewerTimeBesideItsDeath) {
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.advance(2s);
   node.take_packets();
-  node.command({.token = 9, .what = commands::Leave{}});
+  node.command({.request_id = 9, .what = commands::Leave{}});
   node.advance(5s);
   std::set<LamportTime> times;
   bool together = false;
@@ -93,7 +93,7 @@ TEST(SerfForceLeave, TurnsAFailedMemberIntoALeftOne) {
   node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
   node.receive_message(Peer{.name = "b", .host = 3}.alive(1));
   node.receive_message(dead("a", 1, "b"));
-  node.command({.token = 4, .what = commands::ForceLeave{.name = "a"}});
+  node.command({.request_id = 4, .what = commands::ForceLeave{.name = "a"}});
   EXPECT_EQ(node.stats().members_left, 1u);
   node.advance(5s);
   EXPECT_EQ(finished(node), (std::vector<Done>{{4, CommandResult::ok, ""}}));

@@ -3,7 +3,7 @@
 
 #include "tests/support/hand_node.h"
 #include "tests/support/lone_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
 namespace starling::test {
@@ -40,13 +40,13 @@ TEST(BadPackets, ThoseThatNoKeyOpensAreCounted) {
   garbage.fill(std::byte{1});
   node.receive(garbage);
   EXPECT_EQ(node.stats().counters.packets_dropped, 1u);
-  EXPECT_EQ(node.stats().counters.packets_unopened, 1u);
+  EXPECT_EQ(node.stats().counters.packets_decrypt_failed, 1u);
 }
 
 TEST(BadPackets, OneBadPartDoesNotSpoilTheOthers) {
   LoneNode node = quiet_node();
-  std::array<std::byte, 512> room;
-  CompoundBuilder builder(room);
+  std::array<std::byte, 512> buffer;
+  CompoundBuilder builder(buffer);
   const ByteVector ping = from_hex("0082a44e6f6465a26d65a55365714e6f01");
   builder.add(ping);
   builder.add(from_hex("5501"));
@@ -59,8 +59,8 @@ TEST(BadPackets, OneBadPartDoesNotSpoilTheOthers) {
 
 // Two alives in a datagram, as gossip comes.
 ByteVector gossip_of(const Alive& one, const Alive& other) {
-  std::array<std::byte, 1024> room;
-  CompoundBuilder builder(room);
+  std::array<std::byte, 1024> buffer;
+  CompoundBuilder builder(buffer);
   for (const Alive* alive : {&one, &other}) {
     std::array<std::byte, 512> message;
     Writer out(message);
@@ -79,9 +79,9 @@ TEST(Gossip, RepeatedIsOldUntilTheMemberIsForgottenOrMoves) {
   const Peer moved{.name = "a", .host = 7};
   const ByteVector first = gossip_of(peer.alive(3), Peer{.name = "b", .host = 3}.alive(1));
   const auto applied = [&](const ByteVector& datagram) {
-    const std::uint64_t before = node.stats().counters.alives_applied;
+    const std::uint64_t before = node.stats().counters.alive_messages_applied;
     node.receive(datagram);
-    return node.stats().counters.alives_applied - before;
+    return node.stats().counters.alive_messages_applied - before;
   };
   EXPECT_EQ(applied(first), 2u);
   EXPECT_EQ(applied(first), 0u);
@@ -107,30 +107,31 @@ TEST(Bursts, PacketsBeyondTheBlanksWaitForTheNextTurn) {
   ASSERT_TRUE(engine);
   const ByteVector ping = from_hex("0082a44e6f6465a26d65a55365714e6f01");
   std::vector<RxPacket> burst(
-      64, RxPacket{.from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = ping, .cookie = 0});
-  std::vector<std::byte> rooms(32 * options.packet_room_bytes());
-  std::array<TxPacket, 32> blanks;
-  for (std::size_t i = 0; i < blanks.size(); ++i) {
-    blanks[i].room =
-        MutableBytes(rooms).subspan(i * options.packet_room_bytes(), options.packet_room_bytes());
+      64, RxPacket{.from = {IpAddress::v4(127, 0, 0, 9), 7946}, .bytes = ping, .user_data = 0});
+  std::vector<std::byte> buffers(32 * options.tx_buffer_bytes());
+  std::array<TxPacket, 32> tx_buffers;
+  for (std::size_t i = 0; i < tx_buffers.size(); ++i) {
+    tx_buffers[i].buffer =
+        MutableBytes(buffers).subspan(i * options.tx_buffer_bytes(), options.tx_buffer_bytes());
   }
-  const PollResult turn = engine->lane().poll(Instant{}, burst, blanks);
-  EXPECT_GT(turn.taken, 0u);
-  EXPECT_LT(turn.taken, burst.size());
-  EXPECT_EQ(turn.filled, turn.taken) << "every packet taken was answered";
+  const PollResult turn = engine->shard().poll(Instant{}, burst, tx_buffers);
+  EXPECT_GT(turn.rx_consumed, 0u);
+  EXPECT_LT(turn.rx_consumed, burst.size());
+  EXPECT_EQ(turn.tx_count, turn.rx_consumed) << "every packet taken was answered";
   EXPECT_EQ(turn.next_due, Instant{}) << "there is more to do at once";
 }
 
-TEST(Bursts, FewerBlanksSlowALaneDownButDoNotMakeItDeaf) {
+TEST(Bursts, FewerBlanksSlowAShardDownButDoNotMakeItDeaf) {
   const EngineOptions options = LoneNode::options_named("me");
   const ByteVector ping = from_hex("0082a44e6f6465a26d65a55365714e6f01");
   const Bytes datagram = ping;
-  for (std::size_t blanks = Lane::blanks_min; blanks <= Lane::blanks_wanted; ++blanks) {
+  for (std::size_t tx_buffers = Shard::tx_buffers_min; tx_buffers <= Shard::tx_buffers_preferred;
+       ++tx_buffers) {
     HandNode node(options);
     node.turn();
-    const PollResult turn = node.turn(0, std::span(&datagram, 1), blanks);
-    EXPECT_EQ(turn.taken, 1u) << blanks << " blanks";
-    EXPECT_EQ(turn.filled, 1u) << blanks << " blanks";
+    const PollResult turn = node.turn(0, std::span(&datagram, 1), tx_buffers);
+    EXPECT_EQ(turn.rx_consumed, 1u) << tx_buffers << " blanks";
+    EXPECT_EQ(turn.tx_count, 1u) << tx_buffers << " blanks";
   }
 }
 
@@ -141,7 +142,7 @@ TEST(Bursts, TimersFireWithTheFewestBlanks) {
   const std::size_t before = node.packets();
   for (int i = 0; i < 200; ++i) {
     node.pass(std::chrono::milliseconds(10));
-    node.turn(0, {}, Lane::blanks_min);
+    node.turn(0, {}, Shard::tx_buffers_min);
   }
   EXPECT_GT(node.packets(), before);
 }

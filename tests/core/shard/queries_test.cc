@@ -3,7 +3,7 @@
 
 #include <set>
 
-#include "tests/core/shard/queries/talk.h"
+#include "tests/core/shard/queries/fixture.h"
 
 namespace starling::test {
 namespace {
@@ -87,14 +87,14 @@ TEST(QueriesSeen, WithFiltersByTagsAreAckedWhenTheOwnerSaysSo) {
   EXPECT_EQ(seen[0].filter_count(), 2u);
   EXPECT_TRUE(equal(seen[0].as<events::Query>()->filters, filters.bytes));
   node.command(
-      {.token = 3, .what = commands::Acknowledge{.query = seen[0].number(), .name = "me"}});
+      {.request_id = 3, .what = commands::Acknowledge{.query = seen[0].number(), .name = "me"}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{3, CommandResult::ok, ""}}));
   const auto acks = serf_messages(node.take_packets(), SerfType::query_response);
   ASSERT_EQ(acks.size(), 1u);
   Scratch scratch;
   EXPECT_EQ(decoded(acks[0].second, scratch).flags, QueryResponse::flag_ack);
-  node.command(
-      {.token = 4, .what = commands::Acknowledge{.query = seen[0].number(), .name = "stranger"}});
+  node.command({.request_id = 4,
+                .what = commands::Acknowledge{.query = seen[0].number(), .name = "stranger"}});
   EXPECT_EQ(finished(node)[0].result, CommandResult::not_hosted);
 }
 
@@ -171,7 +171,7 @@ TEST(QueryAnswers, ComeFromEachHostedMemberOnceWhenTheQueryIsForEverybody) {
   const std::uint64_t query = events_of<events::Query>(node).at(0).number();
   const auto answer_as = [&](std::string_view name, std::uint64_t number) {
     node.command(
-        {.token = 31,
+        {.request_id = 31,
          .what = commands::Respond{.query = number, .name = name, .payload = as_bytes("x")}});
     const std::vector<Done> done = finished(node);
     std::string from;
@@ -205,8 +205,8 @@ TEST(QueryAnswers, TooLargeMayBeTriedAgain) {
   const Done refused{31, CommandResult::too_large, "response exceeds limit of 1024 bytes"};
   EXPECT_EQ(respond(node, query, std::string(5000, 'x')), refused);
   // The limit counts everything: type byte, keys, numbers, name (trap 17).
-  std::array<std::byte, 2048> room;
-  Writer out(room);
+  std::array<std::byte, 2048> buffer;
+  Writer out(buffer);
   encode(QueryResponse{.time = LamportTime{4},
                        .id = 77,
                        .from = "me",
@@ -315,8 +315,8 @@ TEST(QueryRelays, AnAnswerThatOnlyFitsWithoutTheWrapperSaysSo) {
 
 TEST(QueryRelays, OfOthersArePassedOn) {
   LoneNode node = node_with_origin();
-  std::array<std::byte, 256> room;
-  Writer out(room);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
   out.u8(static_cast<std::uint8_t>(MessageType::user));
   encode_relay_header(
       {.address = origin.address.bytes(), .port = 7946, .zone = {}, .node = "x", .inner = {}}, out,

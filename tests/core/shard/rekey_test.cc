@@ -1,10 +1,10 @@
-// Keys come and go in a running engine, of one lane and of several.
+// Keys come and go in a running engine, of one shard and of several.
 #include "core/shard/rekey.h"
 
 #include <gtest/gtest.h>
 
-#include "tests/support/laned_node.h"
-#include "tests/support/node_talk.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 namespace {
@@ -32,7 +32,8 @@ EngineOptions keyed_options(std::string name = "me") {
 ByteVector sealed_ping(const ByteVector& key, std::uint32_t sequence) {
   std::array<std::byte, 512> plain;
   Writer out(plain);
-  encode(Ping{.sequence = SequenceNumber{sequence}, .node = {}, .source = {}, .standing = {}}, out);
+  encode(Ping{.sequence = SequenceNumber{sequence}, .node = {}, .source = {}, .digest_summary = {}},
+         out);
   Cipher cipher(ring_of({*AesKey::from(key)}));
   ByteVector sealed(600);
   sealed.resize(cipher.seal(1, Nonce{}, {}, out.written(), sealed));
@@ -49,12 +50,12 @@ using Change = commands::ChangeKeys::Change;
 template <class AnyNode>
 Done do_command(AnyNode& node, Change change, const ByteVector& key) {
   static_cast<void>(node.take_events());
-  node.command({.token = 9, .what = commands::ChangeKeys{.change = change, .key = key}});
+  node.command({.request_id = 9, .what = commands::ChangeKeys{.change = change, .key = key}});
   Done done{};
   std::size_t count = 0;
   for (const KeptEvent& kept : node.take_events()) {
     if (!kept.is<events::Done>()) continue;
-    done = {kept.token(), kept.result(), kept.text()};
+    done = {kept.request_id(), kept.result(), kept.text()};
     ++count;
   }
   EXPECT_EQ(count, 1u);
@@ -112,12 +113,12 @@ TEST(Rekey, InstallUseRemove) {
   EXPECT_EQ(answers(two).size(), 1u);
 }
 
-TEST(Rekey, EveryLaneChangesBeforeTheCommandEnds) {
-  for (const std::uint32_t lanes : {2u, 3u, 8u}) {
-    LanedNode node(keyed_options(), lanes);
-    const auto answers = [&](std::size_t lane, const ByteVector& key) {
+TEST(Rekey, EveryShardChangesBeforeTheCommandEnds) {
+  for (const std::uint32_t shards : {2u, 3u, 8u}) {
+    ShardedNode node(keyed_options(), shards);
+    const auto answers = [&](std::size_t shard, const ByteVector& key) {
       static_cast<void>(node.take_packets());
-      node.receive(lane, sealed_ping(key, 5));
+      node.receive(shard, sealed_ping(key, 5));
       return node.take_packets();
     };
     EXPECT_EQ(do_command(node, Change::remove, one),
@@ -125,10 +126,10 @@ TEST(Rekey, EveryLaneChangesBeforeTheCommandEnds) {
     EXPECT_EQ(do_command(node, Change::install, three), done_ok());
     EXPECT_EQ(do_command(node, Change::use, two), done_ok());
     EXPECT_EQ(do_command(node, Change::remove, one), done_ok());
-    for (std::size_t lane = 0; lane < lanes; ++lane) {
-      EXPECT_EQ(answers(lane, one).size(), 0u) << lane;
-      ASSERT_EQ(answers(lane, three).size(), 1u) << lane;
-      EXPECT_TRUE(opens(two, answers(lane, three).front().bytes)) << lane;
+    for (std::size_t shard = 0; shard < shards; ++shard) {
+      EXPECT_EQ(answers(shard, one).size(), 0u) << shard;
+      ASSERT_EQ(answers(shard, three).size(), 1u) << shard;
+      EXPECT_TRUE(opens(two, answers(shard, three).front().bytes)) << shard;
     }
   }
 }

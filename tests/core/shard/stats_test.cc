@@ -1,4 +1,4 @@
-// Stats of one lane and of several, wanted by many at once.
+// Stats of one shard and of several, wanted by many at once.
 #include "core/shard/stats.h"
 
 #include <gtest/gtest.h>
@@ -16,13 +16,13 @@ class GatherStats : public testing::TestWithParam<std::uint32_t> {};
 TEST_P(GatherStats, EveryoneWhoAsksAtOnceIsAnswered) {
   constexpr std::uint64_t asked = 300;
   EngineOptions options = LoneNode::options_named("me");
-  options.lanes = GetParam();
+  options.shards = GetParam();
   options.capacity.members_max = 256;
   options.capacity.event_ring_bytes = 32u << 10;
   HandNode node(options);
   node.turn_all(10);
-  for (std::uint64_t token = 1; token <= asked; ++token) {
-    ASSERT_TRUE(node.command({.token = token, .what = commands::Stats{}}));
+  for (std::uint64_t request_id = 1; request_id <= asked; ++request_id) {
+    ASSERT_TRUE(node.command({.request_id = request_id, .what = commands::Stats{}}));
   }
   for (int i = 0; i < 200; ++i) {
     node.turn_all(20);
@@ -31,14 +31,14 @@ TEST_P(GatherStats, EveryoneWhoAsksAtOnceIsAnswered) {
   std::set<std::uint64_t> answered;
   for (const KeptEvent& kept : node.events()) {
     if (!kept.is<events::Stats>()) continue;
-    answered.insert(kept.token());
+    answered.insert(kept.request_id());
     EXPECT_EQ(kept.stats().members, 1u);
   }
   EXPECT_EQ(answered.size(), asked);
 }
 
 // Its own alive message waits from the start on, and not since the clock began.
-TEST(StatsOfALane, WhatIsQueuedAtTheStartIsNotOld) {
+TEST(StatsOfAShard, WhatIsQueuedAtTheStartIsNotOld) {
   HandNode node(LoneNode::options_named("me"));
   ASSERT_GT(node.now(), Instant(std::chrono::minutes(1)));
   const Stats stats = node.stats();

@@ -51,17 +51,17 @@ class CompressReaderTest : public testing::Test {
 
 // A user message with `size` bytes of payload, as it stands on a stream.
 ByteVector user(std::size_t size) {
-  ByteVector room(size + 32);
-  Writer out(room);
+  ByteVector buffer(size + 32);
+  Writer out(buffer);
   encode(UserHeader{static_cast<std::int64_t>(size)}, out, SignedStyle::signed_form);
   for (std::size_t i = 0; i < size; ++i) out.u8(static_cast<std::uint8_t>(i * i));
   return test::to_vector(out.written());
 }
 
 std::string hex_of_data(const ByteVector& inner) {
-  const ByteVector wrapper = test::deflate(inner);
+  const ByteVector envelope_encoder = test::deflate(inner);
   Scratch scratch;
-  const auto decoded = decode_compressed(Bytes(wrapper).subspan(1), scratch);
+  const auto decoded = decode_compressed(Bytes(envelope_encoder).subspan(1), scratch);
   return to_hex(decoded->data);
 }
 
@@ -80,8 +80,8 @@ const std::string buf = "a3427566";
 TEST_F(CompressReaderTest, reads_what_go_writes) {
   for (const std::size_t size : {0u, 1u, 30u, 300u, 9'000u}) {
     const ByteVector inner = user(size);
-    const ByteVector wrapper = test::deflate(inner);
-    EXPECT_EQ(read(test::to_vector(Bytes(wrapper).subspan(1))), "done") << size;
+    const ByteVector envelope_encoder = test::deflate(inner);
+    EXPECT_EQ(read(test::to_vector(Bytes(envelope_encoder).subspan(1))), "done") << size;
     EXPECT_EQ(to_hex(sink.collected()), to_hex(inner));
   }
 }
@@ -109,8 +109,8 @@ TEST_F(CompressReaderTest, finds_the_data_wherever_it_stands) {
 }
 
 TEST_F(CompressReaderTest, every_cut_waits_and_every_flaw_is_an_error) {
-  const ByteVector wrapper = test::deflate(user(200));
-  const ByteVector body = test::to_vector(Bytes(wrapper).subspan(1));
+  const ByteVector envelope_encoder = test::deflate(user(200));
+  const ByteVector body = test::to_vector(Bytes(envelope_encoder).subspan(1));
   for (std::size_t size = 0; size < body.size(); ++size) {
     EXPECT_EQ(read(test::to_vector(Bytes(body).first(size)), 5), "more") << size;
   }
@@ -156,8 +156,8 @@ TEST_F(CompressReaderTest, a_message_that_is_cut_is_the_messages_fault) {
 TEST_F(CompressReaderTest, bombs_stop_at_the_cap) {
   const std::size_t overhead = user(9'000).size() - 9'000;
   const auto body_of = [](std::size_t payload) {
-    const ByteVector wrapper = test::deflate(user(payload));
-    return test::to_vector(Bytes(wrapper).subspan(1));
+    const ByteVector envelope_encoder = test::deflate(user(payload));
+    return test::to_vector(Bytes(envelope_encoder).subspan(1));
   };
   EXPECT_EQ(read(body_of(inflated_bytes_max - overhead)), "done") << "exactly the cap";
   EXPECT_EQ(read(body_of(inflated_bytes_max - overhead + 1)), "too large");
@@ -178,10 +178,11 @@ TEST_F(CompressReaderTest, hostile_nesting_and_counts_cost_nothing) {
 }
 
 TEST_F(CompressReaderTest, a_refusal_is_final) {
-  const ByteVector wrapper = test::deflate(user(500));
+  const ByteVector envelope_encoder = test::deflate(user(500));
   sink.refuse_at(2);
-  EXPECT_EQ(reader.feed(Bytes(wrapper).subspan(1), message, sink), StreamProgress::refused);
-  EXPECT_EQ(reader.feed(wrapper, message, sink), StreamProgress::refused);
+  EXPECT_EQ(reader.feed(Bytes(envelope_encoder).subspan(1), message, sink),
+            StreamProgress::refused);
+  EXPECT_EQ(reader.feed(envelope_encoder, message, sink), StreamProgress::refused);
   EXPECT_EQ(sink.calls(), 3u);
 }
 

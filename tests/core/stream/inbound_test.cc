@@ -32,7 +32,7 @@ class Stream {
   explicit Stream(const Settings& settings)
       : policy_(settings.policy),
         cipher_(settings.keyring),
-        frame_(InboundStream::frame_room_bytes(settings.limits)),
+        frame_(InboundStream::frame_buffer_bytes(settings.limits)),
         carry_(65'536),
         window_(4'096),
         inbound(settings.limits, policy_, cipher_, {frame_, carry_, window_}) {
@@ -217,12 +217,12 @@ Settings plain() {
 const char* const small_ping = "0081a55365714e6f05";
 
 ByteVector wrapped(const Settings& settings, Bytes message, std::size_t compress_bytes_max) {
-  const auto wrapper = std::make_unique<Wrapper>();
+  const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   Cipher cipher(settings.keyring);
   ByteVector scratch(LzwEncoder::bound(message.size()));
-  ByteVector out(Wrapper::stream_bound(message.size()));
-  out.resize(wrapper->stream(message, settings.accepted, compress_bytes_max, settings.policy,
-                             cipher, Nonce{}, scratch, out));
+  ByteVector out(EnvelopeEncoder::stream_bound(message.size()));
+  out.resize(envelope_encoder->stream(message, settings.accepted, compress_bytes_max,
+                                      settings.policy, cipher, Nonce{}, scratch, out));
   EXPECT_FALSE(out.empty());
   return out;
 }
@@ -342,7 +342,7 @@ TEST(InboundStream, a_large_state_passes_through_small_memory) {
     bool on_ping(const Ping&) override { return false; }
     bool on_ack(const Ack&) override { return false; }
     bool on_error_message(const ErrorMessage&) override { return false; }
-    bool on_tether(const Tether&) override { return false; }
+    bool on_liveness_hello(const LivenessHello&) override { return false; }
     std::int64_t nodes_announced = 0;
     std::int64_t nodes = 0;
     std::uint64_t user_bytes = 0;

@@ -21,7 +21,7 @@ class CollectingSink : public InboundSink {
   bool on_ping(const Ping& ping) override { return append(ping); }
   bool on_ack(const Ack& ack) override { return append(ack); }
   bool on_error_message(const ErrorMessage& message) override { return append(message); }
-  bool on_tether(const Tether& message) override { return append(message); }
+  bool on_liveness_hello(const LivenessHello& message) override { return append(message); }
 
   const ByteVector& collected() const { return collected_; }
   nlohmann::json described() const { return describe(collected_, Carrier::stream); }
@@ -32,8 +32,8 @@ class CollectingSink : public InboundSink {
  private:
   template <class Part, class... Style>
   bool append(const Part& part, Style... style) {
-    ByteVector room(70'000);
-    Writer out(room);
+    ByteVector buffer(70'000);
+    Writer out(buffer);
     encode(part, out, style...);
     return append_bytes(out.written());
   }

@@ -22,8 +22,8 @@ TEST(DetectTime, ReadsWhatPeopleWrite) {
   EXPECT_EQ(within(".5s"), 500ms);
   EXPECT_EQ(within("50000us"), 50ms);
   EXPECT_EQ(within("1s250ms"), 1250ms);
-  EXPECT_FALSE(detect_time_from("1s")->trial);
-  EXPECT_EQ(*detect_time_from("1s,trial"), (DetectTime{.within = 1s, .trial = true}));
+  EXPECT_FALSE(detect_time_from("1s")->dry_run);
+  EXPECT_EQ(*detect_time_from("1s,trial"), (DetectTime{.within = 1s, .dry_run = true}));
 }
 
 TEST(DetectTime, HasBounds) {
@@ -40,8 +40,8 @@ TEST(DetectTime, NonsenseMeansNothing) {
 }
 
 TEST(DetectTime, ComesFromTheTag) {
-  std::array<std::byte, 64> room;
-  Writer out(room);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
   const std::array<Tag, 2> tags{Tag{"detect", "250ms"}, Tag{"role", "web"}};
   encode_meta(tags, out);
   EXPECT_EQ(detect_time_of(out.written()).within, 250ms);

@@ -269,7 +269,7 @@ TEST(Dissemination, WhenFullTheMostTransmittedGoesFirst) {
   EXPECT_EQ(q.fetch({.bytes_max = 100, .transmits_max = 9}), (Texts{"newest", "newer"}));
 }
 
-TEST(Dissemination, WhenTheSlabIsFullOlderOnesMakeRoom) {
+TEST(Dissemination, WhenTheSlabIsFullOlderOnesMakeBuffer) {
   DisseminationLimits tight = limits;
   tight.slab_bytes = 256;
   Queue q(tight);

@@ -13,7 +13,7 @@ constexpr std::uint32_t known_members = 3'000;
 
 struct KnownOfThousands {
   test::ArenaBlock block{KnownAlives::footprint(known_members)};
-  KnownAlives known{block.arena(), known_members, PlaceKey(5)};
+  KnownAlives known{block.arena(), known_members, HashKey(5)};
 };
 std::string subject(std::uint32_t member) {
   return "member-" + std::to_string(member);

@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 struct Table {
   Table(std::uint32_t members_max, std::size_t slab_bytes)
       : block(MemberTable::footprint(members_max, slab_bytes)),
-        table(block.arena(), members_max, slab_bytes, PlaceKey(1)) {}
+        table(block.arena(), members_max, slab_bytes, HashKey(1)) {}
   std::optional<Slot> insert(std::string_view name) {
     const Slot slot = table.insert(hash_name(name), name);
     return slot == no_slot ? std::nullopt : std::optional(slot);
@@ -164,7 +164,7 @@ TEST(MemberTable, AllocatesNothingAndFitsItsFootprint) {
   const std::size_t footprint = MemberTable::footprint(1000, 50'000);
   test::ArenaBlock block(footprint);
   const test::AllocationCounter allocations;
-  MemberTable table(block.arena(), 1000, 50'000, PlaceKey(1));
+  MemberTable table(block.arena(), 1000, 50'000, HashKey(1));
   EXPECT_EQ(block.arena().left(), 0u);
   for (int round = 0; round < 3; ++round) {
     for (char c = 'a'; c <= 'z'; ++c) {

@@ -36,7 +36,7 @@ void run_against_map(std::uint64_t seed, std::uint32_t entries_max, std::uint64_
   SCOPED_TRACE(seed);
   Rng rng(seed);
   test::ArenaBlock block(NameIndex::footprint(entries_max));
-  NameIndex index(block.arena(), entries_max, PlaceKey(seed));
+  NameIndex index(block.arena(), entries_max, HashKey(seed));
   std::map<std::uint32_t, NameHash> kept;  // by slot
   const auto find = [&](NameHash hash, std::uint32_t slot) {
     return index.find(hash, name_of(slot), [&](const NameIndex::Entry& entry) {
@@ -76,7 +76,7 @@ TEST(NameIndex, FillsToTheBrimAndForgetsEverything) {
   Rng rng(2);
   constexpr std::uint32_t entries = 10'000;
   test::ArenaBlock block(NameIndex::footprint(entries));
-  NameIndex index(block.arena(), entries, PlaceKey(2));
+  NameIndex index(block.arena(), entries, HashKey(2));
   for (int round = 0; round < 5; ++round) {
     std::vector<NameHash> hashes;
     for (std::uint32_t i = 0; i < entries; ++i) {
@@ -100,7 +100,7 @@ struct Search {
 Search search_among(std::span<const std::string> names) {
   const auto entries_max = static_cast<std::uint32_t>(4 * names.size());
   test::ArenaBlock block(NameIndex::footprint(entries_max));
-  NameIndex index(block.arena(), entries_max, PlaceKey(7));
+  NameIndex index(block.arena(), entries_max, HashKey(7));
   Search search;
   for (std::uint32_t i = 0; i < names.size(); ++i) {
     const NameHash hash = hash_name(names[i]);
@@ -143,7 +143,7 @@ TEST(NameIndex, NamesOfOneHashDoNotLieTogether) {
 
 TEST(NameIndexDeath, ErasingWhatIsNotThereIsOurMistake) {
   test::ArenaBlock block(NameIndex::footprint(10));
-  NameIndex index(block.arena(), 10, PlaceKey(1));
+  NameIndex index(block.arena(), 10, HashKey(1));
   EXPECT_DEATH(index.erase(NameHash{5}, "a", Slot{1}), "CHECK failed");
 }
 

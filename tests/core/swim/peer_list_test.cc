@@ -188,19 +188,19 @@ TEST(PeerListTurns, CountsTheWrapAsOneCheckAndGivesUpAfterOneRound) {
   Rng rng(8);
   Peers peers(4);
   int wraps = 0, skips = 0;
-  const auto wrap = [&] { ++wraps; };
+  const auto encode_envelope = [&] { ++wraps; };
   const auto skip_all = [&](Slot) {
     ++skips;
     return true;
   };
-  EXPECT_FALSE(peers.list.next(rng, skip_all, wrap));
+  EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
   EXPECT_EQ(wraps, 0);
   peers.fill(rng, 4);
-  EXPECT_FALSE(peers.list.next(rng, skip_all, wrap));
+  EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
   EXPECT_EQ(skips, 4);
   EXPECT_EQ(wraps, 0);
   // At the end of the round now: the wrap uses up one of the four checks.
-  EXPECT_FALSE(peers.list.next(rng, skip_all, wrap));
+  EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
   EXPECT_EQ(wraps, 1);
   EXPECT_EQ(skips, 7);
 }

@@ -28,7 +28,7 @@ TEST(RecentTargets, AreThereOnceInTheOrderOfTheirLastPacket) {
   EXPECT_EQ(recent.at(2), Slot{3});
 }
 
-TEST(RecentTargets, TheOldestGoWhenThereIsNoRoom) {
+TEST(RecentTargets, TheOldestGoWhenThereIsNoBuffer) {
   RecentTargets recent;
   for (std::uint32_t i = 0; i < 40; ++i) recent.add(Slot{i});
   EXPECT_EQ(recent.size(), RecentTargets::slots_max);

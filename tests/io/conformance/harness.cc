@@ -10,35 +10,36 @@ namespace starling::io {
 
 namespace {
 
-PortKind::Result open_with(PortOptions options, PortChoice choice) {
+TransportKind::Result open_with(TransportOptions options, TransportChoice choice) {
   options.choice = choice;
-  auto opened = open_ports(options);
-  if (opened) return {std::move(opened->ports), ""};
+  auto opened = open_transport(options);
+  if (opened) return {std::move(opened->transport), ""};
   return {nullptr, opened.error()};
 }
 
 }  // namespace
 
-PortKind sockets_kind() {
-  return {.name = "sockets", .open = [](const PortOptions& options) {
-            PortKind::Result result = open_with(options, PortChoice::sockets);
+TransportKind sockets_kind() {
+  return {.name = "sockets", .open = [](const TransportOptions& options) {
+            TransportKind::Result result = open_with(options, TransportChoice::sockets);
             // Every system has sockets: no reason to skip.
-            EXPECT_NE(result.ports, nullptr) << result.skip;
+            EXPECT_NE(result.transport, nullptr) << result.skip;
             return result;
           }};
 }
 
-PortKind uring_kind() {
-  return {.name = "uring",
-          .open = [](const PortOptions& options) { return open_with(options, PortChoice::uring); }};
+TransportKind uring_kind() {
+  return {.name = "uring", .open = [](const TransportOptions& options) {
+            return open_with(options, TransportChoice::uring);
+          }};
 }
 
-PortKind memory_kind() {
+TransportKind memory_kind() {
   return {.name = "memory",
-          .open = [network = std::make_shared<MemoryNetwork>()](const PortOptions& options) {
+          .open = [network = std::make_shared<MemoryNetwork>()](const TransportOptions& options) {
             auto opened = network->open(options);
             EXPECT_TRUE(opened) << opened.error();
-            return PortKind::Result{std::move(*opened), ""};
+            return TransportKind::Result{std::move(*opened), ""};
           }};
 }
 
@@ -51,27 +52,27 @@ bool until(const std::function<bool()>& done, const std::function<void()>& step)
   return true;
 }
 
-void send_text(Ports& ports, const Endpoint& to, std::string_view text) {
-  TxPacket blank;
-  ASSERT_EQ(ports.datagrams().borrow(std::span(&blank, 1)), 1U);
-  ASSERT_GE(blank.room.size(), text.size());
-  std::memcpy(blank.room.data(), text.data(), text.size());
-  blank.to = to;
-  blank.bytes = static_cast<std::uint32_t>(text.size());
-  ports.datagrams().send(std::span(&blank, 1));
+void send_text(Transport& transport, const Endpoint& to, std::string_view text) {
+  TxPacket tx_buffer;
+  ASSERT_EQ(transport.datagrams().borrow(std::span(&tx_buffer, 1)), 1U);
+  ASSERT_GE(tx_buffer.buffer.size(), text.size());
+  std::memcpy(tx_buffer.buffer.data(), text.data(), text.size());
+  tx_buffer.to = to;
+  tx_buffer.bytes = static_cast<std::uint32_t>(text.size());
+  transport.datagrams().send(std::span(&tx_buffer, 1));
 }
 
-std::vector<Received> receive_texts(Ports& ports, std::size_t count) {
+std::vector<Received> receive_texts(Transport& transport, std::size_t count) {
   std::vector<Received> all;
   std::array<RxPacket, 128> burst;
   until([&] { return all.size() >= count; },
         [&] {
-          ports.wait(std::chrono::milliseconds(5));
-          const std::size_t received = ports.datagrams().receive(burst);
+          transport.wait(std::chrono::milliseconds(5));
+          const std::size_t received = transport.datagrams().receive(burst);
           for (const RxPacket& packet : std::span(burst).first(received)) {
             all.push_back({packet.from, std::string(as_text(packet.bytes))});
           }
-          ports.datagrams().release(std::span(burst).first(received));
+          transport.datagrams().release(std::span(burst).first(received));
         });
   return all;
 }

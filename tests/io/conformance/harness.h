@@ -1,5 +1,5 @@
 // What the conformance tests of all ports share: opening a kind of port, and small bounded loops
-// that stand in for a lane.
+// that stand in for a shard.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -11,32 +11,32 @@
 #include <vector>
 
 #include "io/clock.h"
-#include "io/port_options.h"
-#include "io/ports.h"
+#include "io/transport.h"
+#include "io/transport_options.h"
 #include "tests/support/own_address.h"
 
 namespace starling::io {
 
 // How a test suite opens ports of one kind. `skip` says why this machine cannot (then ports is
 // null).
-struct PortKind {
+struct TransportKind {
   std::string name;
   struct Result {
-    std::unique_ptr<Ports> ports;
+    std::unique_ptr<Transport> transport;
     std::string skip;
   };
-  std::function<Result(const PortOptions&)> open;
+  std::function<Result(const TransportOptions&)> open;
 };
-inline void PrintTo(const PortKind& kind, std::ostream* out) {
+inline void PrintTo(const TransportKind& kind, std::ostream* out) {
   *out << kind.name;
 }
-inline std::string name_of(const testing::TestParamInfo<PortKind>& info) {
+inline std::string name_of(const testing::TestParamInfo<TransportKind>& info) {
   return info.param.name;
 }
 
-PortKind sockets_kind();
-PortKind uring_kind();
-PortKind memory_kind();  // one network for all ports of a kind
+TransportKind sockets_kind();
+TransportKind uring_kind();
+TransportKind memory_kind();  // one network for all ports of a kind
 
 inline Endpoint loopback_v4() {
   return {test::own_address(), 0};
@@ -59,9 +59,9 @@ struct Received {
 };
 
 // Sends one datagram.
-void send_text(Ports& ports, const Endpoint& to, std::string_view text);
+void send_text(Transport& transport, const Endpoint& to, std::string_view text);
 // Receives at least `count` datagrams, or what came within patience.
-std::vector<Received> receive_texts(Ports& ports, std::size_t count);
+std::vector<Received> receive_texts(Transport& transport, std::size_t count);
 
 struct SeenEvent {
   StreamEvent::Kind kind;
@@ -72,7 +72,7 @@ struct SeenEvent {
 };
 
 // Collects stream events; the bytes are copied.
-class Recorder final : public StreamPort::Sink {
+class Recorder final : public StreamTransport::Sink {
  public:
   void on_event(const StreamEvent& event) override {
     events.push_back({event.kind, event.stream, event.peer, std::string(as_text(event.bytes)),
@@ -90,14 +90,14 @@ class Recorder final : public StreamPort::Sink {
 
 // Ports and what they reported.
 struct Side {
-  std::unique_ptr<Ports> ports;
+  std::unique_ptr<Transport> transport;
   Recorder seen;
 
   void turn(Duration wait_at_most = std::chrono::milliseconds(1)) {
-    ports->wait(wait_at_most);
-    ports->streams().deliver(seen);
+    transport->wait(wait_at_most);
+    transport->streams().deliver(seen);
   }
-  void submit(const StreamOp& op) { ports->streams().submit(std::span(&op, 1)); }
+  void submit(const StreamOp& op) { transport->streams().submit(std::span(&op, 1)); }
   void connect(StreamId id, const Endpoint& to) {
     submit({.kind = StreamOp::Kind::connect, .stream = id, .to = to, .bytes = {}});
   }
@@ -116,14 +116,14 @@ struct Side {
 };
 
 // Opens ports of the suite's kind; skips the test with the reason where that cannot be.
-class Conformance : public testing::TestWithParam<PortKind> {
+class Conformance : public testing::TestWithParam<TransportKind> {
  protected:
-  void open(Side& side, PortOptions options = {.bind = loopback_v4()}) {
+  void open(Side& side, TransportOptions options = {.bind = loopback_v4()}) {
     // A test that stands still for a second must not be taken for a peer that never ends.
-    if (options.linger_max == PortOptions().linger_max) options.linger_max = 6 * patience;
-    PortKind::Result result = GetParam().open(options);
-    if (result.ports == nullptr) GTEST_SKIP() << result.skip;
-    side.ports = std::move(result.ports);
+    if (options.linger_max == TransportOptions().linger_max) options.linger_max = 6 * patience;
+    TransportKind::Result result = GetParam().open(options);
+    if (result.transport == nullptr) GTEST_SKIP() << result.skip;
+    side.transport = std::move(result.transport);
   }
 };
 

@@ -12,18 +12,18 @@ using Kind = StreamEvent::Kind;
 TEST_P(StreamConformance, ARefusalNamesThePeer) {
   OPEN(a, {.bind = loopback_v4(), .streams_max = 1});
   OPEN(b);
-  a.connect(StreamId{1}, b.ports->bound());
-  a.connect(StreamId{2}, b.ports->bound());
+  a.connect(StreamId{1}, b.transport->bound());
+  a.connect(StreamId{2}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::failed) == 1; }));
   EXPECT_EQ(a.seen.first(Kind::failed).stream, StreamId{2});
-  EXPECT_EQ(a.seen.first(Kind::failed).peer, b.ports->bound());
+  EXPECT_EQ(a.seen.first(Kind::failed).peer, b.transport->bound());
 }
 
 TEST_P(StreamConformance, ARefusedDialThatWasClosedIsNotReported) {
   OPEN(a, {.bind = loopback_v4(), .streams_max = 1});
   OPEN(b);
-  a.connect(StreamId{1}, b.ports->bound());
-  a.connect(StreamId{2}, b.ports->bound());
+  a.connect(StreamId{1}, b.transport->bound());
+  a.connect(StreamId{2}, b.transport->bound());
   a.close(StreamId{2});
   ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 1; }));
   expect_silence();
@@ -33,7 +33,7 @@ TEST_P(StreamConformance, ARefusedDialThatWasClosedIsNotReported) {
 TEST_P(StreamConformance, AStreamMayBeFinishedBeforeItIsConnected) {
   OPEN(a);
   OPEN(b);
-  a.connect(dialled, b.ports->bound());
+  a.connect(dialled, b.transport->bound());
   a.finish(dialled);
   // b hears a's end, and ends its own side by that.
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
@@ -45,7 +45,7 @@ TEST_P(StreamConformance, AStreamIsHeardWhileOthersAreThrownAway) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .linger_max = 6 * patience});
   constexpr std::uint32_t last = 19;
-  for (std::uint32_t i = 0; i <= last; ++i) a.connect(StreamId{i}, b.ports->bound());
+  for (std::uint32_t i = 0; i <= last; ++i) a.connect(StreamId{i}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] {
     return a.seen.count(Kind::connected) == last + 1 && b.seen.count(Kind::accepted) == last + 1;
   }));
@@ -71,8 +71,8 @@ TEST_P(StreamConformance, WhatThePeerSaidBeforeAResetIsHeard) {
   a.write(dialled, big);
   b.write(accepted, "no thanks");
   ASSERT_TRUE(until([&] { return b.seen.count(Kind::written) == 1; }, [&] { b.turn(); }));
-  b.ports->leave();
-  b.ports.reset();  // with unread input: the peer sees a reset
+  b.transport->leave();
+  b.transport.reset();  // with unread input: the peer sees a reset
   ASSERT_TRUE(until([&] { return a.seen.count(Kind::failed) == 1; }, [&] { a.turn(); }));
   EXPECT_EQ(a.seen.bytes_of(dialled), "no thanks");
 }
@@ -82,10 +82,10 @@ TEST_P(StreamConformance, APeerWhoDialledHearsThatWeLeft) {
   OPEN(b);
   b.turn();
   // The system takes the connection for b, which never hears of it.
-  a.connect(dialled, b.ports->bound());
+  a.connect(dialled, b.transport->bound());
   ASSERT_TRUE(until([&] { return a.seen.count(Kind::connected) == 1; }, [&] { a.turn(); }));
-  b.ports->leave();
-  b.ports.reset();
+  b.transport->leave();
+  b.transport.reset();
   EXPECT_TRUE(until([&] { return a.seen.count(Kind::failed) + a.seen.count(Kind::closed) == 1; },
                     [&] { a.turn(); }));
 }

@@ -44,9 +44,9 @@ TEST_P(StreamConformance, ReportsARefusedConnect) {
   {
     Side gone;
     OPEN(gone);
-    nobody = gone.ports->bound();
+    nobody = gone.transport->bound();
     gone.turn();
-    gone.ports->leave();
+    gone.transport->leave();
   }
   a.connect(dialled, nobody);
   ASSERT_TRUE(until([&] { return !a.seen.events.empty(); }, [&] { a.turn(); }));
@@ -157,7 +157,7 @@ TEST_P(StreamConformance, CloseWithAPendingWriteAbandonsIt) {
   EXPECT_LT(b.seen.bytes_of(accepted).size(), big.size());
   EXPECT_EQ(a.seen.events.size(), at_close);
   // The id is free at once.
-  a.connect(dialled, b.ports->bound());
+  a.connect(dialled, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 2; }));
 }
 
@@ -165,12 +165,12 @@ TEST_P(StreamConformance, CloseOfAPendingConnectIsSilent) {
   OPEN(a);
   OPEN(b);
   for (int i = 0; i < 20; ++i) {
-    a.connect(dialled, b.ports->bound());
+    a.connect(dialled, b.transport->bound());
     a.close(dialled);
   }
   for (int i = 0; i < 50; ++i) turn();
   EXPECT_TRUE(a.seen.events.empty());
-  a.connect(dialled, b.ports->bound());
+  a.connect(dialled, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 1; }));
 }
 
@@ -179,8 +179,8 @@ TEST_P(StreamConformance, APeerThatVanishesFailsAPendingWrite) {
   const std::string big = pattern(8u << 20);
   a.write(dialled, big);
   for (int i = 0; i < 5; ++i) a.turn();
-  b.ports->leave();
-  b.ports.reset();  // with unread input: the peer sees a reset
+  b.transport->leave();
+  b.transport.reset();  // with unread input: the peer sees a reset
   ASSERT_TRUE(until([&] { return a.seen.count(Kind::failed) + a.seen.count(Kind::closed) == 1; },
                     [&] { a.turn(); }));
   EXPECT_EQ(a.seen.count(Kind::failed), 1U);
@@ -205,7 +205,7 @@ TEST_P(StreamConformance, AnAcceptedIdIsNotUsedAgainAtOnce) {
   OPEN_PAIR();
   a.close(dialled);
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
-  a.connect(dialled, b.ports->bound());
+  a.connect(dialled, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 2; }));
   EXPECT_EQ(b.seen.count(Kind::accepted, accepted), 1U);
 }
@@ -216,7 +216,7 @@ TEST_P(StreamConformance, ManyStreamsKeepTheirBytesApart) {
   constexpr std::uint32_t streams = 40;
   std::vector<std::string> texts;
   for (std::uint32_t i = 0; i < streams; ++i) texts.push_back("stream " + std::to_string(i));
-  for (std::uint32_t i = 0; i < streams; ++i) a.connect(StreamId{i}, b.ports->bound());
+  for (std::uint32_t i = 0; i < streams; ++i) a.connect(StreamId{i}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == streams; }));
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == streams; }));
   for (std::uint32_t i = 0; i < streams; ++i) a.write(StreamId{i}, texts[i]);
@@ -233,7 +233,7 @@ TEST_P(StreamConformance, ManyStreamsKeepTheirBytesApart) {
 TEST_P(StreamConformance, PeersBeyondTheLimitWaitTheirTurn) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .streams_max = 2});
-  for (std::uint32_t i = 0; i < 5; ++i) a.connect(StreamId{i}, b.ports->bound());
+  for (std::uint32_t i = 0; i < 5; ++i) a.connect(StreamId{i}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 2; }));
   for (int i = 0; i < 20; ++i) turn();
   EXPECT_EQ(b.seen.count(Kind::accepted), 2U);
@@ -247,19 +247,19 @@ TEST_P(StreamConformance, PeersBeyondTheLimitWaitTheirTurn) {
     ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 3 + gone; }));
   }
   // Dialling is not held up by peers that dialled us.
-  b.connect(StreamId{1}, a.ports->bound());
+  b.connect(StreamId{1}, a.transport->bound());
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::connected) == 1; }));
 }
 
 TEST_P(StreamConformance, OneThatIsToLastTakesNoRoomFromOthers) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .streams_max = 1});
-  a.connect(StreamId{1}, b.ports->bound());
+  a.connect(StreamId{1}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 1; }));
   const StreamId lasting = b.seen.first(Kind::accepted).stream;
   b.keep(lasting);
   a.keep(StreamId{1});
-  a.connect(StreamId{2}, b.ports->bound());
+  a.connect(StreamId{2}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 2; }));
   a.write(StreamId{1}, "still there");
   ASSERT_TRUE(turn_until([&] { return b.seen.bytes_of(lasting) == "still there"; }));
@@ -270,7 +270,7 @@ TEST_P(StreamConformance, OneThatIsToLastTakesNoRoomFromOthers) {
 TEST_P(StreamConformance, DialsBeyondTheLimitFail) {
   OPEN(a, {.bind = loopback_v4(), .streams_max = 2});
   OPEN(b);
-  for (std::uint32_t i = 0; i < 3; ++i) a.connect(StreamId{i}, b.ports->bound());
+  for (std::uint32_t i = 0; i < 3; ++i) a.connect(StreamId{i}, b.transport->bound());
   ASSERT_TRUE(turn_until([&] { return a.seen.events.size() == 3; }));
   EXPECT_EQ(a.seen.count(Kind::connected), 2U);
   EXPECT_EQ(a.seen.first(Kind::failed).stream, StreamId{2});
@@ -292,7 +292,7 @@ TEST_P(StreamConformance, SurvivesAThousandShortStreams) {
   OPEN(a);
   OPEN(b);
   for (std::size_t i = 0; i < 1000; ++i) {
-    a.connect(dialled, b.ports->bound());
+    a.connect(dialled, b.transport->bound());
     a.turn(Duration::zero());
     ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 1; }));
     ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 1; }));

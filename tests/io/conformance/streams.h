@@ -8,10 +8,10 @@ namespace starling::io {
 // Two ports with one stream between them: a dialled, b accepted.
 class StreamConformance : public Conformance {
  protected:
-  void open_pair(PortOptions b_options = {.bind = loopback_v4()}) {
+  void open_pair(TransportOptions b_options = {.bind = loopback_v4()}) {
     OPEN(a, {.bind = b_options.bind});
     OPEN(b, b_options);
-    a.connect(dialled, b.ports->bound());
+    a.connect(dialled, b.transport->bound());
     ASSERT_TRUE(
         until([&] { return a.seen.count(StreamEvent::Kind::connected) == 1; }, [&] { turn(); }));
     ASSERT_TRUE(

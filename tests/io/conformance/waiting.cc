@@ -13,7 +13,7 @@ TEST_P(WaitConformance, EndsAfterItsTime) {
   OPEN(a);
   const Instant before = MonotonicClock::now();
   // It may return early, so several waits together must take about their time.
-  for (int i = 0; i < 5; ++i) a.ports->wait(milliseconds(20));
+  for (int i = 0; i < 5; ++i) a.transport->wait(milliseconds(20));
   const Duration took = MonotonicClock::now() - before;
   EXPECT_GE(took, milliseconds(70));
   EXPECT_LT(took, patience / 2);
@@ -26,8 +26,8 @@ TEST_P(WaitConformance, DoesNotSleepWhenTheTimeHasPassed) {
   Duration shortest = Duration::max();
   for (int i = 0; i < 10; ++i) {
     const Instant before = MonotonicClock::now();
-    a.ports->wait(Duration::zero());
-    a.ports->wait(milliseconds(-5));
+    a.transport->wait(Duration::zero());
+    a.transport->wait(milliseconds(-5));
     shortest = std::min(shortest, MonotonicClock::now() - before);
   }
   EXPECT_LT(shortest, std::chrono::seconds(1));
@@ -37,9 +37,9 @@ TEST_P(WaitConformance, AWakeBeforeTheWaitIsNotLost) {
   Side a;
   OPEN(a);
   for (const Duration at_most : {patience, Duration::max()}) {
-    a.ports->wake();
+    a.transport->wake();
     const Instant before = MonotonicClock::now();
-    a.ports->wait(at_most);
+    a.transport->wait(at_most);
     EXPECT_LT(MonotonicClock::now() - before, patience / 2);
   }
 }
@@ -47,14 +47,14 @@ TEST_P(WaitConformance, AWakeBeforeTheWaitIsNotLost) {
 TEST_P(WaitConformance, AWakeSeenWhileReceivingEndsTheNextWait) {
   Side a;
   OPEN(a);
-  a.ports->wake();
+  a.transport->wake();
   std::array<RxPacket, 4> burst;
   for (int i = 0; i < 3; ++i) {
-    EXPECT_EQ(a.ports->datagrams().receive(burst), 0U);
-    EXPECT_EQ(a.ports->streams().deliver(a.seen), 0U);
+    EXPECT_EQ(a.transport->datagrams().receive(burst), 0U);
+    EXPECT_EQ(a.transport->streams().deliver(a.seen), 0U);
   }
   const Instant before = MonotonicClock::now();
-  a.ports->wait(patience);
+  a.transport->wait(patience);
   EXPECT_LT(MonotonicClock::now() - before, patience / 2);
 }
 
@@ -64,10 +64,10 @@ TEST_P(WaitConformance, AnotherThreadWakesTheWaiter) {
   for (int i = 0; i < 20; ++i) {
     std::thread waker([&] {
       std::this_thread::sleep_for(milliseconds(2));
-      a.ports->wake();
+      a.transport->wake();
     });
     const Instant before = MonotonicClock::now();
-    a.ports->wait(patience);
+    a.transport->wait(patience);
     EXPECT_LT(MonotonicClock::now() - before, patience / 2);
     waker.join();
   }
@@ -77,45 +77,46 @@ TEST_P(WaitConformance, ADatagramWakesTheWaiter) {
   Side a, b;
   OPEN(a);
   OPEN(b);
-  const Endpoint to = a.ports->bound();
+  const Endpoint to = a.transport->bound();
   std::thread sender([&] {
     std::this_thread::sleep_for(milliseconds(10));
-    send_text(*b.ports, to, "knock");
+    send_text(*b.transport, to, "knock");
   });
   const Instant before = MonotonicClock::now();
-  a.ports->wait(patience);
+  a.transport->wait(patience);
   EXPECT_LT(MonotonicClock::now() - before, patience / 2);
   sender.join();
-  EXPECT_EQ(receive_texts(*a.ports, 1).size(), 1U);
+  EXPECT_EQ(receive_texts(*a.transport, 1).size(), 1U);
 }
 
 TEST_P(WaitConformance, PortsOpenedHereMayBeUsedByAnotherThread) {
   Side a, b;
   OPEN(a);
   OPEN(b);
-  const Endpoint to = b.ports->bound();
-  std::thread lane([&] {
-    send_text(*a.ports, to, "from the lane");
-    a.ports->leave();
+  const Endpoint to = b.transport->bound();
+  std::thread shard([&] {
+    send_text(*a.transport, to, "from the shard");
+    a.transport->leave();
   });
-  lane.join();
-  const auto seen = receive_texts(*b.ports, 1);
+  shard.join();
+  const auto seen = receive_texts(*b.transport, 1);
   ASSERT_EQ(seen.size(), 1U);
-  EXPECT_EQ(seen[0].text, "from the lane");
+  EXPECT_EQ(seen[0].text, "from the shard");
 }
 
 TEST_P(WaitConformance, AnAddressIsFreeAgainAfterLeaving) {
   Side a;
   OPEN(a);
   for (int i = 0; i < 5; ++i) {
-    const Endpoint bound = a.ports->bound();
+    const Endpoint bound = a.transport->bound();
     a.turn();
-    a.ports->leave();
-    a.ports.reset();
-    PortKind::Result again = GetParam().open({.bind = bound, .bind_patience = Duration::zero()});
-    ASSERT_NE(again.ports, nullptr) << again.skip;
-    EXPECT_EQ(again.ports->bound(), bound);
-    a.ports = std::move(again.ports);
+    a.transport->leave();
+    a.transport.reset();
+    TransportKind::Result again =
+        GetParam().open({.bind = bound, .bind_patience = Duration::zero()});
+    ASSERT_NE(again.transport, nullptr) << again.skip;
+    EXPECT_EQ(again.transport->bound(), bound);
+    a.transport = std::move(again.transport);
   }
 }
 

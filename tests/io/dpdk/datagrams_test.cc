@@ -31,14 +31,14 @@ class OnTheWire : public testing::Test {
   void send(std::string_view text, const IpAddress& to) { send_together({text}, to); }
   // All at one instant: a search for a neighbour has its times, and the test may be held up.
   void send_together(const std::vector<std::string_view>& texts, const IpAddress& to) {
-    std::vector<TxPacket> blanks(texts.size());
-    ASSERT_EQ(port->borrow(blanks), texts.size());
+    std::vector<TxPacket> tx_buffers(texts.size());
+    ASSERT_EQ(port->borrow(tx_buffers), texts.size());
     for (std::size_t i = 0; i < texts.size(); ++i) {
-      std::memcpy(blanks[i].room.data(), texts[i].data(), texts[i].size());
-      blanks[i].bytes = static_cast<std::uint32_t>(texts[i].size());
-      blanks[i].to = {to, 8000};
+      std::memcpy(tx_buffers[i].buffer.data(), texts[i].data(), texts[i].size());
+      tx_buffers[i].bytes = static_cast<std::uint32_t>(texts[i].size());
+      tx_buffers[i].to = {to, 8000};
     }
-    port->send(blanks);
+    port->send(tx_buffers);
   }
   Packet from_peer(std::string_view text, std::uint16_t port_number = 7946) {
     const DatagramRoute route{.source_mac = peer_mac,
@@ -52,9 +52,9 @@ class OnTheWire : public testing::Test {
     return packet;
   }
   void answer_discovery() {
-    std::array<std::byte, discovery_bytes_max> room;
-    const std::size_t bytes = write_answer(room, {peer, peer_mac}, {own, MacAddress{}});
-    wire->arrive(Bytes(room).first(bytes));
+    std::array<std::byte, discovery_bytes_max> buffer;
+    const std::size_t bytes = write_answer(buffer, {peer, peer_mac}, {own, MacAddress{}});
+    wire->arrive(Bytes(buffer).first(bytes));
   }
   // How many datagrams came; they are given back at once.
   std::size_t receive() {
@@ -63,8 +63,8 @@ class OnTheWire : public testing::Test {
     return got;
   }
 
-  PortOptions options{.send_slots = 8};
-  PortCounters counters;
+  TransportOptions options{.send_slots = 8};
+  TransportCounters counters;
   WireTap* wire = nullptr;
   std::unique_ptr<DpdkDatagrams> port;
   std::array<RxPacket, 16> burst;
@@ -104,9 +104,9 @@ TEST_F(OnTheWire, WaitingPacketsAreBoundedAndTheRestIsCounted) {
 }
 
 TEST_F(OnTheWire, AnswersWhoAsksForItsAddress) {
-  std::array<std::byte, discovery_bytes_max> room;
-  const std::size_t bytes = write_request(room, {peer, peer_mac}, own);
-  wire->arrive(Bytes(room).first(bytes));
+  std::array<std::byte, discovery_bytes_max> buffer;
+  const std::size_t bytes = write_request(buffer, {peer, peer_mac}, own);
+  wire->arrive(Bytes(buffer).first(bytes));
   EXPECT_EQ(receive(), 0U);
   const auto sent = wire->sent();
   ASSERT_EQ(sent.size(), 1U);

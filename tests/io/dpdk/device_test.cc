@@ -43,7 +43,7 @@ TEST(Device, HearsMulticast) {
 
 TEST(Device, RefusesRoomsThatNoPacketHas) {
   NEED_EAL();
-  const auto device = Device::open(ring_pair().a, {.packet_room_bytes = 65'507});
+  const auto device = Device::open(ring_pair().a, {.tx_buffer_bytes = 65'507});
   ASSERT_FALSE(device);
   EXPECT_NE(device.error().find("65507 bytes"), std::string::npos) << device.error();
 }

@@ -24,15 +24,15 @@ Neighbour node(bool six, std::uint8_t number) {
 }
 
 Packet request(const Neighbour& own, const IpAddress& wanted) {
-  std::array<std::byte, discovery_bytes_max> room;
-  const std::size_t bytes = write_request(room, own, wanted);
-  return {room.begin(), room.begin() + static_cast<std::ptrdiff_t>(bytes)};
+  std::array<std::byte, discovery_bytes_max> buffer;
+  const std::size_t bytes = write_request(buffer, own, wanted);
+  return {buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(bytes)};
 }
 
 Packet answer(const Neighbour& own, const Neighbour& asker) {
-  std::array<std::byte, discovery_bytes_max> room;
-  const std::size_t bytes = write_answer(room, own, asker);
-  return {room.begin(), room.begin() + static_cast<std::ptrdiff_t>(bytes)};
+  std::array<std::byte, discovery_bytes_max> buffer;
+  const std::size_t bytes = write_answer(buffer, own, asker);
+  return {buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(bytes)};
 }
 
 TEST(Discovery, AskingAndAnsweringInBothFamilies) {

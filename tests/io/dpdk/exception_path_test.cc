@@ -10,7 +10,7 @@ namespace starling::io {
 namespace {
 
 TEST(Mute, ASocketHearsNothingAndKeepsItsPort) {
-  const PortOptions loopback{.bind = loopback_v4()};
+  const TransportOptions loopback{.bind = loopback_v4()};
   const auto deaf = bind_sockets(loopback), speaker = bind_sockets(loopback);
   ASSERT_TRUE(deaf && speaker);
   SocketAddress to;
@@ -19,8 +19,8 @@ TEST(Mute, ASocketHearsNothingAndKeepsItsPort) {
     EXPECT_EQ(::sendto(speaker->datagrams.descriptor(), "x", 1, 0, to.get(), to.bytes), 1);
     pollfd arrival{.fd = deaf->datagrams.descriptor(), .events = POLLIN, .revents = 0};
     if (::poll(&arrival, 1, milliseconds) != 1) return false;
-    std::array<char, 4> room;
-    return ::recv(deaf->datagrams.descriptor(), room.data(), room.size(), MSG_DONTWAIT) == 1;
+    std::array<char, 4> buffer;
+    return ::recv(deaf->datagrams.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT) == 1;
   };
   EXPECT_TRUE(heard_within(60'000));
   ASSERT_TRUE(mute(deaf->datagrams.descriptor()));

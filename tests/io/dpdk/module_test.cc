@@ -24,7 +24,7 @@ TEST(DpdkModule, LoadsThePortThatWasBuiltBesideTheProgram) {
   EXPECT_EQ((*module)->build, DpdkModule::Build{});
   // A call across: the arguments' own error, before any device.
   const auto started =
-      (*module)->start({.bind = {}, .choice = PortChoice::dpdk, .dpdk_arguments = "'"});
+      (*module)->start({.bind = {}, .choice = TransportChoice::dpdk, .dpdk_arguments = "'"});
   ASSERT_FALSE(started);
   EXPECT_NE(started.error().find('\''), std::string::npos) << started.error();
 }

@@ -22,11 +22,11 @@ class OwnSearch : public testing::Test {
   Neighbours neighbours = std::move(*Neighbours::create(
       {.local = LocalAddress::from(own_mac, {own_address, 7946}), .destinations_max = 16}));
   Instant now = Instant(seconds(1));
-  std::array<std::byte, discovery_bytes_max> room;
+  std::array<std::byte, discovery_bytes_max> buffer;
 
   std::size_t requests() {
     std::size_t count = 0;
-    while (neighbours.take_request(room) > 0) ++count;
+    while (neighbours.take_request(buffer) > 0) ++count;
     return count;
   }
   std::size_t hear_answer(const IpAddress& from, const MacAddress& mac) {
@@ -38,8 +38,8 @@ class OwnSearch : public testing::Test {
 
 TEST_F(OwnSearch, AsksAndLearns) {
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::searching);
-  const std::size_t bytes = neighbours.take_request(room);
-  const auto asked = read_discovery(Bytes(room).first(bytes), {peer, peer_mac});
+  const std::size_t bytes = neighbours.take_request(buffer);
+  const auto asked = read_discovery(Bytes(buffer).first(bytes), {peer, peer_mac});
   ASSERT_TRUE(asked);
   EXPECT_TRUE(asked->asks_for_us);
   EXPECT_EQ(hear_answer(peer, peer_mac), 0U);
@@ -125,8 +125,8 @@ TEST(KernelSearch, OwnAddressesAndOtherInterfacesAreNowhere) {
   const Instant now(seconds(1));
   EXPECT_EQ(neighbours->find(now, IpAddress::v4(127, 0, 0, 1)).answer, Answer::nowhere);
   EXPECT_EQ(neighbours->find(now, IpAddress::v4(203, 0, 113, 5)).answer, Answer::nowhere);
-  std::array<std::byte, discovery_bytes_max> room;
-  EXPECT_EQ(neighbours->take_request(room), 0U);
+  std::array<std::byte, discovery_bytes_max> buffer;
+  EXPECT_EQ(neighbours->take_request(buffer), 0U);
 }
 
 }  // namespace

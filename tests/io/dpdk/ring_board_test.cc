@@ -48,26 +48,26 @@ TEST(RingBoard, FreesWhatNobodyHasRead) {
 
 // A port that sleeps is woken by what is put into its ring.
 TEST(RingBoard, WakesASleeper) {
-  PortKind kind = rings_kind();
-  PortKind::Result a = kind.open({.bind = loopback_v4()});
-  if (a.ports == nullptr) GTEST_SKIP() << a.skip;
-  PortKind::Result b = kind.open({.bind = loopback_v4()});
+  TransportKind kind = rings_kind();
+  TransportKind::Result a = kind.open({.bind = loopback_v4()});
+  if (a.transport == nullptr) GTEST_SKIP() << a.skip;
+  TransportKind::Result b = kind.open({.bind = loopback_v4()});
   std::thread sender([&] {
     std::this_thread::sleep_for(std::chrono::milliseconds(30));
-    send_text(*b.ports, a.ports->bound(), "wake");
+    send_text(*b.transport, a.transport->bound(), "wake");
   });
   const Instant began = MonotonicClock::now();
   std::array<RxPacket, 1> burst;
   std::size_t received = 0;
   until([&] { return received > 0; },
         [&] {
-          a.ports->wait(patience);
-          received = a.ports->datagrams().receive(burst);
+          a.transport->wait(patience);
+          received = a.transport->datagrams().receive(burst);
         });
   sender.join();
   EXPECT_LT(MonotonicClock::now() - began, patience / 2);
   ASSERT_EQ(received, 1u);
-  a.ports->datagrams().release(burst);
+  a.transport->datagrams().release(burst);
 }
 
 }  // namespace

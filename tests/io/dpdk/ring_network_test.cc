@@ -49,7 +49,7 @@ TEST(RingNetwork, RefusesPacketsLargerThanItsOwn) {
   auto network =
       RingNetwork::create({.ports_max = 2, .waiting_max = 100, .port = {}}, open_memory_network());
   ASSERT_TRUE(network) << network.error();
-  const auto port = network->open({.bind = loopback_v4(), .packet_room_bytes = 65'536});
+  const auto port = network->open({.bind = loopback_v4(), .tx_buffer_bytes = 65'536});
   ASSERT_FALSE(port);
   EXPECT_EQ(port.error(), "packets of this network hold 2048 bytes, 65536 are wanted");
 }

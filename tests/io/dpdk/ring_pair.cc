@@ -10,7 +10,7 @@
 #include "io/dpdk/eal.h"
 #include "io/dpdk/ring_network.h"
 #include "io/open.h"
-#include "io/sockets/ports.h"
+#include "io/sockets/transport.h"
 
 namespace starling::io {
 
@@ -52,13 +52,13 @@ MacAddress mac_of(DeviceNumber device) {
 }
 
 // The other end, whose address is the same loopback address, asks for this one.
-void introduce(Ports& ports, rte_ring* to_it, DeviceNumber from) {
-  const Neighbour other{ports.bound().address, mac_of(from)};
-  std::array<std::byte, discovery_bytes_max> room;
-  put_on(to_it, Bytes(room).first(write_request(room, other, other.address)));
+void introduce(Transport& transport, rte_ring* to_it, DeviceNumber from) {
+  const Neighbour other{transport.bound().address, mac_of(from)};
+  std::array<std::byte, discovery_bytes_max> buffer;
+  put_on(to_it, Bytes(buffer).first(write_request(buffer, other, other.address)));
   std::array<RxPacket, 32> burst;
-  while (const std::size_t stale = ports.datagrams().receive(burst)) {
-    ports.datagrams().release(std::span(burst).first(stale));
+  while (const std::size_t stale = transport.datagrams().receive(burst)) {
+    transport.datagrams().release(std::span(burst).first(stale));
   }
 }
 
@@ -103,55 +103,57 @@ void WireTap::arrive(Bytes frame, std::size_t queue) {
   put_on(to_device_[queue], frame);
 }
 
-std::unique_ptr<Ports> muted_kernel(const PortOptions& options) {
+std::unique_ptr<Transport> muted_kernel(const TransportOptions& options) {
   auto sockets = bind_sockets(options);
   if (!sockets || !mute(sockets->datagrams.descriptor())) return nullptr;
-  auto kernel = SocketPorts::create(options, std::move(*sockets));
+  auto kernel = SocketTransport::create(options, std::move(*sockets));
   return kernel ? std::move(*kernel) : nullptr;
 }
 
-PortKind dpdk_kind() {
-  return {.name = "dpdk", .open = [](const PortOptions& options) {
-            if (std::string problem = start_test_eal(); !problem.empty()) {
-              return PortKind::Result{nullptr, std::move(problem)};
-            }
-            if (options.packet_room_bytes > 2048) {
-              return PortKind::Result{nullptr, "a datagram must fit into a packet of the link"};
-            }
-            const RingPair pair = ring_pair();
-            const auto device = Device::first_free(false);
-            CHECK(device.has_value());
-            auto kernel = muted_kernel(options);
-            CHECK(kernel != nullptr);
-            auto ports = DpdkPorts::create(options, {.main = *device}, std::move(kernel));
-            EXPECT_TRUE(ports) << ports.error();
-            if (!ports) return PortKind::Result{nullptr, ports.error()};
-            const bool first = *device == pair.a;
-            introduce(**ports, first ? pair.to_a : pair.to_b, first ? pair.b : pair.a);
-            return PortKind::Result{std::move(*ports), ""};
-          }};
+TransportKind dpdk_kind() {
+  return {
+      .name = "dpdk", .open = [](const TransportOptions& options) {
+        if (std::string problem = start_test_eal(); !problem.empty()) {
+          return TransportKind::Result{nullptr, std::move(problem)};
+        }
+        if (options.tx_buffer_bytes > 2048) {
+          return TransportKind::Result{nullptr, "a datagram must fit into a packet of the link"};
+        }
+        const RingPair pair = ring_pair();
+        const auto device = Device::first_free(false);
+        CHECK(device.has_value());
+        auto kernel = muted_kernel(options);
+        CHECK(kernel != nullptr);
+        auto transport = DpdkTransport::create(options, {.main = *device}, std::move(kernel));
+        EXPECT_TRUE(transport) << transport.error();
+        if (!transport) return TransportKind::Result{nullptr, transport.error()};
+        const bool first = *device == pair.a;
+        introduce(**transport, first ? pair.to_a : pair.to_b, first ? pair.b : pair.a);
+        return TransportKind::Result{std::move(*transport), ""};
+      }};
 }
 
-PortKind rings_kind() {
-  return {.name = "rings", .open = [](const PortOptions& options) {
-            if (const std::string problem = start_test_eal(); !problem.empty()) {
-              return PortKind::Result{nullptr, problem};
-            }
-            if (options.packet_room_bytes > 2048) {
-              return PortKind::Result{nullptr, "a datagram must fit into one of DPDK's packets"};
-            }
-            // One for all tests: EAL has memory for few.
-            static std::optional<RingNetwork> network;
-            if (!network) {
-              auto made = RingNetwork::create({.ports_max = 8, .waiting_max = 1024, .port = {}},
-                                              open_memory_network());
-              EXPECT_TRUE(made) << made.error();
-              network.emplace(std::move(*made));
-            }
-            auto opened = network->open(options);
-            EXPECT_TRUE(opened) << opened.error();
-            return PortKind::Result{std::move(*opened), ""};
-          }};
+TransportKind rings_kind() {
+  return {
+      .name = "rings", .open = [](const TransportOptions& options) {
+        if (const std::string problem = start_test_eal(); !problem.empty()) {
+          return TransportKind::Result{nullptr, problem};
+        }
+        if (options.tx_buffer_bytes > 2048) {
+          return TransportKind::Result{nullptr, "a datagram must fit into one of DPDK's packets"};
+        }
+        // One for all tests: EAL has memory for few.
+        static std::optional<RingNetwork> network;
+        if (!network) {
+          auto made = RingNetwork::create({.ports_max = 8, .waiting_max = 1024, .port = {}},
+                                          open_memory_network());
+          EXPECT_TRUE(made) << made.error();
+          network.emplace(std::move(*made));
+        }
+        auto opened = network->open(options);
+        EXPECT_TRUE(opened) << opened.error();
+        return TransportKind::Result{std::move(*opened), ""};
+      }};
 }
 
 }  // namespace starling::io

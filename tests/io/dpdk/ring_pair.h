@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "io/dpdk/ports.h"
+#include "io/dpdk/transport.h"
 #include "tests/io/conformance/harness.h"
 
 namespace starling::io {
@@ -39,12 +39,12 @@ class WireTap {
 };
 
 // Kernel ports with muted datagrams, as open.cc makes them.
-std::unique_ptr<Ports> muted_kernel(const PortOptions& options);
+std::unique_ptr<Transport> muted_kernel(const TransportOptions& options);
 // Ports of one RingNetwork.
-PortKind rings_kind();
+TransportKind rings_kind();
 // Ports on the free end of the shared pair, who know the other end's MAC already: the suites poll
 // one end at a time.
-PortKind dpdk_kind();
+TransportKind dpdk_kind();
 
 }  // namespace starling::io
 

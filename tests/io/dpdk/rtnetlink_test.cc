@@ -128,14 +128,14 @@ TEST(Rtnetlink, RandomDamageStaysInside) {
   }
 }
 
-TEST(Rtnetlink, RequestsFitTheirRoom) {
+TEST(Rtnetlink, RequestsFitTheirBuffer) {
   std::array<std::byte, 16> raw{};
   raw[0] = std::byte{0xfd};
-  std::array<std::byte, netlink_request_bytes_max> room;
+  std::array<std::byte, netlink_request_bytes_max> buffer;
   for (const IpAddress& address : {far, IpAddress(raw)}) {
-    const std::size_t route = write_route_request(room, 1, address);
+    const std::size_t route = write_route_request(buffer, 1, address);
     EXPECT_EQ(route, 16 + 12 + 4 + address.bytes().size());
-    const std::size_t neighbour = write_neighbour_request(room, 1, InterfaceIndex{1}, address);
+    const std::size_t neighbour = write_neighbour_request(buffer, 1, InterfaceIndex{1}, address);
     EXPECT_EQ(neighbour, 16 + 12 + 4 + address.bytes().size());
   }
 }

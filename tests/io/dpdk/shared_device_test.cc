@@ -12,35 +12,35 @@ namespace {
 
 constexpr MacAddress outsider_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{9}}};
 
-// Two lanes on one device, with the test as everything else on its wire.
-class TwoLanes {
+// Two shards on one device, with the test as everything else on its wire.
+class TwoShards {
  public:
-  TwoLanes(std::size_t receive_queues, std::size_t send_queues)
+  TwoShards(std::size_t receive_queues, std::size_t send_queues)
       : wire(wire_of(receive_queues, send_queues)) {
     for (std::size_t queue = 0; queue < send_queues; ++queue) wire.sent(queue);
-    PortOptions options{.lanes = 2, .receive_slots = 32, .send_slots = 8};
+    TransportOptions options{.shards = 2, .receive_slots = 32, .send_slots = 8};
     auto opened =
         SharedDevice::open(wire.device(), std::nullopt, DpdkDatagrams::device_options(options));
     EXPECT_TRUE(opened) << opened.error();
     shared = *opened;
-    for (; options.lane < 2; ++options.lane) {
-      auto port = DpdkDatagrams::create(options, {own, 7946}, shared, counters[options.lane]);
+    for (; options.shard < 2; ++options.shard) {
+      auto port = DpdkDatagrams::create(options, {own, 7946}, shared, counters[options.shard]);
       EXPECT_TRUE(port) << port.error();
-      ports[options.lane] = std::move(*port);
+      transport[options.shard] = std::move(*port);
     }
   }
-  void send(std::size_t lane, std::string_view text) {
-    TxPacket blank;
-    ASSERT_EQ(ports[lane]->borrow(std::span(&blank, 1)), 1U);
-    std::memcpy(blank.room.data(), text.data(), text.size());
-    blank.bytes = static_cast<std::uint32_t>(text.size());
-    blank.to = {peer, 8000};
-    ports[lane]->send(std::span(&blank, 1));
+  void send(std::size_t shard, std::string_view text) {
+    TxPacket tx_buffer;
+    ASSERT_EQ(transport[shard]->borrow(std::span(&tx_buffer, 1)), 1U);
+    std::memcpy(tx_buffer.buffer.data(), text.data(), text.size());
+    tx_buffer.bytes = static_cast<std::uint32_t>(text.size());
+    tx_buffer.to = {peer, 8000};
+    transport[shard]->send(std::span(&tx_buffer, 1));
   }
-  std::size_t receive(std::size_t lane) {
+  std::size_t receive(std::size_t shard) {
     std::array<RxPacket, 16> burst;
-    const std::size_t got = ports[lane]->receive(burst);
-    ports[lane]->release(std::span(burst).first(got));
+    const std::size_t got = transport[shard]->receive(burst);
+    transport[shard]->release(std::span(burst).first(got));
     return got;
   }
   std::vector<std::byte> datagram() const {
@@ -54,9 +54,9 @@ class TwoLanes {
     return packet;
   }
   void answer_discovery(std::size_t queue) {
-    std::array<std::byte, discovery_bytes_max> room;
-    const std::size_t bytes = write_answer(room, {peer, outsider_mac}, {own, MacAddress{}});
-    wire.arrive(Bytes(room).first(bytes), queue);
+    std::array<std::byte, discovery_bytes_max> buffer;
+    const std::size_t bytes = write_answer(buffer, {peer, outsider_mac}, {own, MacAddress{}});
+    wire.arrive(Bytes(buffer).first(bytes), queue);
   }
   std::size_t datagrams_sent(std::size_t queue) {
     std::size_t count = 0;
@@ -74,114 +74,114 @@ class TwoLanes {
     return taps.try_emplace({receive_queues, send_queues}, receive_queues, send_queues)
         .first->second;
   }
-  // Lets a lane know where the peer is, by way of the first lane.
-  void introduce(std::size_t lane) {
-    send(lane, "who");
-    ports[0]->gather();
+  // Lets a shard know where the peer is, by way of the first shard.
+  void introduce(std::size_t shard) {
+    send(shard, "who");
+    transport[0]->gather();
     answer_discovery(0);
-    ports[0]->gather();
-    ports[lane]->gather();
-    ports[0]->gather();
+    transport[0]->gather();
+    transport[shard]->gather();
+    transport[0]->gather();
     for (std::size_t queue = 0; queue < shared->device().send_queues(); ++queue) wire.sent(queue);
   }
 
   WireTap& wire;
-  std::array<PortCounters, 2> counters;
+  std::array<TransportCounters, 2> counters;
   std::shared_ptr<SharedDevice> shared;
-  std::array<std::unique_ptr<DpdkDatagrams>, 2> ports;
+  std::array<std::unique_ptr<DpdkDatagrams>, 2> transport;
 };
 
-TEST(SharedDevice, EachLaneHasItsQueues) {
+TEST(SharedDevice, EachShardHasItsQueues) {
   NEED_EAL();
-  TwoLanes lanes(2, 2);
-  EXPECT_EQ(lanes.shared->layout(),
-            "2 receive queues for 2 lanes, spread by the driver, each sends by its own queue");
-  lanes.wire.arrive(lanes.datagram(), 1);
-  EXPECT_EQ(lanes.receive(0), 0u);
-  EXPECT_EQ(lanes.receive(1), 1u);
-  lanes.wire.arrive(lanes.datagram(), 0);
-  EXPECT_EQ(lanes.receive(1), 0u);
-  EXPECT_EQ(lanes.receive(0), 1u);
+  TwoShards shards(2, 2);
+  EXPECT_EQ(shards.shared->layout(),
+            "2 receive queues for 2 shards, spread by the driver, each sends by its own queue");
+  shards.wire.arrive(shards.datagram(), 1);
+  EXPECT_EQ(shards.receive(0), 0u);
+  EXPECT_EQ(shards.receive(1), 1u);
+  shards.wire.arrive(shards.datagram(), 0);
+  EXPECT_EQ(shards.receive(1), 0u);
+  EXPECT_EQ(shards.receive(0), 1u);
 }
 
-// The answer comes to the first lane, though the second has asked.
-TEST(SharedDevice, ANeighbourThatOneLaneHearsIsKnownToAll) {
+// The answer comes to the first shard, though the second has asked.
+TEST(SharedDevice, ANeighbourThatOneShardHearsIsKnownToAll) {
   NEED_EAL();
-  TwoLanes lanes(2, 2);
-  // On the wire before the question: while a lane waits, a look that comes late ends its search.
-  lanes.answer_discovery(0);
-  EXPECT_FALSE(lanes.ports[1]->gather());
-  lanes.send(1, "wait");
-  EXPECT_EQ(lanes.wire.sent(1).size(), 1u) << "the question";
-  lanes.ports[0]->gather();
-  lanes.ports[1]->gather();
-  EXPECT_EQ(lanes.datagrams_sent(1), 1u);
-  EXPECT_EQ(lanes.counters[1].datagrams_sent, 1u);
-  EXPECT_EQ(lanes.counters[0].datagrams_sent, 0u);
+  TwoShards shards(2, 2);
+  // On the wire before the question: while a shard waits, a look that comes late ends its search.
+  shards.answer_discovery(0);
+  EXPECT_FALSE(shards.transport[1]->gather());
+  shards.send(1, "wait");
+  EXPECT_EQ(shards.wire.sent(1).size(), 1u) << "the question";
+  shards.transport[0]->gather();
+  shards.transport[1]->gather();
+  EXPECT_EQ(shards.datagrams_sent(1), 1u);
+  EXPECT_EQ(shards.counters[1].datagrams_sent, 1u);
+  EXPECT_EQ(shards.counters[0].datagrams_sent, 0u);
 }
 
-TEST(SharedDevice, WithOneQueueThePairIsTheFirstLanes) {
+TEST(SharedDevice, WithOneQueueThePairIsTheFirstShards) {
   NEED_EAL();
-  TwoLanes lanes(1, 1);
-  EXPECT_EQ(lanes.shared->layout(),
-            "1 receive queue for 2 lanes, the others hear by mail, all send through the first "
-            "lane");
-  lanes.wire.arrive(lanes.datagram());
-  EXPECT_EQ(lanes.receive(1), 0u);
-  EXPECT_EQ(lanes.receive(0), 1u);
-  lanes.introduce(1);
-  lanes.send(1, "through the other");
-  EXPECT_EQ(lanes.datagrams_sent(0), 0u);
-  lanes.ports[0]->gather();
-  EXPECT_EQ(lanes.datagrams_sent(0), 1u);
+  TwoShards shards(1, 1);
+  EXPECT_EQ(shards.shared->layout(),
+            "1 receive queue for 2 shards, the others hear by mail, all send through the first "
+            "shard");
+  shards.wire.arrive(shards.datagram());
+  EXPECT_EQ(shards.receive(1), 0u);
+  EXPECT_EQ(shards.receive(0), 1u);
+  shards.introduce(1);
+  shards.send(1, "through the other");
+  EXPECT_EQ(shards.datagrams_sent(0), 0u);
+  shards.transport[0]->gather();
+  EXPECT_EQ(shards.datagrams_sent(0), 1u);
 }
 
-TEST(SharedDevice, LanesMayReceiveByOneQueueAndSendByMany) {
+TEST(SharedDevice, ShardsMayReceiveByOneQueueAndSendByMany) {
   NEED_EAL();
-  TwoLanes lanes(1, 2);
-  EXPECT_EQ(lanes.shared->layout(),
-            "1 receive queue for 2 lanes, the others hear by mail, each sends by its own queue");
-  lanes.introduce(1);
-  lanes.send(1, "by its own");
-  EXPECT_EQ(lanes.datagrams_sent(1), 1u);
+  TwoShards shards(1, 2);
+  EXPECT_EQ(shards.shared->layout(),
+            "1 receive queue for 2 shards, the others hear by mail, each sends by its own queue");
+  shards.introduce(1);
+  shards.send(1, "by its own");
+  EXPECT_EQ(shards.datagrams_sent(1), 1u);
 }
 
 // What a driver spreads by rules of its own must be fetched from all its queues.
-TEST(SharedDevice, MoreQueuesThanLanesAreSharedOut) {
+TEST(SharedDevice, MoreQueuesThanShardsAreSharedOut) {
   NEED_EAL();
-  TwoLanes lanes(5, 2);
-  for (std::size_t queue = 0; queue < 5; ++queue) lanes.wire.arrive(lanes.datagram(), queue);
-  EXPECT_EQ(lanes.receive(0), 3u);
-  EXPECT_EQ(lanes.receive(1), 2u);
+  TwoShards shards(5, 2);
+  for (std::size_t queue = 0; queue < 5; ++queue) shards.wire.arrive(shards.datagram(), queue);
+  EXPECT_EQ(shards.receive(0), 3u);
+  EXPECT_EQ(shards.receive(1), 2u);
 }
 
 TEST(SharedDevice, WhatWaitsInItsRingsGoesWithIt) {
   NEED_EAL();
-  TwoLanes lanes(1, 1);
-  lanes.introduce(1);
-  const unsigned before = rte_mempool_avail_count(lanes.shared->device().pool());
-  rte_mempool* const pool = lanes.shared->device().pool();
-  for (int i = 0; i < 20; ++i) lanes.send(1, "never sent");
+  TwoShards shards(1, 1);
+  shards.introduce(1);
+  const unsigned before = rte_mempool_avail_count(shards.shared->device().pool());
+  rte_mempool* const pool = shards.shared->device().pool();
+  for (int i = 0; i < 20; ++i) shards.send(1, "never sent");
   EXPECT_LT(rte_mempool_avail_count(pool), before);
-  lanes.ports = {};
-  lanes.shared = nullptr;
+  shards.transport = {};
+  shards.shared = nullptr;
   EXPECT_GE(rte_mempool_avail_count(pool), before);
 }
 
-TEST(SharedDevice, LanePortsShareTheDevice) {
+TEST(SharedDevice, ShardPortsShareTheDevice) {
   NEED_EAL();
   ring_pair();
-  auto opened = open_lane_ports({.bind = {IpAddress::v4(127, 0, 0, 1), 0},
-                                 .choice = PortChoice::dpdk,
-                                 .lanes = 2,
-                                 .dpdk_arguments = test_eal_arguments,
-                                 .receive_slots = 32,
-                                 .send_slots = 8});
+  auto opened = open_shard_transport({.bind = {IpAddress::v4(127, 0, 0, 1), 0},
+                                      .choice = TransportChoice::dpdk,
+                                      .shards = 2,
+                                      .dpdk_arguments = test_eal_arguments,
+                                      .receive_slots = 32,
+                                      .send_slots = 8});
   ASSERT_TRUE(opened) << opened.error();
   ASSERT_EQ(opened->size(), 2u);
-  EXPECT_NE((*opened)[0].reason.find("1 receive queue for 2 lanes"), std::string::npos)
+  EXPECT_NE((*opened)[0].reason.find("1 receive queue for 2 shards"), std::string::npos)
       << (*opened)[0].reason;
-  EXPECT_EQ((*opened)[0].ports->bound(), (*opened)[1].ports->bound());
+  EXPECT_EQ((*opened)[0].transport->bound(), (*opened)[1].transport->bound());
 }
 
 }  // namespace

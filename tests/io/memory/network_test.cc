@@ -26,7 +26,7 @@ TEST(MemoryNetwork, AnAddressIsTakenOnceAndOnlyInItsNetwork) {
 }
 
 TEST(MemoryNetwork, PortsMayOutliveIt) {
-  std::unique_ptr<Ports> a, b;
+  std::unique_ptr<Transport> a, b;
   {
     MemoryNetwork network;
     a = std::move(*network.open({.bind = loopback_v4()}));
@@ -40,11 +40,11 @@ TEST(MemoryNetwork, TwoThreadsExchangeDatagramsAndBytes) {
   MemoryNetwork network;
   Side a{std::move(*network.open({.bind = loopback_v4()})), {}};
   Side b{std::move(*network.open({.bind = loopback_v4()})), {}};
-  const Endpoint to_b = b.ports->bound(), to_a = a.ports->bound();
+  const Endpoint to_b = b.transport->bound(), to_a = a.transport->bound();
   constexpr int datagrams = 2'000;
   const std::string big(1u << 20, 'b');
   std::thread other([&] {
-    for (int i = 0; i < datagrams; ++i) send_text(*b.ports, to_a, std::to_string(i));
+    for (int i = 0; i < datagrams; ++i) send_text(*b.transport, to_a, std::to_string(i));
     until([&] { return b.seen.count(StreamEvent::Kind::closed) == 1; }, [&] { b.turn(); });
   });
   a.connect(StreamId{1}, to_b);
@@ -52,7 +52,7 @@ TEST(MemoryNetwork, TwoThreadsExchangeDatagramsAndBytes) {
       until([&] { return a.seen.count(StreamEvent::Kind::connected) == 1; }, [&] { a.turn(); }));
   a.write(StreamId{1}, big);
   a.finish(StreamId{1});
-  EXPECT_EQ(receive_texts(*a.ports, datagrams).size(), static_cast<std::size_t>(datagrams));
+  EXPECT_EQ(receive_texts(*a.transport, datagrams).size(), static_cast<std::size_t>(datagrams));
   ASSERT_TRUE(
       until([&] { return a.seen.count(StreamEvent::Kind::closed) == 1; }, [&] { a.turn(); }));
   other.join();

@@ -19,8 +19,9 @@ namespace {
 using namespace std::chrono_literals;
 
 // A port of loopback that listens and never answers, or that refuses whoever comes.
-struct SilentPort {
-  explicit SilentPort(bool listens) : socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+struct SilentTransport {
+  explicit SilentTransport(bool listens)
+      : socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
     sockaddr_in address{.sin_family = AF_INET, .sin_addr = {.s_addr = htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof address;
     auto* const any = reinterpret_cast<sockaddr*>(&address);
@@ -59,7 +60,7 @@ TEST(EtcdTexts, AreReadFromJson) {
 }
 
 TEST(EtcdClients, SayWhoDoesNotAnswer) {
-  const SilentPort closed(false);
+  const SilentTransport closed(false);
   EtcdClient client({closed.url});
   const auto answer = client.call("/v3/kv/txn", {});
   ASSERT_FALSE(answer);
@@ -68,7 +69,7 @@ TEST(EtcdClients, SayWhoDoesNotAnswer) {
 }
 
 TEST(EtcdClients, EndInTimeAndWhenTheyAreTold) {
-  const SilentPort silent(true);
+  const SilentTransport silent(true);
   EtcdClient client({silent.url});
   Instant start = io::MonotonicClock::now();
   EXPECT_FALSE(client.call("/v3/kv/txn", {}, 100ms));

@@ -21,7 +21,7 @@
 #include "io/file.h"
 #include "order/journals/etcd_client.h"
 #include "tests/support/own_address.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 #include "wire/base/check.h"
 
 namespace starling::test {
@@ -61,7 +61,7 @@ class EtcdCluster {
     const std::string name = "s" + std::to_string(number);
     std::vector<std::string> words{"etcd",
                                    "--name=" + name,
-                                   "--data-dir=" + folder_.path() + "/" + name,
+                                   "--data-dir=" + directory_.path() + "/" + name,
                                    "--listen-client-urls=" + clients_[number],
                                    "--advertise-client-urls=" + clients_[number],
                                    "--listen-peer-urls=" + peers_[number],
@@ -116,7 +116,7 @@ class EtcdCluster {
     return std::to_string(ntohs(address.sin_port));
   }
 
-  test::TemporaryFolder folder_;
+  test::TemporaryDirectory directory_;
   std::array<std::string, servers> clients_, peers_;
   std::array<pid_t, servers> processes_{};
 };

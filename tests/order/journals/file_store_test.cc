@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "tests/order/journals/some_batches.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::order {
 namespace {
@@ -28,7 +28,9 @@ using test::numbers_of;
 
 class FileStores : public testing::Test {
  protected:
-  FileStore::Options options() const { return {.folder = folder.path() + "/j", .writer = "n1"}; }
+  FileStore::Options options() const {
+    return {.directory = directory.path() + "/j", .writer = "n1"};
+  }
   // What another process would find, or why it does not start.
   Store::Opened reopen(FileStore::Options with) {
     store.reset();
@@ -37,7 +39,7 @@ class FileStores : public testing::Test {
   }
   std::vector<std::string> files() const {
     std::vector<std::string> found;
-    for (const auto& entry : std::filesystem::directory_iterator(options().folder)) {
+    for (const auto& entry : std::filesystem::directory_iterator(options().directory)) {
       if (entry.path().extension() == ".journal") found.push_back(entry.path());
     }
     std::ranges::sort(found);
@@ -52,7 +54,7 @@ class FileStores : public testing::Test {
         .write(bytes.data(), static_cast<std::streamsize>(bytes.size()));
   }
 
-  test::TemporaryFolder folder;
+  test::TemporaryDirectory directory;
   std::optional<FileStore> store;
 };
 
@@ -77,13 +79,13 @@ TEST_F(FileStores, HaveOneWriterAtATime) {
   EXPECT_EQ(refused.writer, "n1");
   store.reset();
   using Names = std::vector<std::string>;
-  EXPECT_EQ(FileStore::writers(other.folder), Names{"n1"});
+  EXPECT_EQ(FileStore::writers(other.directory), Names{"n1"});
   EXPECT_TRUE(second.open().open);
-  EXPECT_EQ(FileStore::writers(other.folder), (Names{"n1", "n2"}));
+  EXPECT_EQ(FileStore::writers(other.directory), (Names{"n1", "n2"}));
   second.close();
   EXPECT_TRUE(reopen(options()).open);
-  EXPECT_EQ(FileStore::writers(other.folder), (Names{"n2", "n1"}));
-  EXPECT_EQ(FileStore::writers(folder.path() + "/other"), Names());
+  EXPECT_EQ(FileStore::writers(other.directory), (Names{"n2", "n1"}));
+  EXPECT_EQ(FileStore::writers(directory.path() + "/other"), Names());
 }
 
 TEST_F(FileStores, DropOldSegmentsThatNobodyNeeds) {
@@ -187,12 +189,12 @@ TEST_F(FileStores, OutliveTheirProcess) {
   }
 }
 
-TEST_F(FileStores, SayWhatIsWrongWithTheFolder) {
+TEST_F(FileStores, SayWhatIsWrongWithTheDirectory) {
   FileStore::Options nowhere = options();
-  nowhere.folder = folder.path() + "/a/b";
+  nowhere.directory = directory.path() + "/a/b";
   const Store::Opened opened = reopen(nowhere);
   EXPECT_FALSE(opened.open);
-  EXPECT_EQ(opened.why, "make " + nowhere.folder + ": no such file or directory");
+  EXPECT_EQ(opened.why, "make " + nowhere.directory + ": no such file or directory");
 }
 
 // A disk that fails in any way but that it is full: nothing is certain any more.
@@ -216,7 +218,7 @@ TEST_F(FileStores, EndAfterAFailure) {
 TEST_F(FileStores, GiveUpOldBatchesOnAFullDisk) {
   // A file system of its own, in a namespace that ends with this program.
   if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
-      mount("none", folder.path().c_str(), "tmpfs", 0, "size=16m") != 0) {
+      mount("none", directory.path().c_str(), "tmpfs", 0, "size=16m") != 0) {
     GTEST_SKIP() << "mounting a small file system needs root";
   }
   ASSERT_TRUE(reopen(options()).open);
@@ -234,7 +236,7 @@ TEST_F(FileStores, GiveUpOldBatchesOnAFullDisk) {
   EXPECT_EQ(kept.back(), next);
   EXPECT_EQ(kept.back() - kept.front() + 1, kept.size()) << "none in between is missing";
   store.reset();
-  umount2(folder.path().c_str(), MNT_DETACH);
+  umount2(directory.path().c_str(), MNT_DETACH);
 }
 
 }  // namespace

@@ -10,7 +10,7 @@
 #include "order/journals/file_store.h"
 #include "tests/order/journals/owner_loop.h"
 #include "tests/order/journals/some_batches.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::order {
 namespace {
@@ -43,17 +43,18 @@ class JournalUser final : public Journal::User {
 class JournalThreads : public testing::Test {
  protected:
   std::unique_ptr<JournalThread> journal(const std::string& writer) {
-    return std::make_unique<JournalThread>(std::make_unique<FileStore>(FileStore::Options{
-                                               .folder = folder.path() + "/j", .writer = writer}),
-                                           loop.door());
+    return std::make_unique<JournalThread>(
+        std::make_unique<FileStore>(
+            FileStore::Options{.directory = directory.path() + "/j", .writer = writer}),
+        loop.handle());
   }
   template <class Done>
   void run_until(Done&& done) {
     while (!done()) ASSERT_TRUE(loop.turn(1min));
   }
 
-  test::TemporaryFolder folder;
-  test::OwnerLoop loop;
+  test::TemporaryDirectory directory;
+  test::ApplicationLoop loop;
 };
 
 TEST_F(JournalThreads, AnswerOnTheOwnersThread) {

@@ -1,6 +1,6 @@
 // A sequencer with its journal in a file, in a process that is killed again and again while events
 // come. Its publisher must end with every event marked once, in one unbroken order; also when the
-// folder is replaced by an old copy of it.
+// directory is replaced by an old copy of it.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -23,28 +23,28 @@
 #include "order/sequencer.h"
 #include "tests/order/journals/owner_loop.h"
 #include "tests/support/sanitized.h"
-#include "tests/support/temporary_folder.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::order {
 namespace {
 
 using namespace std::chrono_literals;
 
-using NoteRoom = std::array<std::byte, note_bytes_max>;
+using DirectMessageBuffer = std::array<std::byte, direct_message_bytes_max>;
 
 // Empty: nothing has come within this time.
-Bytes receive_note(int socket, Duration at_most, NoteRoom& room) {
+Bytes receive_direct_message(int socket, Duration at_most, DirectMessageBuffer& buffer) {
   pollfd wanted{.fd = socket, .events = POLLIN};
   if (poll(&wanted, 1, static_cast<int>(at_most / 1ms)) <= 0) return {};
-  const ssize_t size = recv(socket, room.data(), room.size(), MSG_DONTWAIT);
-  return Bytes(room).first(size > 0 ? static_cast<std::size_t>(size) : 0);
+  const ssize_t size = recv(socket, buffer.data(), buffer.size(), MSG_DONTWAIT);
+  return Bytes(buffer).first(size > 0 ? static_cast<std::size_t>(size) : 0);
 }
-void send_note(int socket, Bytes note) {  // or lose it
+void send_direct_message(int socket, Bytes note) {  // or lose it
   static_cast<void>(send(socket, note.data(), note.size(), MSG_DONTWAIT | MSG_NOSIGNAL) > 0);
 }
 
 struct KilledOptions {
-  std::string folder;
+  std::string directory;
   // Members that a new process asks how far they have come. There is one.
   std::uint32_t asked = 1;
   // The clock is always what it was first: only the journal and the members keep marks apart.
@@ -52,86 +52,86 @@ struct KilledOptions {
 };
 
 // What runs in the process that is killed.
-class KilledSequencer final : public Post, public Sequencer::Owner {
+class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
  public:
   KilledSequencer(const KilledOptions& options, int socket)
       : options_(options),
         socket_(socket),
         journal_(std::make_unique<FileStore>(FileStore::Options{
-                     .folder = options.folder, .writer = "s", .segment_bytes = 20'000}),
-                 loop_.door()),
-        sequencer_({.asked = options.asked, .levelling = 1h}, journal_, *this, *this, keys_,
+                     .directory = options.directory, .writer = "s", .segment_bytes = 20'000}),
+                 loop_.handle()),
+        sequencer_({.asked = options.asked, .recovering = 1h}, journal_, *this, *this, keys_,
                    io::MonotonicClock::now()) {}
 
   [[noreturn]] void run() {
     for (;;) {
-      NoteRoom room;
-      const Bytes note = receive_note(socket_, 1ms, room);
+      DirectMessageBuffer buffer;
+      const Bytes note = receive_direct_message(socket_, 1ms, buffer);
       const Instant now = io::MonotonicClock::now();
-      if (!note.empty()) sequencer_.on_note(now, {.proven = true}, note);
+      if (!note.empty()) sequencer_.on_direct_message(now, {.proven = true}, note);
       while (loop_.turn(0s)) {
       }
       const auto clock = static_cast<std::uint64_t>(now.time_since_epoch() / 1us);
-      sequencer_.turn(now, Mark{options_.clock_stands ? 1 : clock});
+      sequencer_.turn(now, Hlc{options_.clock_stands ? 1 : clock});
     }
   }
 
  private:
   void send(std::string_view, Bytes) override {}
-  void send_to_anybody(Bytes note) override { send_note(socket_, note); }
-  void answer(const Asker&, Bytes note) override { send_note(socket_, note); }
+  void send_to_anybody(Bytes note) override { send_direct_message(socket_, note); }
+  void answer(const ReplyTo&, Bytes note) override { send_direct_message(socket_, note); }
   Duration spread_time() override { return 1h; }
-  bool has(std::string_view, Mark) override { return true; }
+  bool has(std::string_view, Hlc) override { return true; }
   void gossip(const StampedEvent&) override {}
   void on_state(Sequencer::State, std::string_view) override {}
 
   KilledOptions options_;
   int socket_;
-  test::OwnerLoop loop_;
+  test::ApplicationLoop loop_;
   JournalThread journal_;
   TokenKeys keys_;
   Sequencer sequencer_;
 };
 
-class PatientPublisher final : public Post, public Publisher::Owner {
+class PatientPublisher final : public DirectSender, public Publisher::Delegate {
  public:
   void publish() {
     const auto taken =
         publisher_.publish(io::MonotonicClock::now(), {.topic = "web",
                                                        .name = "go",
                                                        .payload = as_bytes("now"),
-                                                       .mark = Mark{clock + ++published},
+                                                       .mark = Hlc{clock + ++published},
                                                        .timeout = 10min});
     ASSERT_TRUE(taken);
   }
   void turn(int with) {
     socket_ = with;
     publisher_.turn(io::MonotonicClock::now());
-    NoteRoom room;
-    const Bytes note = receive_note(socket_, 1ms, room);
-    if (note.empty() || publisher_.on_note(io::MonotonicClock::now(), note)) return;
-    const auto read = decode_order_note(note);
+    DirectMessageBuffer buffer;
+    const Bytes note = receive_direct_message(socket_, 1ms, buffer);
+    if (note.empty() || publisher_.on_direct_message(io::MonotonicClock::now(), note)) return;
+    const auto read = decode_order_message(note);
     ASSERT_TRUE(read);
-    const auto* const wanted = std::get_if<HeadsWanted>(&*read);
+    const auto* const wanted = std::get_if<HeadsRequest>(&*read);
     if (wanted == nullptr) return;
-    std::vector<std::pair<std::string, Mark>> positions;
+    std::vector<std::pair<std::string, Hlc>> positions;
     if (!before.empty()) positions.emplace_back("web", before.rbegin()->first);
-    NoteRoom answer;
+    DirectMessageBuffer answer;
     Writer out(answer);
     put_heads(*wanted, positions, out);
-    send_note(socket_, out.written());
+    send_direct_message(socket_, out.written());
   }
 
   std::uint64_t published = 0, marked = 0;
-  std::map<Mark, Mark> before;  // of each mark that was given
-  int twice = 0;                // marks that were given again
+  std::map<Hlc, Hlc> before;  // of each mark that was given
+  int twice = 0;              // marks that were given again
 
  private:
-  void send(std::string_view, Bytes note) override { send_note(socket_, note); }
+  void send(std::string_view, Bytes note) override { send_direct_message(socket_, note); }
   void send_to_anybody(Bytes) override {}
-  void answer(const Asker&, Bytes) override {}
+  void answer(const ReplyTo&, Bytes) override {}
   std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
-  void on_marked(std::uint64_t, const StampedEvent& event) override {
+  void on_sequenced(std::uint64_t, const StampedEvent& event) override {
     ++marked;
     const auto stamp = decode_stamp(event.stamp);
     if (!before.emplace(stamp->mark, stamp->before).second) ++twice;
@@ -179,7 +179,7 @@ void run_and_kill(const KilledOptions& options, PatientPublisher& publisher, int
 void expect_one_order(const PatientPublisher& publisher) {
   EXPECT_EQ(publisher.twice, 0);
   EXPECT_EQ(publisher.before.size(), publisher.published);
-  Mark last{};
+  Hlc last{};
   for (const auto& [mark, before] : publisher.before) {
     EXPECT_EQ(before, last) << "each names the one before it";
     last = mark;
@@ -188,8 +188,8 @@ void expect_one_order(const PatientPublisher& publisher) {
 
 TEST(KilledSequencers, KeepOneOrder) {
   constexpr int kills = starling::test::sanitized ? 26 : 200;
-  const test::TemporaryFolder folder;
-  const KilledOptions options{.folder = folder.path("j")};
+  const test::TemporaryDirectory directory;
+  const KilledOptions options{.directory = directory.path("j")};
   PatientPublisher publisher;
   for (int round = 0; round < kills; ++round) run_and_kill(options, publisher, round % 13);
   run_and_kill(options, publisher, 0, true);
@@ -197,31 +197,32 @@ TEST(KilledSequencers, KeepOneOrder) {
   EXPECT_GT(publisher.published, 2u * kills);
 }
 
-// Each third process finds the folder as it was two processes ago.
+// Each third process finds the directory as it was two processes ago.
 void run_on_old_copies(const KilledOptions& options, PatientPublisher& publisher) {
-  const std::string copy = options.folder + ".copy";
+  const std::string copy = options.directory + ".copy";
   for (int round = 0; round < 12; ++round) {
-    if (round % 3 == 1) std::filesystem::copy(options.folder, copy);
+    if (round % 3 == 1) std::filesystem::copy(options.directory, copy);
     run_and_kill(options, publisher, 5);
     if (round % 3 != 2) continue;
-    std::filesystem::remove_all(options.folder);
-    std::filesystem::rename(copy, options.folder);
+    std::filesystem::remove_all(options.directory);
+    std::filesystem::rename(copy, options.directory);
   }
   run_and_kill(options, publisher, 0, true);
 }
 
 TEST(KilledSequencers, GiveNoMarkTwiceFromAnOldCopyOfTheDisk) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   PatientPublisher publisher;
-  run_on_old_copies({.folder = folder.path("j"), .clock_stands = true}, publisher);
+  run_on_old_copies({.directory = directory.path("j"), .clock_stands = true}, publisher);
   expect_one_order(publisher);
 }
 
 // Or that would prove nothing.
 TEST(KilledSequencers, GiveMarksAgainIfTheyAskNobody) {
-  const test::TemporaryFolder folder;
+  const test::TemporaryDirectory directory;
   PatientPublisher publisher;
-  run_on_old_copies({.folder = folder.path("j"), .asked = 0, .clock_stands = true}, publisher);
+  run_on_old_copies({.directory = directory.path("j"), .asked = 0, .clock_stands = true},
+                    publisher);
   EXPECT_GT(publisher.twice, 0);
 }
 

@@ -11,10 +11,10 @@
 
 namespace starling::test {
 
-class OwnerLoop {
+class ApplicationLoop {
  public:
   // For JournalThread. Any thread.
-  std::function<void(std::function<void()>)> door() {
+  std::function<void(std::function<void()>)> handle() {
     return [this](std::function<void()> what) {
       {
         const std::lock_guard lock(mutex_);

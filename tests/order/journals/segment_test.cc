@@ -24,19 +24,19 @@ std::vector<std::byte> segment_of(std::initializer_list<std::uint64_t> numbers) 
 
 TEST(Segments, GiveTheirBatches) {
   const auto file = segment_of({1, 2, 5});
-  const SegmentScan scan = scan_segment(file, Mark{9});
+  const SegmentScan scan = scan_segment(file, Hlc{9});
   EXPECT_EQ(scan.end, End::whole);
   EXPECT_EQ(scan.whole, file.size());
   ASSERT_EQ(scan.batches.size(), 3u);
-  EXPECT_EQ(scan.batches[2].first, Mark{50});
-  EXPECT_EQ(scan.batches[2].last, Mark{51});
+  EXPECT_EQ(scan.batches[2].first, Hlc{50});
+  EXPECT_EQ(scan.batches[2].last, Hlc{51});
   EXPECT_TRUE(equal(scan.batches[2].content, *test::batch_number(5).content));
-  EXPECT_EQ(scan_segment({}, Mark{}).end, End::whole);
+  EXPECT_EQ(scan_segment({}, Hlc{}).end, End::whole);
 }
 
 TEST(Segments, MarksGrow) {
-  EXPECT_EQ(scan_segment(segment_of({1, 2}), Mark{10}).end, End::damaged);
-  EXPECT_EQ(scan_segment(segment_of({2, 1}), Mark{}).end, End::damaged);
+  EXPECT_EQ(scan_segment(segment_of({1, 2}), Hlc{10}).end, End::damaged);
+  EXPECT_EQ(scan_segment(segment_of({2, 1}), Hlc{}).end, End::damaged);
 }
 
 // Writing stopped somewhere: what is whole stays, and nothing is called damaged.
@@ -47,7 +47,7 @@ TEST(Segments, KnowAnInterruptedEnd) {
     for (const std::size_t zeros : {0, 1, 4'096}) {  // the file may have been made longer
       std::vector<std::byte> cut(file.begin(), file.begin() + static_cast<std::ptrdiff_t>(size));
       cut.resize(size + zeros);
-      const SegmentScan scan = scan_segment(cut, Mark{});
+      const SegmentScan scan = scan_segment(cut, Hlc{});
       EXPECT_EQ(scan.end, size % one == 0 && zeros == 0 ? End::whole : End::interrupted) << size;
       EXPECT_EQ(scan.whole, size / one * one);
       EXPECT_EQ(scan.batches.size(), size / one);
@@ -61,7 +61,7 @@ TEST(Segments, NeverGiveAWrongBatch) {
   for (std::size_t bit = 0; bit < 8 * file.size(); ++bit) {
     auto flipped = file;
     flipped[bit / 8] ^= std::byte{1} << (bit % 8);
-    const SegmentScan scan = scan_segment(flipped, Mark{});
+    const SegmentScan scan = scan_segment(flipped, Hlc{});
     const std::size_t hurt = bit / 8 / one;
     EXPECT_EQ(scan.batches.size(), hurt);
     EXPECT_EQ(scan.end, hurt == 2 ? End::interrupted : End::damaged) << bit / 8;

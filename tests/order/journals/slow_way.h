@@ -33,9 +33,9 @@ class SlowWay {
     io::SocketAddress address;
     io::to_socket_address(server_, AF_INET, io::Zone::none, address);
     while (!stop.stop_requested()) {
-      pollfd door{.fd = sockets_.listener.descriptor(), .events = POLLIN};
-      if (::poll(&door, 1, look_ms) <= 0) continue;
-      const io::File client(::accept4(door.fd, nullptr, nullptr, SOCK_CLOEXEC));
+      pollfd handle{.fd = sockets_.listener.descriptor(), .events = POLLIN};
+      if (::poll(&handle, 1, look_ms) <= 0) continue;
+      const io::File client(::accept4(handle.fd, nullptr, nullptr, SOCK_CLOEXEC));
       const io::File server(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
       if (!client.open() || ::connect(server.descriptor(), address.get(), address.bytes) != 0) {
         continue;

@@ -17,9 +17,9 @@ inline order::Journal::Batch batch_number(std::uint64_t number, std::size_t byte
   text.resize(std::max(bytes, text.size()), static_cast<char>('a' + number % 26));
   const Bytes content = as_bytes(text);
   return {
-      .first = Mark{10 * number},
-      .last = Mark{10 * number + 1},
-      .needed = Mark{10 * needed},
+      .first = Hlc{10 * number},
+      .last = Hlc{10 * number + 1},
+      .needed = Hlc{10 * needed},
       .content = std::make_shared<const std::vector<std::byte>>(content.begin(), content.end())};
 }
 

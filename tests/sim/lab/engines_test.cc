@@ -80,7 +80,7 @@ TEST(LabEngines, HaveAsManyStrangersAsAskedFor) {
   EngineCluster cluster(experiment, 3);
   // Each of our kind tells ln n + 3 others the id, but for those who got the event itself.
   const Outcome outcome = cluster.run({});
-  const std::uint32_t told = rumour_fanout(24);
+  const std::uint32_t told = event_fanout(24);
   EXPECT_EQ(outcome.ids, 23 * told);
   EXPECT_EQ(outcome.arrivals_us.size(), 32u);
 }

@@ -1,8 +1,8 @@
-// Queries that a node asks itself: stamped, gossiped, collected by one lane or several, ended.
+// Queries that a node asks itself: stamped, gossiped, collected by one shard or several, ended.
 #include <set>
 
-#include "tests/core/shard/queries/talk.h"
-#include "tests/support/laned_node.h"
+#include "tests/core/shard/queries/fixture.h"
+#include "tests/support/sharded_node.h"
 
 namespace starling::test {
 namespace {
@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 const commands::Query load{
     .name = "load", .payload = as_bytes("now"), .timeout = 2s, .want_acks = true};
 Command ask_command(const commands::Query& query = load) {
-  return {.token = 9, .what = query};
+  return {.request_id = 9, .what = query};
 }
 
 // The query that the node gossips.
@@ -95,7 +95,7 @@ TEST(QueriesAsked, CollectEachMembersAckAndAnswerOnce) {
   std::erase_if(events, [](const KeptEvent& kept) { return kept.is<events::Trace>(); });
   ASSERT_EQ(events.size(), 2u);
   EXPECT_TRUE(events[0].is<events::QueryAck>());
-  EXPECT_EQ(events[0].token(), 9u);
+  EXPECT_EQ(events[0].request_id(), 9u);
   EXPECT_EQ(events[0].from(), "origin");
   EXPECT_TRUE(events[1].is<events::QueryResponse>());
   EXPECT_EQ(events[1].from(), "origin");
@@ -127,10 +127,10 @@ TEST(QueriesAsked, EndAtTheirDeadlineAndTakeNothingAfterIt) {
   node.advance(20ms);
   const std::vector<KeptEvent> done = events_of<events::QueryDone>(node);
   ASSERT_EQ(done.size(), 1u);
-  EXPECT_EQ(done[0].token(), 9u);
+  EXPECT_EQ(done[0].request_id(), 9u);
   node.receive(answer_to(asked.query, "origin", 0, "late"));
   EXPECT_TRUE(events_of<events::QueryResponse>(node).empty());
-  EXPECT_EQ(node.stats().counters.query_answers_stray, 1u);
+  EXPECT_EQ(node.stats().counters.query_answers_unmatched, 1u);
 }
 
 TEST(QueriesAsked, EndSoonerWhenTheOwnerSaysSo) {
@@ -140,7 +140,7 @@ TEST(QueriesAsked, EndSoonerWhenTheOwnerSaysSo) {
   node.receive(answer_to(asked.query, "origin", QueryResponse::flag_ack));
   node.take_events();
   for (int twice = 0; twice < 2; ++twice) {
-    node.command({.token = 10, .what = commands::EndQuery{.asked_by = 9}});
+    node.command({.request_id = 10, .what = commands::EndQuery{.asked_by = 9}});
     EXPECT_TRUE(events_of<events::QueryDone>(node).empty()) << "clients need a moment";
     node.advance(200ms);
     EXPECT_EQ(events_of<events::QueryDone>(node).size(), twice == 0 ? 1u : 0u);
@@ -148,10 +148,10 @@ TEST(QueriesAsked, EndSoonerWhenTheOwnerSaysSo) {
   // A relayed copy that comes late is no stranger's answer, and nobody wants it.
   node.receive(answer_to(asked.query, "origin", QueryResponse::flag_ack));
   node.receive(answer_to(asked.query, "origin", 0, "late"));
-  EXPECT_EQ(node.stats().counters.query_answers_stray, 0u);
+  EXPECT_EQ(node.stats().counters.query_answers_unmatched, 0u);
   node.advance(10s);
   for (const KeptEvent& kept : node.take_events()) {
-    EXPECT_NE(kept.token(), 9u);
+    EXPECT_NE(kept.request_id(), 9u);
   }
 }
 
@@ -215,16 +215,17 @@ TEST(QueriesAsked, AreBounded) {
   EXPECT_EQ(finished(node)[0].result, CommandResult::ok);
 }
 
-// ---- several lanes ------------------------------------------------------------------------------
+// ---- several shards
+// ------------------------------------------------------------------------------
 
-TEST(QueriesOfLanes, AreSeenOnceAndCollectedWhereverAnswersArrive) {
-  constexpr std::uint32_t lanes = 3;
+TEST(QueriesOfShards, AreSeenOnceAndCollectedWhereverAnswersArrive) {
+  constexpr std::uint32_t shards = 3;
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = options.swim.probe_interval = Duration::zero();
-  LanedNode node(options, lanes);
+  ShardedNode node(options, shards);
   for (std::uint8_t i = 0; i < 12; ++i) {
     const std::string name = "m" + std::to_string(i);
-    node.receive_message(i % lanes,
+    node.receive_message(i % shards,
                          Peer{.name = name, .host = static_cast<std::uint8_t>(20 + i)}.alive(1));
   }
   node.take_packets();
@@ -240,9 +241,9 @@ TEST(QueriesOfLanes, AreSeenOnceAndCollectedWhereverAnswersArrive) {
   ASSERT_FALSE(kept_message.empty());
   asked = decode_query(body_of(kept_message), scratch).value();
   EXPECT_EQ(asked.flags, Query::flag_ack);
-  for (std::uint32_t lane = 0; lane < lanes; ++lane) {
-    node.receive(lane, answer_to(asked, "m" + std::to_string(lane), 0, "x"));
-    node.receive(lane, answer_to(asked, "m0", QueryResponse::flag_ack));
+  for (std::uint32_t shard = 0; shard < shards; ++shard) {
+    node.receive(shard, answer_to(asked, "m" + std::to_string(shard), 0, "x"));
+    node.receive(shard, answer_to(asked, "m0", QueryResponse::flag_ack));
   }
   std::multiset<std::string> acks, responses;
   for (const KeptEvent& kept : node.take_events()) {
@@ -252,7 +253,7 @@ TEST(QueriesOfLanes, AreSeenOnceAndCollectedWhereverAnswersArrive) {
   EXPECT_EQ(acks, (std::multiset<std::string>{"me", "m0"}));
   EXPECT_EQ(responses, (std::multiset<std::string>{"m0", "m1", "m2"}));
 
-  // A query of another node, with relays that all lanes choose.
+  // A query of another node, with relays that all shards choose.
   Query query = load_query();
   query.relay_factor = 6;
   query.flags |= Query::flag_no_broadcast;

@@ -1,0 +1,393 @@
+#include "agent/agent_backend.h"
+
+#include <thread>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "agent/base/go_text.h"
+#include "agent/base/version.h"
+#include "agent/cluster/command_error.h"
+#include "agent/cluster/event_trace.h"
+#include "agent/config/changes.h"
+#include "agent/config/event_rules.h"
+#include "agent/config/services.h"
+#include "agent/config/tags_file.h"
+#include "agent/members/explain.h"
+#include "agent/members/service_tag.h"
+#include "agent/members/tag_text.h"
+#include "core/serf/event_limits.h"
+#include "core/swim/detect_time.h"
+
+namespace starling::agent {
+namespace {
+
+constexpr std::size_t suspicions_shown_max = 32;
+
+// The longest that checks can make of these tags.
+Tags with_services_down(Tags tags, const Config& config) {
+  for (const auto& [key, value] : service_tags(config.services)) {
+    const auto tag = tags.find(key);
+    if (tag != tags.end() && tag->second.size() < value.size()) tag->second = value;
+  }
+  return tags;
+}
+
+}  // namespace
+
+AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
+                           std::vector<EventScript> scripts)
+    : parts_(std::move(parts)),
+      desk_(parts_.engine, parts_.members, parts_.log,
+            {.own_name = options.name,
+             .protocol = parts_.config.protocol,
+             .query_bytes_max = options.serf.query_bytes_max,
+             .response_bytes_max = options.serf.query_response_bytes_max,
+             .hosted = [this] { return hosting_.names(); }},
+            parts_.on_query),
+      name_vote_(desk_, parts_.members, parts_.log,
+                 {.own_name = options.name,
+                  .own = options.advertise,
+                  .enabled = !parts_.config.disable_name_resolution,
+                  .hosts = [this](std::string_view name) { return hosting_.hosts(name); }},
+                 [this](const std::string& name) {
+                   if (name == parts_.config.node_name) return parts_.on_end();
+                   hosting_.abandon(name);
+                 }),
+      keys_(desk_, parts_.members, parts_.log,
+            [this](KeyChange change, const AesKey& key, KeyManager::Applied done) {
+              change_own_keys(parts_.engine, change, key,
+                              [this, done = std::move(done)](const std::string& error) {
+                                done(error);
+                                parts_.ordered_broadcast.rekey(keys_.keyring());
+                              });
+            },
+            {.own_name = options.name,
+             .keyring = options.keyring,
+             .keyring_file = parts_.config.keyring_file,
+             .response_bytes_max = options.serf.query_response_bytes_max}),
+      hosting_(parts_.engine, parts_.log,
+               {.own_name = options.name,
+                .own_advertise = options.advertise,
+                .protocol = options.versions.delegate_current},
+               std::move(files.hosted)),
+      tags_(std::move(files.tags)),
+      scripts_(std::move(scripts)) {
+  parts_.ordered_broadcast.on_claim([this](std::uint64_t since) {
+    TagsRequest change;
+    if (since == 0) {
+      change.delete_tags = {"sequencer", since_tag};
+    } else {
+      change.tags = {{"sequencer", parts_.config.sequencer}, {since_tag, std::to_string(since)}};
+    }
+    change_tags(change, [this](const std::string& error) {
+      if (error.empty()) return;
+      parts_.log.err("agent: others do not learn whether this agent is a sequencer: {}", error);
+    });
+  });
+}
+
+void AgentBackend::join(const JoinRequest& request, JoinDone done) {
+  parts_.joiner.join(request.existing, request.replay, std::move(done));
+}
+
+void AgentBackend::leave_cluster(Done done) {
+  parts_.log.told("leave").info("agent: requesting graceful leave from Serf");
+  parts_.on_leave();
+  parts_.engine.send(commands::Leave{}, [this, done = std::move(done)](const events::Done& answer) {
+    const std::string error = command_error(answer, "timeout while waiting for graceful leave");
+    left_ = left_ || error.empty();
+    done(error);
+  });
+}
+
+void AgentBackend::leave(Done done) {
+  leave_cluster([this, done = std::move(done)](const std::string& error) {
+    if (!error.empty()) {
+      parts_.log.refused("leave-failed").err("agent.ipc: leave failed: {}", error);
+    }
+    done(error);
+    parts_.on_end();
+  });
+}
+
+void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
+  parts_.log.told("force-leave").info("agent: Force leaving node: {}", request.node);
+  const commands::ForceLeave command{.name = request.node, .prune = request.prune};
+  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+    done(command_error(answer, "timed out broadcasting node removal"));
+  });
+}
+
+void AgentBackend::send_event(const EventRequest& request, Done done) {
+  const std::string payload = request.payload.value_or("");
+  parts_.log.told("event-request")
+      .debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}", request.name,
+             request.coalesce, go_quote(payload));
+  // No event may be larger, so the ring need not carry what would be refused anyway.
+  if (request.name.size() + payload.size() > user_event_bytes_sane) {
+    return done(fmt::format("user event exceeds configured limit of {} bytes before encoding",
+                            parts_.config.user_event_size_limit));
+  }
+  const auto rule = rule_for(request.name, request.gossip);
+  if (!rule) return done(rule.error());
+  const commands::UserEvent command{.name = request.name,
+                                    .payload = as_bytes(payload),
+                                    .coalesce = request.coalesce,
+                                    .gossip = *rule};
+  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+    done(command_error(answer, "timed out broadcasting event"));
+  });
+}
+
+void AgentBackend::publish(const PublishRequest& request, PublishDone done) {
+  const auto rule = rule_for(request.name, request.gossip);
+  if (!rule) return done({}, rule.error());
+  parts_.ordered_broadcast.publish(request, *rule, std::move(done));
+}
+
+// By which rule an event travels.
+std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view event,
+                                                            const std::string& asked_for) const {
+  if (asked_for.empty()) return rule_for_event(parts_.config.event_gossip, event);
+  return parse_gossip(asked_for);
+}
+
+void AgentBackend::change_keys(KeyChange change, const std::string& base64_key, KeysDone done) {
+  keys_.change(change, base64_key, std::move(done));
+}
+
+void AgentBackend::list_keys(KeysDone done) {
+  keys_.list(std::move(done));
+}
+
+QueryTicket AgentBackend::ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) {
+  QueryParams params{.name = request.name,
+                     .payload = request.payload.value_or(""),
+                     .nodes = request.nodes,
+                     .tags = request.tags.value_or(Tags{}),
+                     .timeout = Duration(request.timeout_ns),
+                     .want_acks = request.want_acks,
+                     .relay_factor = static_cast<std::uint8_t>(request.relay_factor)};
+  if (const std::string problem = problem_with_name(params); !problem.empty()) {
+    done(problem);
+    return 0;
+  }
+  parts_.log.told("query-request")
+      .debug("agent: Requesting query send: {}. Payload: {}", params.name,
+             go_quote(params.payload));
+  return desk_.ask(std::move(params), std::move(callbacks),
+                   [this, done = std::move(done)](const std::string& error) {
+                     if (!error.empty())
+                       parts_.log.refused("query-request-failed")
+                           .warn("agent: failed to start user query: {}", error);
+                     done(error);
+                   });
+}
+
+void AgentBackend::answer_query(std::uint64_t query, std::string payload, Done done) {
+  desk_.respond(query, std::move(payload), std::move(done));
+}
+
+void AgentBackend::change_tags(const TagsRequest& request, Done done) {
+  Tags tags = tags_;
+  for (const std::string& key : request.delete_tags) tags.erase(key);
+  for (const auto& [key, value] : request.tags) tags[key] = value;
+  set_tags(std::move(tags), std::move(done));
+}
+
+// But for what the agent says of itself.
+Tags AgentBackend::tags_for_file(Tags tags) const {
+  if (!parts_.config.sequencer.empty()) {
+    tags.erase("sequencer");
+    tags.erase(since_tag);
+  }
+  // An old answer of a check is worth nothing. Without a check only a person takes a service out.
+  for (const std::string& text : parts_.config.services) {
+    const auto service = read_service(text);
+    const auto tag = service ? tags.find(service_key(*service)) : tags.end();
+    if (tag == tags.end()) continue;
+    const auto said = service_of(tag->first, tag->second);
+    if (service->check || !said || said->up) tags.erase(tag);
+  }
+  const auto detect = tags.find(std::string(detect_tag));
+  if (detect != tags.end() && detect->second == parts_.config.detect) tags.erase(detect);
+  return tags;
+}
+
+void AgentBackend::set_tags(Tags tags, Done done) {
+  auto meta = metadata_of(tags, static_cast<std::uint8_t>(parts_.config.protocol));
+  if (!meta) return done(meta.error());
+  // A check must be able to take its service out at any time. Where a reload has left too little
+  // room for all, what asks for no more of it still passes.
+  const Tags longest = with_services_down(tags, parts_.config);
+  if (const auto buffer = metadata_of(longest, static_cast<std::uint8_t>(parts_.config.protocol));
+      !buffer && longest != with_services_down(tags_, parts_.config)) {
+    return done(buffer.error() + " when services are down");
+  }
+  // Not for what checks change: others must hear of it on a full disk, too.
+  const Tags kept = tags_for_file(tags);
+  const bool to_keep = tags == tags_ || kept != tags_for_file(tags_);
+  if (!parts_.config.tags_file.empty() && to_keep) {
+    if (const auto written = write_tags_file(parts_.config.tags_file, kept); !written) {
+      parts_.log.refused("tags-file").err("agent: {}", written.error());
+      return done(written.error());
+    }
+  }
+  tags_ = std::move(tags);
+  const commands::SetMeta command{.name = {}, .meta = as_bytes(*meta)};
+  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+    done(command_error(answer, "timeout waiting for update broadcast"));
+  });
+}
+
+void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
+  if (tags_before_refusal_) before = *std::exchange(tags_before_refusal_, std::nullopt);
+  const Tags wanted = reloaded_tags(tags_, before, now);
+  if (wanted == tags_) return done("");
+  set_tags(wanted, std::move(done));
+  if (wanted != tags_) tags_before_refusal_ = std::move(before);
+}
+
+void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
+  const auto problem =
+      parts_.config.validate_node_names ? node_name_problem(request.name) : std::nullopt;
+  if (problem) return done(*problem);
+  hosting_.host(request, std::move(done));
+}
+
+void AgentBackend::unhost_member(const UnhostMemberRequest& request, Done done) {
+  hosting_.unhost(request, std::move(done));
+}
+
+void AgentBackend::change_member_tags(const MemberTagsRequest& request, Done done) {
+  if (request.member == parts_.config.node_name) {
+    return change_tags({.tags = request.tags, .delete_tags = request.delete_tags}, std::move(done));
+  }
+  hosting_.change_tags(request, std::move(done));
+}
+
+void AgentBackend::stats(StatsDone done) {
+  parts_.engine.ask_stats([this, done = std::move(done)](const starling::Stats* stats) {
+    done(stats_from(stats == nullptr ? starling::Stats{} : *stats));
+  });
+}
+
+Stats AgentBackend::stats_from(const starling::Stats& engine) const {
+  const auto text = [](auto number) { return std::to_string(number); };
+  const std::string cores = text(std::max(1U, std::thread::hardware_concurrency()));
+  Stats stats;
+  stats["agent"] = {{"name", parts_.config.node_name}};
+  stats["runtime"] = {{"os", "linux"},
+                      {"arch", "amd64"},
+                      {"version", "starling " + std::string(program_version)},
+                      {"max_procs", cores},
+                      {"goroutines", "0"},
+                      {"cpu_count", cores}};
+  stats["serf"] = {{"members", text(engine.members)},
+                   {"failed", text(engine.members_failed)},
+                   {"left", text(engine.members_left)},
+                   {"health_score", text(engine.health_score)},
+                   {"member_time", text(engine.member_time)},
+                   {"event_time", text(engine.event_time)},
+                   {"query_time", text(engine.query_time)},
+                   {"intent_queue", text(engine.intent_queue)},
+                   {"event_queue", text(engine.event_queue)},
+                   {"query_queue", text(engine.query_queue)},
+                   {"encrypted", engine.encrypted ? "true" : "false"}};
+  if (!parts_.config.disable_coordinates) {
+    stats["serf"]["coordinate_resets"] = text(engine.counters.coordinate_resets);
+  }
+  stats["tags"] = tags_;
+  stats["event_handlers"] = {};
+  for (const EventScript& script : scripts_) {
+    const EventFilter& filter = script.filter;
+    const std::string delay =
+        filter.delay > Duration::zero() ? "+" + format_duration(filter.delay) : "";
+    stats["event_handlers"][filter.kind + delay + ":" + filter.name] = script.command;
+  }
+  Tags& own = stats["starling"];
+  own["io"] = parts_.engine.transport().name();
+  own["hosted"] = text(engine.hosted);
+  own["incarnation"] = text(engine.incarnation);
+  own["leaving"] = text(engine.members_leaving);
+  own["membership_queue"] = text(engine.membership_queue);
+  own["membership_queue_age_ms"] = text(engine.membership_age_ms);
+  own["intent_queue_age_ms"] = text(engine.intent_age_ms);
+  own["event_queue_age_ms"] = text(engine.event_age_ms);
+  own["query_queue_age_ms"] = text(engine.query_age_ms);
+  own["broadcasts_dropped"] = text(engine.broadcasts_dropped);
+  own["streams"] = text(engine.streams);
+  own["keys"] = text(keys_.keyring().keys().size());
+  own["suspicions"] = text(engine.suspicions);
+  parts_.add_numbers(own);
+  parts_.ordered_broadcast.add_numbers(own);
+  // A group that is only there while there is something in it, so that groups are Serf's mostly.
+  for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
+    stats["suspicions"][std::string(name)] =
+        fmt::format("{} s, by {}", age_text(EventLoop::now(), suspicion->since),
+                    fmt::join(suspicion->accusers, ", "));
+  }
+  const Instant now = EventLoop::now();
+  for (const MemberHistory::Silence& silence : parts_.history.silences(now)) {
+    stats["silences"][silence.name] = fmt::format(
+        "{:.0f} ms, {} s ago", in_seconds(silence.length) * 1000, age_text(now, silence.ended));
+  }
+#define COUNTER(name, help) own[#name] = text(engine.counters.name);
+#include "core/api/counters.def"
+#undef COUNTER
+  return stats;
+}
+
+void AgentBackend::coordinate(const CoordinateRequest& request, CoordinateDone done) {
+  const commands::Coordinate command{.name = request.node};
+  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+    if (answer.payload.empty()) return done(std::nullopt);
+    const auto known = decode_ping_payload(answer.payload);
+    done(known ? std::optional(*known) : std::nullopt);
+  });
+}
+
+void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
+  // No member's name is longer, so the ring need not carry it.
+  if (request.node.size() > 255) return done({}, "node name is too long");
+  parts_.engine.send(
+      commands::Explain{.name = request.node},
+      [this, name = request.node, done = std::move(done)](const events::Done& answer) {
+        const auto explanation = decode_explanation(answer.payload);
+        if (!explanation) return done({}, command_error(answer, "the engine did not answer"));
+        const std::size_t accusers =
+            explanation->suspicion ? std::size_t{1} + explanation->confirmations : 0;
+        const auto names =
+            std::make_shared<NameSearch>(name, std::span(explanation->accusers).first(accusers));
+        const auto tell = [this, name, names, explanation = *explanation, done] {
+          const auto name_of = [&](NameHash hash) { return names->name_of(hash); };
+          const Stats explained = agent::explain(name, explanation, parts_.history.find(name),
+                                                 name_of, names->observers());
+          if (!explained.empty()) return done(explained, "");
+          done({}, "no member is known by the name " + go_quote(name));
+        };
+        if (accusers == 0 && !explanation->detect) return tell();
+        search(names, tell);
+      });
+}
+
+void AgentBackend::search(const std::shared_ptr<NameSearch>& names, std::function<void()> then) {
+  constexpr std::size_t rows_per_poll = 8192;  // some 0.2 ms
+  if (!names->look_on(parts_.members, rows_per_poll)) return then();
+  parts_.engine.loop().after(Duration::zero(),
+                             [this, names, then = std::move(then)] { search(names, then); });
+}
+
+void AgentBackend::trace_event(const TraceEventRequest& request, TraceEventDone done) {
+  agent::trace_event(parts_.engine,
+                     {.members = parts_.members, .own_name = parts_.config.node_name}, request,
+                     std::move(done));
+}
+
+void AgentBackend::kv(const KvRequest& request, KvDone done) {
+  const auto answer = parts_.ordered_broadcast.map().answer(request);
+  done(answer.value_or(KvAnswer{}), answer ? "" : answer.error());
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,125 @@
+// What the agent does for its clients, whatever they speak: the Backend behind every door.
+//
+// Turns requests into commands for the engine and what it answers into Serf's words. Keeps the
+// agent's own tags and what the cluster asks of every member: queries, votes and keys.
+//
+// Owned by the agent, control thread only.
+#pragma once
+
+#include <expected>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/cluster/backend.h"
+#include "agent/cluster/engine_runner.h"
+#include "agent/cluster/hosting.h"
+#include "agent/cluster/joiner.h"
+#include "agent/cluster/key_manager.h"
+#include "agent/cluster/name_conflict.h"
+#include "agent/cluster/query_manager.h"
+#include "agent/config/config.h"
+#include "agent/engine_settings.h"
+#include "agent/events/filter.h"
+#include "agent/members/history.h"
+#include "agent/members/mirror.h"
+#include "agent/members/name_search.h"
+#include "agent/metrics/metrics.h"
+#include "agent/ordered_broadcast.h"
+
+namespace starling::agent {
+
+class AgentBackend : public Backend {
+ public:
+  // All outlive the service.
+  struct Parts {
+    const Config& config;
+    Log& log;
+    Metrics& metrics;
+    MembersMirror& members;
+    MemberHistory& history;
+    EngineRunner& engine;
+    Joiner& joiner;
+    OrderedBroadcast& ordered_broadcast;
+    std::function<void(SeenQuery)> on_query;  // one that is for this agent
+    std::function<void(Tags&)> add_numbers;   // what others count, for stats()
+    std::function<void()> on_leave;           // the agent begins to leave
+    // It is to end: a client has made it leave, or its name is another's.
+    std::function<void()> on_end;
+  };
+  // `options` are the engine's. `scripts`: as started, for stats().
+  AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
+               std::vector<EventScript> scripts);
+  AgentBackend(const AgentBackend&) = delete;
+  AgentBackend& operator=(const AgentBackend&) = delete;
+
+  // What the agent itself wants as well.
+  void leave_cluster(Done done);
+  bool left() const { return left_; }
+  void set_tags(Tags tags, Done done);
+  // The configured tags were `before`, and are `now`; what clients have set stays. What is refused
+  // is tried again the next time.
+  void reload_tags(Tags before, const Tags& now, Done done);
+  const Tags& tags() const { return tags_; }
+  std::size_t hosted() const { return hosting_.size(); }  // besides the agent's own member
+  QueryManager& desk() { return desk_; }
+  NameConflictResolver& name_vote() { return name_vote_; }
+
+  MembersMirror& members() override { return parts_.members; }
+  bool is_hosted_member(std::string_view name) const { return hosting_.is_hosted_member(name); }
+  bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
+  Log& log() override { return parts_.log; }
+  void count(std::string_view metric) override { parts_.metrics.count(metric); }
+
+  void join(const JoinRequest& request, JoinDone done) override;
+  void leave(Done done) override;
+  void force_leave(const ForceLeaveRequest& request, Done done) override;
+  void send_event(const EventRequest& request, Done done) override;
+  void publish(const PublishRequest& request, PublishDone done) override;
+  std::vector<HandlerEvent> published_lately(const FollowRequest& request) override {
+    return parts_.ordered_broadcast.ordering().lately(request);
+  }
+  void topics(const TopicsRequest& request, ExplainDone done) override {
+    parts_.ordered_broadcast.ordering().topics(request, std::move(done));
+  }
+  void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override;
+  void list_keys(KeysDone done) override;
+
+  QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
+  void forget_query(QueryTicket ticket) override { desk_.forget(ticket); }
+  void answer_query(std::uint64_t query, std::string payload, Done done) override;
+
+  void change_tags(const TagsRequest& request, Done done) override;
+  void host_member(const HostMemberRequest& request, Done done) override;
+  void unhost_member(const UnhostMemberRequest& request, Done done) override;
+  void change_member_tags(const MemberTagsRequest& request, Done done) override;
+
+  void stats(StatsDone done) override;
+  void coordinate(const CoordinateRequest& request, CoordinateDone done) override;
+  void explain(const ExplainRequest& request, ExplainDone done) override;
+  void trace_event(const TraceEventRequest& request, TraceEventDone done) override;
+  void kv(const KvRequest& request, KvDone done) override;
+
+ private:
+  std::expected<StopRule, std::string> rule_for(std::string_view event,
+                                                const std::string& asked_for) const;
+  Stats stats_from(const starling::Stats& engine) const;
+  Tags tags_for_file(Tags tags) const;
+  // Looks at all members, in portions between which others have their turn.
+  void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
+
+  const Parts parts_;
+  QueryManager desk_;
+  NameConflictResolver name_vote_;
+  KeyManager keys_;
+  Hosting hosting_;
+  Tags tags_;
+  std::optional<Tags> tags_before_refusal_;  // the configured ones that are still in force
+  const std::vector<EventScript> scripts_;
+  bool left_ = false;
+};
+
+}  // namespace starling::agent

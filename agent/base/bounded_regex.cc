@@ -1,0 +1,102 @@
+#include "agent/base/bounded_regex.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+
+#include <re2/re2.h>
+
+namespace starling::agent {
+
+namespace {
+
+// What RE2 takes for the program and its states.
+constexpr std::size_t instruction_bytes = 16;
+
+// Whether a group of flags such as (?i) or (?si: makes letters of both cases equal.
+bool may_fold(std::string_view text) {
+  for (auto at = text.find("(?"); at != text.npos; at = text.find("(?", at + 1)) {
+    const std::string_view rest = text.substr(at + 2);
+    if (rest.substr(0, rest.find_first_not_of("imsU-")).contains('i')) return true;
+  }
+  return false;
+}
+
+struct Repeats {
+  std::size_t least = 0, most = 0;
+};
+
+// Of "{2,5}" or "{2}", which `text` begins with; 0 where that is no repetition.
+Repeats repeats_at(std::string_view text) {
+  constexpr std::size_t repeats_max = 1'000;  // RE2 refuses more
+  const char* const end = text.data() + text.size();
+  std::size_t least = 0, most = 0;
+  const char* const behind = std::from_chars(text.data() + 1, end, least).ptr;
+  if (behind != end && *behind == ',') std::from_chars(behind + 1, end, most);
+  return {.least = std::min(least, repeats_max),
+          .most = std::min(std::max(least, most), repeats_max)};
+}
+
+// An estimate from above of what RE2 does before it knows the size of the program, in about
+// microseconds. What only looks like one of these things counts as well.
+std::size_t work_of(std::string_view text) {
+  constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
+  // Repetitions that may be left out cost their square, and RE2 joins those that stand side by
+  // side.
+  constexpr std::size_t optional_pairs_per_work = 150;
+  std::size_t optional = 0;
+  const bool folds = may_fold(text);
+  bool classes = false;  // where one ends is not looked for
+  std::size_t work = any + text.size();
+  for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(1)) {
+    if (rest.starts_with("\\p") || rest.starts_with("\\P")) work += unicode_class;
+    classes |= rest.front() == '[';
+    if (rest.front() == '-' && classes && folds) work += folded_range;
+    if (rest.front() == '?') {
+      work += option;
+      ++optional;
+    }
+    if (rest.front() == '{') {
+      const Repeats repeats = repeats_at(rest);
+      work += repeats.most;
+      optional += repeats.most - repeats.least;
+    }
+  }
+  return work + optional * optional / optional_pairs_per_work;
+}
+
+}  // namespace
+
+BoundedRegex::BoundedRegex(std::unique_ptr<re2::RE2> compiled) : compiled_(std::move(compiled)) {}
+BoundedRegex::~BoundedRegex() = default;
+BoundedRegex::BoundedRegex(BoundedRegex&&) noexcept = default;
+BoundedRegex& BoundedRegex::operator=(BoundedRegex&&) noexcept = default;
+
+bool BoundedRegex::is_in(std::string_view text) const {
+  return re2::RE2::PartialMatch(re2::StringPiece(text.data(), text.size()), *compiled_);
+}
+
+std::size_t BoundedRegex::size() const {
+  return static_cast<std::size_t>(compiled_->ProgramSize());
+}
+
+ExpressionBudget::ExpressionBudget(std::size_t instructions_max)
+    : instructions_max_(instructions_max) {}
+
+std::expected<BoundedRegex, std::string> ExpressionBudget::compile(std::string_view text) {
+  const std::unexpected<std::string> spent("the expressions are too large");
+  if (text.size() > instructions_max_) return spent;
+  work_ += work_of(text);
+  if (work_ > instructions_max_) return spent;
+  re2::RE2::Options options;
+  options.set_log_errors(false);
+  options.set_max_mem(static_cast<std::int64_t>(instructions_max_ * instruction_bytes));
+  auto compiled = std::make_unique<re2::RE2>(re2::StringPiece(text.data(), text.size()), options);
+  if (!compiled->ok()) return std::unexpected(compiled->error());
+  BoundedRegex expression(std::move(compiled));
+  instructions_ += expression.size();
+  if (instructions_ > instructions_max_) return spent;
+  return expression;
+}
+
+}  // namespace starling::agent

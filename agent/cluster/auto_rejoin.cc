@@ -1,0 +1,184 @@
+#include "agent/cluster/auto_rejoin.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "agent/dns/addresses.h"
+#include "io/address.h"
+
+namespace starling::agent {
+namespace {
+
+// Of each kind of place, and of the addresses of one name, in one try of an agent that is alone: so
+// many that a room whose agents all begin at once comes together in the first round.
+constexpr std::size_t tries_alone = 3;
+constexpr Duration partition_check_interval_max = std::chrono::minutes(5);
+constexpr Duration pause_a_member = std::chrono::seconds(1);
+
+template <class T>
+void shuffle_places(std::vector<T>& list, Rng& rng) {
+  for (std::size_t left = list.size(); left > 1; --left) {
+    std::swap(list[left - 1], list[rng.below(left)]);
+  }
+}
+
+Endpoint unmapped_endpoint(const Endpoint& endpoint) {
+  return {io::unmapped(endpoint.address), endpoint.port};
+}
+
+}  // namespace
+
+AutoRejoin::AutoRejoin(EngineRunner& engine, Resolver& resolver, const MembersMirror& members,
+                       Log& log, Options options, std::function<void()> found)
+    : engine_(engine),
+      resolver_(resolver),
+      members_(members),
+      log_(log),
+      options_(std::move(options)),
+      found_(std::move(found)),
+      rng_(options_.seed),
+      configured_(options_.configured),
+      met_(!options_.earlier.empty()) {
+  std::ranges::sort(configured_);
+  const auto repeats = std::ranges::unique(configured_);
+  configured_.erase(repeats.begin(), repeats.end());
+  shuffle_places(configured_, rng_);
+}
+
+Duration AutoRejoin::pause_max(std::size_t others, std::size_t missing) const {
+  if (others == 0) return options_.pause_alone_max;
+  const Duration usual = missing > others ? options_.pause_alone_max : partition_check_interval_max;
+  return std::max(usual, pause_a_member * static_cast<std::int64_t>(others));
+}
+
+void AutoRejoin::look(Instant now, std::size_t others) {
+  if (stopped_) return;
+  if (!std::exchange(began_, true)) {
+    take_earlier(now);
+    set_pause(now, options_.pause_min);
+  }
+  const bool alone = others == 0;
+  if (alone != std::exchange(alone_, alone)) set_pause(now, options_.pause_min);
+  if (!alone && std::exchange(looked_alone_, false)) {
+    log_.told("reunion").info("agent: Others are alive again: {}", others);
+    found_();
+  }
+  met_ = met_ || !alone;
+  if (now < next_ || dials_ > 0) return;
+  forget_found(now);
+  begin(others);
+  set_pause(now, std::min(2 * pause_, pause_max(others, remembered_.size())));
+}
+
+void AutoRejoin::take_earlier(Instant now) {
+  for (const std::string& text : options_.earlier) {
+    const auto parts = split_host_port(text);
+    if (!parts || remembered_.size() == remembered_max) continue;
+    const auto address = parse_address(parts->host);
+    const auto port = parse_port(parts->port);
+    if (address && port) remembered_.push_back({{*address, *port}, now + options_.remembered_for});
+  }
+  shuffle_places(remembered_, rng_);
+}
+
+// Somewhere in its second half, so that those who lost each other at once do not ask at once.
+void AutoRejoin::set_pause(Instant now, Duration pause) {
+  pause_ = pause;
+  next_ = now + pause / 2 + Duration(rng_.below(pause.count() / 2 + 1));
+}
+
+// A member that lives is the engine's matter; if it is lost for good, we hear of it by remember().
+void AutoRejoin::forget_found(Instant now) {
+  std::vector<Endpoint> places;
+  for (const Remembered& each : remembered_) places.push_back(each.place);
+  const std::vector<Endpoint> missing = without_living(std::move(places));
+  std::erase_if(remembered_, [&](const Remembered& each) {
+    const bool outdated = !alone_ && each.until < now;
+    return outdated || !std::ranges::binary_search(missing, unmapped_endpoint(each.place));
+  });
+}
+
+void AutoRejoin::begin(std::size_t others) {
+  std::size_t configured = std::min(tries_alone, configured_.size());
+  std::size_t remembered = std::min(tries_alone, remembered_.size());
+  if (configured + remembered == 0) return;
+  if (others == 0) {
+    if (!std::exchange(looked_alone_, true)) {
+      log_.told("reunion").info("agent: No other member is alive: looking at {} known places",
+                                configured_.size() + remembered_.size());
+    }
+  } else {
+    turn_of_remembered_ = !turn_of_remembered_;
+    const bool of_the_past = remembered > 0 && (turn_of_remembered_ || configured == 0);
+    configured = of_the_past ? 0 : 1;
+    remembered = of_the_past ? 1 : 0;
+  }
+  for (; configured > 0; --configured) {
+    look_at(configured_[next_configured_++ % configured_.size()], others == 0 ? tries_alone : 1);
+  }
+  for (; remembered > 0; --remembered) {
+    dial(remembered_[next_remembered_++ % remembered_.size()].place);
+  }
+}
+
+void AutoRejoin::look_at(const std::string& place, std::size_t dials_max) {
+  if (!look_ups_.insert(place).second) return;
+  resolver_.resolve(
+      place, options_.default_port, [this, place, dials_max](const Resolver::Answer& answer) {
+        look_ups_.erase(place);
+        if (stopped_) return;
+        if (!answer) {
+          return log_.told("reunion").debug("agent: Nobody found at {}: {}", place, answer.error());
+        }
+        std::vector<Endpoint> endpoints = without_living(answer->endpoints);
+        shuffle_places(endpoints, rng_);
+        if (endpoints.size() > dials_max) endpoints.resize(dials_max);
+        for (const Endpoint& endpoint : endpoints) dial(endpoint);
+      });
+}
+
+void AutoRejoin::dial(const Endpoint& endpoint) {
+  if (options_.is_own(endpoint)) return;
+  ++dials_;
+  // As for a first join: who never was in the cluster is not told what happened before.
+  const commands::Join join{.at = endpoint, .ignore_old = !met_ && !options_.replay};
+  engine_.send(join, [this, endpoint](const events::Done& answer) {
+    --dials_;
+    log_.told("reunion").debug("agent: Looked at {}, where no living member is known: {}",
+                               format_endpoint(endpoint), to_text(answer.result));
+  });
+}
+
+// Sorted and unmapped. One walk over all members: some milliseconds where there are a million, and
+// then it is rare.
+std::vector<Endpoint> AutoRejoin::without_living(std::vector<Endpoint> endpoints) const {
+  for (Endpoint& endpoint : endpoints) endpoint = unmapped_endpoint(endpoint);
+  std::ranges::sort(endpoints);
+  std::vector<bool> living(endpoints.size());
+  MembersMirror::Walk walk;
+  static_cast<void>(
+      members_.visit_more(walk, std::numeric_limits<std::size_t>::max(), [&](const MemberView& m) {
+        if (m.status != MemberStatus::alive && m.status != MemberStatus::leaving) return;
+        const Endpoint place = unmapped_endpoint(m.endpoint);
+        const auto at = std::ranges::lower_bound(endpoints, place);
+        if (at == endpoints.end() || *at != place) return;
+        living[static_cast<std::size_t>(at - endpoints.begin())] = true;
+      }));
+  std::vector<Endpoint> others;
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    if (!living[i]) others.push_back(endpoints[i]);
+  }
+  return others;
+}
+
+void AutoRejoin::remember(Instant now, const Endpoint& endpoint) {
+  const Remembered fresh{endpoint, now + options_.remembered_for};
+  if (remembered_.size() < remembered_max) {
+    remembered_.push_back(fresh);
+  } else {
+    remembered_[rng_.below(remembered_.size())] = fresh;
+  }
+}
+
+}  // namespace starling::agent

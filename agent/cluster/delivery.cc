@@ -1,0 +1,271 @@
+#include "agent/cluster/delivery.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "agent/base/go_text.h"
+#include "agent/cluster/command_error.h"
+#include "core/serf/event_limits.h"
+
+namespace starling::agent {
+namespace {
+
+std::size_t bytes_of(const HandlerEvent& event) {
+  return sizeof event + event.name.size() + event.payload.size() + event.place->topic.size() +
+         event.place->sender.size();
+}
+
+// How long order by time waits for gossip and its repair: 1.4 s in a LAN.
+Duration gossip_time(const Config& config) {
+  return 7 * SwimOptions::of(*profile_from(config.profile)).gossip_interval;
+}
+
+}  // namespace
+
+Hlc wall_clock() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return Hlc{static_cast<std::uint64_t>(
+      std::chrono::duration_cast<std::chrono::microseconds>(now).count())};
+}
+
+Ordering::Ordering(Parts parts, std::uint16_t salt)
+    : parts_(std::move(parts)),
+      holdback_(
+          {.gap_time = parts_.config.order_gap_time, .time_delay = gossip_time(parts_.config)},
+          *this),
+      stamper_(parts_.config.node_name, salt) {
+  joined();
+}
+
+Ordering::~Ordering() {
+  parts_.engine.loop().cancel(timer_);
+}
+
+void Ordering::joined() {
+  holdback_.turn(EventLoop::now(), wall_clock());  // so that it notices when the clock is set
+  holdback_.joined(wall_clock());
+}
+
+std::string Ordering::too_large(const PublishRequest& request) const {
+  const auto limit = static_cast<std::size_t>(parts_.config.user_event_size_limit);
+  // Whoever gossips it gives it a time, which may be as long as any.
+  const auto problem = check_size({.name_bytes = request.name.size(),
+                                   .payload_bytes = request.payload.value_or("").size(),
+                                   .time = LamportTime{UINT64_MAX}},
+                                  limit);
+  if (!problem) return "";
+  const LimitText text = to_text(*problem, limit);
+  return std::string(text.before) + std::to_string(text.limit) + std::string(text.after);
+}
+
+void Ordering::publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done) {
+  const auto order = parse_order(request.order);
+  if (!order || *order == Order::none) {
+    return done({}, "unknown order " + go_quote(request.order) +
+                        ": there are fifo, causal, time and total");
+  }
+  CHECK(*order != Order::total);
+  if (std::string problem = too_large(request); !problem.empty()) return done({}, problem);
+  if (only_verified(request.topic)) {
+    return done({}, "in topic " + go_quote(request.topic) +
+                        " only events count that a sequencer has ordered: send it in total order");
+  }
+  const auto stamp = stamper_.stamp(*order, request.topic, wall_clock(), holdback_);
+  if (!stamp) return done({}, stamp.error());
+  if (*order == Order::causal) warn_of_clocks(*stamp);
+  send(*stamp, *order, request, gossip, std::move(done));
+}
+
+void Ordering::warn_of_clocks(const Stamp& stamp) const {
+  Hlc ahead = stamp.mark;
+  for (const Dependency& seen : holdback_.frontier(stamp.topic, stamp.mark)) {
+    ahead = std::max(ahead, seen.mark);
+  }
+  if (ahead == stamp.mark) return;
+  parts_.log.refused("order-clocks")
+      .warn(
+          "agent: event {} of topic {} is {} s ahead of this machine's clock, so others may be "
+          "told {} before it: causal order needs clocks that differ by less than {} s",
+          to_number(ahead), go_quote(stamp.topic),
+          (to_number(ahead) - to_number(stamp.mark)) / 1'000'000, to_number(stamp.mark),
+          order::hlc_lead_max / 1'000'000);
+}
+
+void Ordering::publish_unordered(Hlc mark, const PublishRequest& request, StopRule gossip,
+                                 Backend::PublishDone done) {
+  send(stamper_.unordered(request.topic, mark), Order::total, request, gossip, std::move(done));
+}
+
+void Ordering::send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
+                    Backend::PublishDone done) {
+  const std::string payload = request.payload.value_or("");
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
+  encode_stamp(stamp, out);
+  const commands::UserEvent command{
+      .name = request.name, .payload = as_bytes(payload), .gossip = gossip, .stamp = out.written()};
+  const Published published{.id = to_number(stamp.mark),
+                            .order = std::string(to_text(stamp.order))};
+  parts_.engine.send(command, [this, published, topic = request.topic, chain,
+                               done = std::move(done)](const events::Done& answer) {
+    // Nobody must wait for an event that was never sent.
+    if (answer.result != CommandResult::ok) stamper_.take_back(chain, topic, Hlc{published.id});
+    done(published, command_error(answer, "timed out broadcasting event"));
+  });
+}
+
+void Ordering::begins(std::string_view topic, Hlc there, Hlc last) {
+  holdback_.begins(EventLoop::now(), wall_clock(), topic, there, last);
+}
+
+void Ordering::caught_up(std::string_view topic, Hlc until, Hlc last) {
+  holdback_.lost(topic, until);
+  holdback_.ends(topic, last);
+  arm();
+}
+
+bool Ordering::only_verified(std::string_view topic) const {
+  return std::ranges::find(parts_.config.order_verified, topic) !=
+         parts_.config.order_verified.end();
+}
+
+// Whoever has a gossip key can make a token, and nobody else. An event without one is asked for
+// again: it may have the token of a key that is gone.
+bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
+  const bool total = stamp.order == Order::total;
+  const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);
+  if (proven || (!total && !only_verified(stamp.topic))) return true;
+  if (total) holdback_.heard_of(stamp.topic, stamp.mark);
+  parts_.log.refused("order-token")
+      .warn("agent: event {} of topic {} was dropped: {}", go_quote(event.name),
+            go_quote(stamp.topic), total ? "its token is wrong" : "no sequencer has ordered it");
+  return false;
+}
+
+bool Ordering::take(const events::User& event) {
+  const auto stamp = decode_stamp(event.stamp);
+  if (!stamp) return false;
+  const bool takes = acceptable(*stamp, event);
+  if (takes)
+    holdback_.take(EventLoop::now(), wall_clock(),
+                   {.raw_stamp = event.stamp,
+                    .stamp = *stamp,
+                    .time = event.time,
+                    .name = event.name,
+                    .payload = event.payload,
+                    .told = event.repeated});
+  arm();
+  if (total_.on_missing && !holdback_.missing().empty()) total_.on_missing();
+  return true;
+}
+
+void Ordering::arm() {
+  EventLoop& loop = parts_.engine.loop();
+  loop.cancel(std::exchange(timer_, 0));
+  const Instant due = holdback_.next_due();
+  if (due == Instant::max()) return;
+  timer_ = loop.at(due, [this] {
+    timer_ = 0;
+    holdback_.turn(EventLoop::now(), wall_clock());
+    arm();
+    if (total_.on_missing && !holdback_.missing().empty()) total_.on_missing();
+  });
+}
+
+void Ordering::on_event(const order::OrderedEvent& event) {
+  const bool was_early = total_.settle && total_.settle(event.stamp);
+  HandlerEvent told;
+  told.kind = HandlerEvent::Kind::user;
+  told.name = event.name;
+  told.time = event.time;
+  told.payload = as_text(event.payload);
+  told.place = EventPosition{.topic = std::string(event.stamp.topic),
+                             .order = std::string(to_text(event.stamp.order)),
+                             .sender = std::string(event.stamp.sender),
+                             .id = to_number(event.stamp.mark),
+                             .early = was_early ? to_number(order::submitted_mark(event.stamp)) : 0,
+                             .late = event.late,
+                             .told = event.told,
+                             .verified = event.stamp.order == Order::total};
+  tell(std::move(told));
+}
+
+void Ordering::on_gap(const order::Gap& gap) {
+  parts_.log.refused("order-gap")
+      .warn("agent: ordered events of topic '{}' are lost: {} after {} and before {}", gap.topic,
+            gap.sender.empty() ? "some" : "some of " + std::string(gap.sender),
+            to_number(gap.after), to_number(gap.before));
+  HandlerEvent told;
+  told.kind = HandlerEvent::Kind::gap;
+  told.place = EventPosition{.topic = std::string(gap.topic),
+                             .order = std::string(to_text(gap.order)),
+                             .sender = std::string(gap.sender),
+                             .id = to_number(gap.before),
+                             .after = to_number(gap.after)};
+  tell(std::move(told));
+}
+
+void Ordering::tell(HandlerEvent event) {
+  told_bytes_ += bytes_of(event);
+  told_.push_back(event);
+  while (told_bytes_ > log_bytes_max) {
+    told_bytes_ -= bytes_of(told_.front());
+    const std::uint64_t id = told_.front().place->id;
+    if (id <= to_number(wall_clock())) forgotten_ = std::max(forgotten_, id);
+    told_.pop_front();
+  }
+  parts_.sink(std::move(event));
+}
+
+// Behind the event with this id, wherever that stood; when it is forgotten, all with greater ids,
+// after a gap for those that are forgotten, too.
+std::vector<HandlerEvent> Ordering::lately(const FollowRequest& request) const {
+  if (request.after == 0) return {};
+  const auto last = std::ranges::find_if(told_.rbegin(), told_.rend(), [&](const auto& event) {
+    return event.place->id == request.after;
+  });
+  std::vector<HandlerEvent> all;
+  const auto resumed = resumed_.find(request.topic);
+  const std::uint64_t begin =
+      std::max(forgotten_, resumed == resumed_.end() ? started_ : resumed->second);
+  if (last == told_.rend() && request.after != FollowRequest::all && request.after < begin) {
+    HandlerEvent gap;
+    gap.kind = HandlerEvent::Kind::gap;
+    gap.place = EventPosition{.topic = request.topic, .id = begin + 1, .after = request.after};
+    all.push_back(std::move(gap));
+  }
+  for (auto event = last == told_.rend() ? told_.begin() : last.base(); event != told_.end();
+       ++event) {
+    const bool wanted = request.topic.empty() || event->place->topic == request.topic;
+    if (wanted && (last != told_.rend() || event->place->id > request.after)) {
+      all.push_back(*event);
+    }
+  }
+  return all;
+}
+
+void Ordering::topics(const TopicsRequest& request, Backend::ExplainDone done) {
+  if (request.skip) {
+    const auto missing = holdback_.missing();
+    if (std::ranges::find(missing, *request.skip, &order::HoldbackQueue::Missing::topic) ==
+        missing.end()) {
+      return done({}, "nothing waits for a sequencer in topic " + go_quote(*request.skip));
+    }
+    holdback_.skip(*request.skip);
+    arm();
+  }
+  Stats topics;
+  for (const order::HoldbackQueue::TopicState& topic : holdback_.topics()) {
+    topics[topic.topic] = {
+        {"last", std::to_string(to_number(topic.last))},
+        {"events", std::to_string(topic.delivered)},
+        {"gaps", std::to_string(topic.gaps)},
+        {"held", std::to_string(topic.held)},
+        {"sequencer",
+         total_.sequencer_of ? std::string(total_.sequencer_of(topic.topic)) : std::string()},
+        {"waits_for", topic.waits_for}};
+  }
+  done(topics, "");
+}
+
+}  // namespace starling::agent

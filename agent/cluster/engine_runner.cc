@@ -1,0 +1,124 @@
+#include "agent/cluster/engine_runner.h"
+
+namespace starling::agent {
+
+namespace {
+
+// What a client sends may be longer than the ring. A field as long as this is beyond every bound of
+// the engine, which refuses it in Serf's words, however long the rest of it was.
+constexpr std::size_t field_bytes_max = 64 << 10;
+
+void cut_fields(commands::Any& command) {
+  const auto cut = [](auto& field) {
+    if (field.size() > field_bytes_max) field = {field.data(), field_bytes_max};
+  };
+  std::visit([&cut](auto& kind) { for_each_view(kind, cut); }, command);
+}
+
+}  // namespace
+
+std::expected<std::unique_ptr<EngineRunner>, std::string> EngineRunner::start(
+    const EngineOptions& options, std::vector<std::unique_ptr<io::Transport>> transport,
+    EventLoop& loop, OnEvent on_event, const io::ShardGroup::Options& threads) {
+  if (const auto problem = validate(options)) return std::unexpected(*problem);
+  std::unique_ptr<EngineRunner> host(new EngineRunner(loop, std::move(on_event)));
+  host->transport_ = std::move(transport);
+  auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
+  if (!memory) return std::unexpected(memory.error());
+  host->memory_ = std::move(*memory);
+  auto engine = Engine::create(options, host->memory_.bytes(), EventLoop::now());
+  if (!engine) return std::unexpected(engine.error());
+  host->engine_ = std::make_unique<Engine>(std::move(*engine));
+  if (!host->bell_.open()) return std::unexpected("no descriptor for the engine's bell");
+  loop.watch(host->bell_.descriptor(), POLLIN, [self = host.get()](short) { self->drain(); });
+  std::vector<io::Transport*> by_shard;
+  for (const auto& each : host->transport_) by_shard.push_back(each.get());
+  auto group = io::ShardGroup::start(
+      *host->engine_, by_shard, [bell = &host->bell_] { bell->ring(); }, threads);
+  if (!group) return std::unexpected(group.error());
+  host->threads_ = std::move(*group);
+  return host;
+}
+
+EngineRunner::~EngineRunner() {
+  stop();
+}
+
+void EngineRunner::stop() {
+  if (threads_) threads_->stop();
+  if (bell_.open()) loop_.forget(bell_.descriptor());
+}
+
+std::uint64_t EngineRunner::send(commands::Any command, OnDone on_done, OnReport on_report) {
+  cut_fields(command);
+  const std::uint64_t request_id = ++last_token_;
+  waiting_for_done_.emplace(request_id, std::move(on_done));
+  if (on_report) waiting_for_reports_.emplace(request_id, std::move(on_report));
+  enqueue({request_id, command});
+  return request_id;
+}
+
+void EngineRunner::tell(const commands::Any& command) {
+  if (waiting_.empty() && engine_->commands().send({.request_id = 0, .what = command})) {
+    transport_.front()->wake();
+  }
+}
+
+void EngineRunner::ask_stats(OnStats on_stats) {
+  const std::uint64_t request_id = ++last_token_;
+  waiting_for_stats_.emplace(request_id, std::move(on_stats));
+  enqueue({request_id, commands::Stats{}});
+}
+
+void EngineRunner::enqueue(const Command& command) {
+  waiting_.push_back(record_of(command));
+  send_waiting();
+}
+
+void EngineRunner::send_waiting() {
+  bool sent = false;
+  while (!waiting_.empty() && engine_->commands().send_record(waiting_.front())) {
+    waiting_.pop_front();
+    sent = true;
+  }
+  if (sent || !waiting_.empty()) transport_.front()->wake();
+}
+
+void EngineRunner::answer(const events::Done& done) {
+  waiting_for_reports_.erase(done.request_id);
+  if (const auto at = waiting_for_done_.find(done.request_id); at != waiting_for_done_.end()) {
+    const OnDone on_done = std::move(at->second);
+    waiting_for_done_.erase(at);
+    return on_done(done);
+  }
+  answer_stats(done.request_id, nullptr);
+}
+
+void EngineRunner::answer_stats(std::uint64_t request_id, const starling::Stats* stats) {
+  const auto at = waiting_for_stats_.find(request_id);
+  if (at == waiting_for_stats_.end()) return;
+  const OnStats on_stats = std::move(at->second);
+  waiting_for_stats_.erase(at);
+  on_stats(stats);
+}
+
+void EngineRunner::drain() {
+  constexpr std::size_t events_max = 4096;
+  bell_.silence();
+  const std::size_t drained = engine_->events().drain(events_max, [&](const Event& event) {
+    if (const auto* done = event.as<events::Done>()) return answer(*done);
+    if (const auto* stats = event.as<events::Stats>()) {
+      return answer_stats(stats->request_id, &stats->stats);
+    }
+    if (const auto* delivery_report = event.as<events::DeliveryReport>()) {
+      const auto at = waiting_for_reports_.find(delivery_report->request_id);
+      if (at != waiting_for_reports_.end()) at->second(*delivery_report);
+      return;
+    }
+    on_event_(event);
+  });
+  if (drained == events_max) bell_.ring();  // there may be more
+  send_waiting();
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,307 @@
+#include "agent/cluster/query_manager.h"
+
+#include <utility>
+
+#include "agent/cluster/command_error.h"
+#include "agent/members/tag_sets.h"
+#include "core/serf/query_filter.h"
+
+namespace starling::agent {
+
+namespace {
+
+constexpr int query_protocol_min = 4;
+constexpr std::string_view ping_query = "_serf_ping";
+// Whatever the limits say, no query is longer than this; the ring need not carry what is refused.
+constexpr std::size_t parts_bytes_max = 32'768;
+// Of each turn of the loop.
+constexpr Duration judging_time_max = std::chrono::milliseconds(2);
+
+std::string with_prefix(const std::string& error) {
+  return error.empty() ? error : "failed to respond to key query: " + error;
+}
+
+// The elements of Query::filters; nullopt when they are longer than any query may be.
+std::optional<std::pair<std::string, std::uint32_t>> encode_filters(const QueryParams& params) {
+  const std::vector<std::string_view> names(params.nodes.begin(), params.nodes.end());
+  std::vector<TagFilter> tags;
+  for (const auto& [tag, expression] : params.tags) tags.push_back({tag, expression});
+  std::string buffer(parts_bytes_max, '\0'), scratch(parts_bytes_max, '\0');
+  Writer out{std::as_writable_bytes(std::span(buffer))};
+  const auto count = write_filters(names, tags, out, std::as_writable_bytes(std::span(scratch)));
+  if (!count) return std::nullopt;
+  buffer.resize(out.size());
+  return std::pair(std::move(buffer), *count);
+}
+
+}  // namespace
+
+std::string problem_with_name(const QueryParams& params) {
+  if (!params.name.starts_with(internal_query_prefix)) return "";
+  const bool is_ping = params.name == std::string(internal_query_prefix) + "ping";
+  if (is_ping && params.payload.empty()) return "";
+  return "Queries cannot contain the '" + std::string(internal_query_prefix) + "' prefix";
+}
+
+void QueryManager::Responder::operator()(std::string payload, Done done) const {
+  desk_->respond(number_, std::move(payload), std::move(done));
+}
+
+void QueryManager::Responder::for_everybody(const std::string& payload) const {
+  desk_->respond(number_, payload, {});
+  for_hosted(payload);
+}
+
+void QueryManager::Responder::for_hosted(const std::string& payload, std::string_view but) const {
+  for (std::string& name : desk_->hosted()) {
+    if (name != but) desk_->respond(number_, payload, {}, std::move(name));
+  }
+}
+
+bool QueryManager::Responder::fits(std::size_t payload_bytes) const {
+  const std::size_t limit = desk_->options_.response_bytes_max;
+  if (payload_bytes > limit) return false;
+  std::string longest = desk_->options_.own_name;
+  for (std::string& name : desk_->hosted()) {
+    if (name.size() > longest.size()) longest = std::move(name);
+  }
+  const std::string payload(payload_bytes, 'x');
+  std::string buffer(limit + 1, '\0');
+  Writer out{std::as_writable_bytes(std::span(buffer))};
+  encode(
+      QueryResponse{
+          .time = time_, .id = id_, .from = longest, .flags = 0, .payload = as_bytes(payload)},
+      out);
+  return out.ok() && out.size() <= limit;
+}
+
+QueryManager::QueryManager(EngineRunner& engine, const MembersMirror& members, Log& log,
+                           Options options, std::function<void(SeenQuery)> on_query)
+    : engine_(engine),
+      members_(members),
+      log_(log),
+      options_(std::move(options)),
+      on_query_(std::move(on_query)) {}
+
+QueryTicket QueryManager::ask(QueryParams params, QueryCallbacks callbacks, Done asked) {
+  const auto refuse = [&](const std::string& error) {
+    if (asked) asked(error);
+    return QueryTicket{};
+  };
+  if (options_.protocol < query_protocol_min) return refuse("Feature not supported");
+  auto filters = encode_filters(params);
+  if (!filters || params.name.size() + params.payload.size() > parts_bytes_max) {
+    return refuse("query exceeds limit of " + std::to_string(options_.query_bytes_max) + " bytes");
+  }
+  AwaitedAnswers awaited = awaited_by(params);
+  const commands::Query query{.name = params.name,
+                              .payload = as_bytes(params.payload),
+                              .filters = as_bytes(filters->first),
+                              .filter_count = filters->second,
+                              .timeout = params.timeout,
+                              .want_acks = params.want_acks,
+                              .relay_factor = params.relay_factor};
+  const auto ticket = std::make_shared<QueryTicket>();
+  *ticket =
+      engine_.send(query, [this, ticket, asked = std::move(asked)](const events::Done& answer) {
+        const std::string error = command_error(answer, "");
+        if (!error.empty()) open_.erase(*ticket);
+        if (asked) asked(error);
+      });
+  open_.emplace(*ticket, Open{std::move(callbacks), std::move(awaited)});
+  return *ticket;
+}
+
+AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
+  AwaitedAnswers awaited;
+  // What tags the others have now they know better.
+  if (!params.tags.empty()) return awaited;
+  for (const std::string& name : params.nodes) {
+    const std::optional<MemberView> member = members_.find(name);
+    // Others may know one that we do not.
+    if (!member || !lives(member->status)) return awaited;
+    awaited.asked.insert(static_cast<std::uint64_t>(hash_name(name)));
+  }
+  const std::size_t members = params.nodes.empty() ? members_.living() : awaited.asked.size();
+  const bool internal = params.name.starts_with(internal_query_prefix);
+  if (params.want_acks) awaited.acks = AwaitedAnswers::Kind(members);
+  if (params.name == ping_query) return awaited;
+  awaited.responses = AwaitedAnswers::Kind(members);
+  // Of the members hosted here the agent's own alone answers what is not internal. One that has
+  // just left is hosted still, but not among those who are awaited.
+  for (const std::string& name : internal ? std::vector<std::string>{} : hosted()) {
+    const NameHash hash = hash_name(name);
+    const std::optional<MemberView> member = members_.find(name);
+    const bool asked =
+        params.nodes.empty() || awaited.asked.contains(static_cast<std::uint64_t>(hash));
+    if (asked && member && lives(member->status)) awaited.responses.excuse(hash);
+  }
+  return awaited;
+}
+
+void QueryManager::note_answer(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
+                               std::string_view from) {
+  const std::optional<MemberView> member = members_.find(from);
+  if (!member || !lives(member->status)) return;
+  awaited.answered(hash_name(from));
+  end_if_complete(ticket, query);
+}
+
+void QueryManager::end_if_complete(QueryTicket ticket, Open& query) {
+  if (!query.awaited.complete()) return;
+  query.awaited = {};  // said once
+  engine_.send(commands::EndQuery{.asked_by = ticket}, [](const events::Done&) {});
+}
+
+void QueryManager::on_member(std::string_view name, bool lived) {
+  if (open_.empty()) return;
+  const std::optional<MemberView> member = members_.find(name);
+  const bool alive = member && lives(member->status);
+  if (alive == lived) return;
+  for (auto& [ticket, query] : open_) {
+    if (alive) {
+      query.awaited.came(name);
+    } else {
+      query.awaited.went(name);
+      end_if_complete(ticket, query);
+    }
+  }
+}
+
+void QueryManager::forget(QueryTicket ticket) {
+  open_.erase(ticket);
+}
+
+QueryManager::~QueryManager() {
+  engine_.loop().cancel(judging_timer_);
+}
+
+std::vector<std::string> QueryManager::hosted() const {
+  return options_.hosted ? options_.hosted() : std::vector<std::string>{};
+}
+
+void QueryManager::respond(std::uint64_t number, std::string payload, Done done,
+                           std::string member) {
+  if (payload.size() > options_.response_bytes_max) {
+    if (done) {
+      done(with_prefix("response exceeds limit of " + std::to_string(options_.response_bytes_max) +
+                       " bytes"));
+    }
+    return;
+  }
+  const commands::Respond response{.query = number, .name = member, .payload = as_bytes(payload)};
+  engine_.send(response, [done = std::move(done)](const events::Done& answer) {
+    if (done) done(with_prefix(command_error(answer, "")));
+  });
+}
+
+void QueryManager::on_internal(std::string name, InternalResponder responder) {
+  internal_[std::move(name)] = std::move(responder);
+}
+
+// Call-backs are copied or moved before they are called: each may forget the query.
+void QueryManager::on_event(const events::QueryAck& event) {
+  const auto at = open_.find(event.request_id);
+  if (at == open_.end()) return;
+  note_answer(at->first, at->second, at->second.awaited.acks, event.from);
+  if (const auto on_ack = at->second.callbacks.on_ack) on_ack(event.from);
+}
+
+void QueryManager::on_event(const events::QueryResponse& event) {
+  const auto at = open_.find(event.request_id);
+  if (at == open_.end()) return;
+  note_answer(at->first, at->second, at->second.awaited.responses, event.from);
+  if (const auto on_response = at->second.callbacks.on_response) {
+    on_response(event.from, as_text(event.payload));
+  }
+}
+
+void QueryManager::on_event(const events::QueryDone& event) {
+  const auto at = open_.find(event.request_id);
+  if (at == open_.end()) return;
+  const auto on_done = std::move(at->second.callbacks.on_done);
+  open_.erase(at);
+  if (on_done) on_done();
+}
+
+bool QueryManager::judge(const Judging& judging, const std::string& member) {
+  const std::optional<MemberView> row = members_.find(member);
+  if (!judging.filters->let(member, row ? decode_tags(row->tags) : Tags{})) return false;
+  if ((judging.query.flags & Query::flag_ack) == 0) return true;
+  engine_.send(commands::Acknowledge{.query = judging.query.number, .name = member},
+               [](const events::Done&) {});
+  return true;
+}
+
+void QueryManager::judge_some() {
+  const Instant began = EventLoop::now();
+  const auto time_is_up = [&] {
+    return judged_for_ + (EventLoop::now() - began) >= judging_time_max;
+  };
+  while (!judging_.empty() && !time_is_up()) judge_one();
+  judged_for_ += EventLoop::now() - began;
+  if (judging_timer_ != 0) return;
+  judging_timer_ = engine_.loop().after(Duration::zero(), [this] {
+    judging_timer_ = 0;
+    judged_for_ = Duration::zero();
+    if (!judging_.empty()) judge_some();
+  });
+}
+
+// The next member of the first query.
+void QueryManager::judge_one() {
+  Judging& first = judging_.front();
+  if (!first.filters) {
+    first.filters.emplace(BytesList(as_bytes(first.raw_filters), first.filter_count));
+    if (const std::string& problem = first.filters->problem(); !problem.empty()) {
+      log_.refused("query-filter").warn("serf: {}", problem);
+      judging_.pop_front();
+      return;
+    }
+  }
+  const std::string member = std::move(first.members.back());
+  first.members.pop_back();
+  const bool is_ours = member == options_.own_name;
+  std::optional<SeenQuery> matching;
+  if (judge(first, member) && is_ours) matching = first.query;
+  if (first.members.empty()) judging_.pop_front();
+  if (matching) hand_over(std::move(*matching));
+}
+
+void QueryManager::on_event(const events::Query& event) {
+  SeenQuery query{.number = event.number,
+                  .time = event.time,
+                  .id = event.id,
+                  .deadline = event.deadline,
+                  .name = std::string(event.name),
+                  .payload = std::string(as_text(event.payload)),
+                  .flags = event.flags};
+  if (event.filter_count == 0) return hand_over(std::move(query));
+  if (judging_.size() == judging_max) {
+    return log_.refused("query-filter").warn("serf: Too many queries with filters, one is dropped");
+  }
+  std::vector<std::string> members = hosted();
+  members.push_back(options_.own_name);
+  judging_.push_back({.query = std::move(query),
+                      .raw_filters = std::string(as_text(event.filters)),
+                      .filter_count = event.filter_count,
+                      .filters = std::nullopt,
+                      .members = std::move(members)});
+  judge_some();
+}
+
+void QueryManager::hand_over(SeenQuery query) {
+  if (!query.name.starts_with(internal_query_prefix)) return on_query_(std::move(query));
+  if (query.name == ping_query) return;  // the ack is the answer
+  const auto responder = internal_.find(query.name);
+  if (responder == internal_.end()) {
+    log_.refused("query-unhandled")
+        .warn("serf: Unhandled internal query '{}'",
+              std::string_view(query.name).substr(internal_query_prefix.size()));
+    return;
+  }
+  const Responder answer(*this, query);
+  responder->second(query, answer);
+}
+
+}  // namespace starling::agent

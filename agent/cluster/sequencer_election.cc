@@ -1,0 +1,209 @@
+#include "agent/cluster/sequencer_election.h"
+
+#include <algorithm>
+#include <charconv>
+#include <tuple>
+
+#include "agent/members/mirror.h"
+
+namespace starling::agent {
+namespace {
+
+using Topics = std::vector<std::string>;
+
+std::string list_of_topics(const Topics& topics) {
+  if (topics.empty()) return "all";
+  std::string text;
+  for (const std::string& topic : topics) text += (text.empty() ? "" : ",") + topic;
+  return text;
+}
+
+}  // namespace
+
+bool share_topics(const Topics& one, const Topics& other) {
+  return (one.empty() && other.empty()) || std::ranges::find_first_of(one, other) != one.end();
+}
+
+std::vector<std::string> parts_of_list(std::string_view text) {
+  std::vector<std::string> parts;
+  while (!text.empty()) {
+    const std::size_t comma = std::min(text.find(','), text.size());
+    if (comma > 0) parts.emplace_back(text.substr(0, comma));
+    text.remove_prefix(std::min(comma + 1, text.size()));
+  }
+  return parts;
+}
+
+std::vector<std::string> topics_of_sequencer(std::string_view text) {
+  if (text == "all") return {};
+  Topics topics = parts_of_list(text);
+  std::ranges::sort(topics);
+  topics.erase(std::ranges::unique(topics).begin(), topics.end());
+  return topics;
+}
+
+// A slash would divide the journal's keys.
+std::string journal_group(const std::vector<std::string>& topics) {
+  if (topics.empty()) return "all";
+  std::string group;
+  for (const std::string& topic : topics) {
+    if (!group.empty()) group += ',';
+    for (const char letter : topic) {
+      if (letter == '.') {
+        group += "%2E";
+      } else if (letter == '%') {
+        group += "%25";
+      } else {
+        group += letter == '/' ? '.' : letter;
+      }
+    }
+  }
+  return group;
+}
+
+std::optional<std::size_t> named_part(const std::vector<std::string>& topics,
+                                      std::string_view topic) {
+  if (topics.empty()) return 0;
+  std::optional<std::size_t> longest;
+  for (const std::string& begin : topics) {
+    if (topic.starts_with(begin)) longest = std::max(longest.value_or(0), begin.size());
+  }
+  return longest;
+}
+
+Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) {
+  const bool here = member.status == MemberStatus::alive;
+  const auto known = all_.find(member.name);
+  const bool was = known != all_.end() && known->second.alive;
+  const bool gone = member.status == MemberStatus::left || member.change == MemberEventKind::reap;
+  // Most members have no such tag, and there may be a million.
+  if (!gone && as_text(member.meta).find(sequencer_tag) != std::string_view::npos) {
+    const Tags tags = member_of(member).tags;
+    if (const auto tag = tags.find(sequencer_tag); tag != tags.end()) {
+      Able able{.topics = topics_of_sequencer(tag->second), .alive = here};
+      if (const auto since = tags.find(since_tag); since != tags.end()) {
+        const std::string& text = since->second;
+        std::from_chars(text.data(), text.data() + text.size(), able.since);
+      }
+      const Change change{
+          .is_one = here, .came = here && !was, .went = was && !here, .topics = able.topics};
+      all_.insert_or_assign(std::string(member.name), std::move(able));
+      return change;
+    }
+  }
+  if (known == all_.end()) return {};
+  Topics topics = known->second.topics;
+  if (!here) {
+    all_.erase(known);
+  } else if (known->second.forget == Instant::max() || known->second.told) {
+    known->second.alive = known->second.told = false;
+    known->second.forget = now + tag_time;
+  } else {
+    return {};
+  }
+  return {.went = true, .topics = std::move(topics)};
+}
+
+// One of those that have the topic, or had it when they were last seen.
+const Sequencers::Able* Sequencers::first_for(std::string_view topic, Instant now) const {
+  const Able* first = nullptr;
+  std::optional<std::size_t> most;
+  for (const auto& [name, able] : all_) {
+    const auto named = named_part(able.topics, topic);
+    if (!named || able.forget <= now) continue;
+    if (first != nullptr && (named < most || (named == most && first->topics <= able.topics))) {
+      continue;
+    }
+    first = &able;
+    most = named;
+  }
+  return first;
+}
+
+bool Sequencers::may_order(const Topics& topics, std::string_view topic, Instant now) const {
+  const auto named = named_part(topics, topic);
+  const Able* const first = first_for(topic, now);
+  if (!named || first == nullptr) return named.has_value();
+  const auto others = named_part(first->topics, topic);
+  return named > others || (named == others && topics <= first->topics);
+}
+
+std::string_view Sequencers::find(std::string_view topic, std::uint32_t attempt,
+                                  Instant now) const {
+  const Able* const first = first_for(topic, now);
+  if (first == nullptr) return {};
+  std::vector<std::string_view> able;
+  for (const auto& [name, sequencer] : all_) {
+    if (sequencer.alive && sequencer.topics == first->topics) able.push_back(name);
+  }
+  return able.empty() ? std::string_view() : able[attempt % able.size()];
+}
+
+bool Sequencers::has(std::string_view name, std::string_view topic, Instant now) const {
+  const auto known = all_.find(name);
+  if (known == all_.end() || !known->second.alive) return false;
+  const Able* const first = first_for(topic, now);
+  return first != nullptr && first->topics == known->second.topics;
+}
+
+std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& candidate,
+                                                             Instant now) const {
+  std::optional<std::uint64_t> inherited;  // since when the last one had the journal
+  for (const std::string& name : candidate.predecessors) {
+    const auto before = all_.find(name);
+    if (name == candidate.name || before == all_.end() || !before->second.failed()) continue;
+    inherited = std::max(inherited.value_or(0), before->second.since);
+  }
+  std::optional<Competitor> first;
+  for (const auto& [name, able] : all_) {
+    if (name == candidate.name || able.forget <= now) continue;
+    if (!share_topics(candidate.topics, able.topics)) continue;
+    if (inherited && able.failed() && able.since != 0 && able.since <= *inherited) continue;
+    // One that is back has not begun anew yet.
+    if (candidate.since != 0 && !able.alive && !able.failed()) continue;
+    const bool later = std::tuple(candidate.since, candidate.name) <
+                       std::tuple(able.since, std::string_view(name));
+    if (candidate.since != 0 && later) continue;
+    const Competitor competitor{
+        .since = able.since, .name = name, .alive = able.alive, .told = able.told};
+    if (!first ||
+        std::tuple(!competitor.alive, competitor.since) < std::tuple(!first->alive, first->since)) {
+      first = competitor;
+    }
+  }
+  return first;
+}
+
+std::vector<Sequencers::Failed> Sequencers::failed(const Topics& topics, Instant now) const {
+  std::vector<Failed> failed;
+  for (const auto& [name, able] : all_) {
+    if (able.alive || able.told || able.forget <= now) continue;
+    if (!share_topics(topics, able.topics)) continue;
+    failed.push_back({.name = name, .topics = list_of_topics(able.topics), .since = able.since});
+  }
+  return failed;
+}
+
+void Sequencers::hear_of(const Failed& other, Instant now) {
+  // What this member has seen itself stays: that one gives no order any more is known better here.
+  std::erase_if(
+      all_, [now](const auto& known) { return known.second.told && known.second.forget <= now; });
+  const auto known = all_.find(other.name);
+  if (known != all_.end() && !known->second.told) return;
+  const auto is_told = [](const auto& one) { return one.second.told; };
+  if (known == all_.end() && std::ranges::count_if(all_, is_told) >= std::ptrdiff_t{told_max}) {
+    return;
+  }
+  all_.insert_or_assign(other.name, Able{.topics = topics_of_sequencer(other.topics),
+                                         .since = other.since,
+                                         .told = true,
+                                         .forget = now + told_time});
+}
+
+bool Sequencers::overlaps(std::string_view name, const Topics& topics) const {
+  const auto known = all_.find(name);
+  return known != all_.end() && known->second.alive && known->second.topics != topics &&
+         share_topics(topics, known->second.topics);
+}
+
+}  // namespace starling::agent

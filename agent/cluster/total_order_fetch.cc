@@ -1,0 +1,102 @@
+// How an agent finds what it lacks in total order, and fetches it.
+#include <algorithm>
+#include <functional>
+
+#include "agent/cluster/total_order.h"
+
+namespace starling::agent {
+namespace {
+
+// When a topic is asked about, the next doubt about it waits so long.
+constexpr Duration doubt_time = std::chrono::seconds(1);
+
+}  // namespace
+
+// It is new here, or we were cut off from it, and it has ordered events meanwhile. All members ask,
+// so that it takes a while.
+void TotalOrder::doubt_topics_of(std::string_view name) {
+  std::vector<std::string> topics;
+  for (auto& [topic, last] : parts_.ordering.positions()) {
+    if (sequencers_.has(name, topic, EventLoop::now())) topics.push_back(topic);
+  }
+  const double seconds = static_cast<double>(living_ * topics.size()) / order::doubts_a_second;
+  for (std::string& topic : topics) {
+    const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
+    doubts_.emplace(EventLoop::now() + later, Recheck{std::move(topic), std::string(name)});
+  }
+}
+
+void TotalOrder::ask_for_missing(Instant now) {
+  const auto ask = [this](const order::HoldbackQueue::Missing& lack, std::uint32_t attempt) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    order::put_after({.topic = lack.topic, .mark = lack.after}, out);
+    order::pad_to(direct_message_bytes_max, out);  // as long as one answer
+    const auto first = asked_first_.find(lack.topic);
+    parts_.notes.send(attempt == 0 && first != asked_first_.end()
+                          ? std::string_view(first->second)
+                          : sequencer_of(lack.topic, attempt),
+                      out.written());
+  };
+  questions_.turn(now, parts_.ordering.missing(), ask);
+  std::erase_if(asked_first_, [&](const auto& who) { return !questions_.is_open(who.first); });
+}
+
+// One sequencer after the other: one that was replaced, and has not noticed, knows of no events.
+void TotalOrder::doubt(Instant now) {
+  while (!doubts_.empty() && doubts_.begin()->first <= now) {
+    auto next = doubts_.extract(doubts_.begin());
+    Recheck& doubt = next.mapped();
+    if (questions_.is_open(doubt.topic) || asked_first_.contains(doubt.topic)) {
+      next.key() = now + doubt_time;
+      doubts_.insert(std::move(next));
+      continue;
+    }
+    parts_.ordering.doubt(doubt.topic);
+    asked_first_.insert_or_assign(std::move(doubt.topic), std::move(doubt.sequencer));
+  }
+}
+
+void TotalOrder::take_missing(const order::Events& events) {
+  const std::uint64_t latest = to_number(wall_clock()) + order::head_lead_max;
+  if (!questions_.is_open(events.topic) || to_number(events.last) > latest) return;
+  if (events.events.empty()) parts_.ordering.begins(events.topic, events.after, events.last);
+  const Hlc lost_until = order::FetchScheduler::lost_until(events, parts_.ordering.missing());
+  for (const order::StampedEvent& event : events.events) {
+    parts_.ordering.take({.coalesce = event.coalesce,
+                          .name = event.name,
+                          .payload = event.payload,
+                          .stamp = event.stamp});
+  }
+  if (!questions_.counts(EventLoop::now(), events, lost_until,
+                         std::bind_front(&TotalOrder::has, this)))
+    return;
+  parts_.ordering.caught_up(events.topic, lost_until, events.last);
+  questions_.answered(EventLoop::now(), events);
+}
+
+// Any of the topic's sequencers is asked first: one that was replaced, and has not noticed, would
+// say each time that there is nothing.
+void TotalOrder::compare_heads(Instant now) {
+  const auto heads = [this] { return parts_.ordering.heads(); };
+  for (const auto& [topic, last] : anti_entropy_.turn(now, heads)) {
+    const std::string_view sequencer = sequencer_of(topic, static_cast<std::uint32_t>(rng_.next()));
+    if (sequencer.empty() || has(topic, last)) continue;
+    parts_.ordering.heard_of(topic, last);
+    asked_first_.try_emplace(topic, sequencer);
+  }
+}
+
+// How far this member has come in topics where it has come further.
+void TotalOrder::tell_heads(const order::ReplyTo& from, const order::HeadsRequest& wanted,
+                            std::size_t came) {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(
+      MutableBytes(buffer).first(from.proven ? buffer.size() : std::min(came, buffer.size())));
+  const auto heads = parts_.ordering.heads();
+  order::put_heads(wanted, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
+  if (!out.ok()) return;
+  parts_.notes.answer(from, out.written());
+}
+
+}  // namespace starling::agent

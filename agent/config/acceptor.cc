@@ -1,0 +1,64 @@
+#include "agent/config/acceptor.h"
+
+#include <cerrno>
+#include <utility>
+
+#include "io/errno_text.h"
+
+namespace starling::agent {
+namespace {
+
+constexpr int hosted_per_poll = 64;
+constexpr Duration rest_interval = std::chrono::milliseconds(200);
+
+}  // namespace
+
+Acceptor::Acceptor(EventLoop& loop, Log& log, RpcListenSocket listen_socket, Names names,
+                   OnConnection on_connection)
+    : loop_(loop),
+      log_(log),
+      listen_socket_(std::move(listen_socket)),
+      names_(std::move(names)),
+      on_connection_(std::move(on_connection)) {
+  loop_.watch(listen_socket_.descriptor(), POLLIN, [this](short) { let_in(); });
+}
+
+Acceptor::~Acceptor() {
+  loop_.cancel(rest_timer_);
+  loop_.forget(listen_socket_.descriptor());
+}
+
+void Acceptor::set_full(bool full) {
+  if (full_ == full) return;
+  full_ = full;
+  look();
+}
+
+void Acceptor::look() {
+  loop_.change(listen_socket_.descriptor(), full_ || rest_timer_ != 0 ? short{0} : short{POLLIN});
+}
+
+void Acceptor::let_in() {
+  for (int i = 0; i < hosted_per_poll && !full_; ++i) {
+    auto connection = listen_socket_.let_in();
+    if (!connection) {
+      const int error = connection.error();
+      if (error != EAGAIN && error != EINTR && error != ECONNABORTED) rest(error);
+      return;
+    }
+    on_connection_(std::move(*connection));
+  }
+}
+
+void Acceptor::rest(int error) {
+  log_.refused(names_.kind)
+      .err("{}: Failed to accept client: {}", names_.server, io::errno_text(error));
+  loop_.cancel(rest_timer_);
+  rest_timer_ = loop_.after(rest_interval, [this] {
+    rest_timer_ = 0;
+    look();
+  });
+  look();
+}
+
+}  // namespace starling::agent

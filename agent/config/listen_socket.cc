@@ -1,0 +1,222 @@
+#include "agent/config/listen_socket.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <utility>
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "agent/dns/addresses.h"
+#include "io/address.h"
+#include "io/errno_text.h"
+
+namespace starling::agent {
+namespace {
+
+constexpr std::string_view unix_prefix = "unix:";
+constexpr int keep_alive_seconds = 15;
+constexpr int dial_tries_max = 1'000;  // ten seconds, as by TCP
+constexpr int dial_pause_us = 10'000;
+
+std::expected<sockaddr_un, std::string> unix_address(std::string_view path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if (path.size() >= sizeof address.sun_path) {
+    return std::unexpected(
+        fmt::format("the path is longer than {} bytes", sizeof address.sun_path - 1));
+  }
+  std::ranges::copy(path, address.sun_path);
+  return address;
+}
+
+// 0, or errno.
+int connect_to(int socket, const sockaddr_un& address) {
+  const auto* const there = reinterpret_cast<const sockaddr*>(&address);
+  return connect(socket, there, sizeof address) == 0 ? 0 : errno;
+}
+
+// A socket file that nobody listens on: its agent has crashed.
+bool is_left_over(const std::string& path, const sockaddr_un& address) {
+  struct stat found {};
+  if (lstat(path.c_str(), &found) != 0 || !S_ISSOCK(found.st_mode)) return false;
+  const io::File probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  return probe.open() && connect_to(probe.descriptor(), address) == ECONNREFUSED;
+}
+
+// Of two agents that start together, one must not take the other's new socket for an old one: they
+// look and bind one after another. A directory that cannot be locked soon is used as it is.
+io::File locked_directory_of(const std::string& path) {
+  const std::size_t slash = path.rfind('/');
+  const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+  io::File opened(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  for (int i = 0; i < 100 && opened.open(); ++i) {
+    if (flock(opened.descriptor(), LOCK_EX | LOCK_NB) == 0) break;
+    usleep(10'000);
+  }
+  return opened;
+}
+
+}  // namespace
+
+IpAddress address_of_user(uid_t user) {
+  std::array<std::byte, 4> bytes{};
+  for (std::size_t i = 0; i < 4; ++i) bytes[i] = std::byte(user >> (24 - 8 * i));
+  return IpAddress(Bytes(bytes));
+}
+
+std::string_view unix_path_of(std::string_view address) {
+  if (address.starts_with('/')) return address;
+  return address.starts_with(unix_prefix) ? address.substr(unix_prefix.size()) : std::string_view();
+}
+
+std::optional<mode_t> socket_mode_from(std::string_view text) {
+  mode_t mode = 0;
+  const char* const end = text.data() + text.size();
+  const auto [read_to, problem] = std::from_chars(text.data(), end, mode, 8);
+  if (problem != std::errc() || read_to != end || mode > 0777) return std::nullopt;
+  return mode;
+}
+
+std::expected<io::File, std::string> dial_unix(std::string_view path) {
+  const auto failed = [&](std::string_view why) {
+    return std::unexpected(fmt::format("dial unix {}: {}", path, why));
+  };
+  const auto address = unix_address(path);
+  if (!address) return failed(address.error());
+  io::File socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!socket.open()) return failed("socket: " + io::errno_text(errno));
+  int problem = connect_to(socket.descriptor(), *address);
+  // Too many wait to be let in: there is nothing to poll for.
+  for (int i = 0; i < dial_tries_max && problem == EAGAIN; ++i) {
+    usleep(dial_pause_us);
+    problem = connect_to(socket.descriptor(), *address);
+  }
+  if (problem != 0) return failed("connect: " + io::errno_text(problem));
+  return socket;
+}
+
+void keep_alive(int socket) {
+  const int on = 1;
+  setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+  for (const int option : {TCP_KEEPIDLE, TCP_KEEPINTVL}) {
+    setsockopt(socket, IPPROTO_TCP, option, &keep_alive_seconds, sizeof keep_alive_seconds);
+  }
+}
+
+std::expected<RpcListenSocket, std::string> RpcListenSocket::open(const std::string& address,
+                                                                  mode_t mode) {
+  const std::string path(unix_path_of(address));
+  return path.empty() ? open_tcp(address) : open_unix(path, mode);
+}
+
+std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std::string& address) {
+  const auto parts = split_host_port(address);
+  if (!parts) return std::unexpected("listen tcp: " + parts.error());
+  const auto port = parse_port(parts->port);
+  if (!port) return std::unexpected("listen tcp: " + port.error());
+  const auto addresses = resolve(parts->host.empty() ? "0.0.0.0" : parts->host);
+  if (!addresses) return std::unexpected("listen tcp: " + addresses.error());
+  const Endpoint wanted{addresses->front(), *port};
+  const auto failed = [&](std::string_view call) {
+    return std::unexpected("listen tcp " + format_endpoint(wanted) + ": " + std::string(call) +
+                           ": " + io::errno_text(errno));
+  };
+
+  const int family = io::family_of(wanted.address);
+  RpcListenSocket listen_socket;
+  listen_socket.socket_ = io::File(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!listen_socket.is_open()) return failed("socket");
+  const int on = 1;
+  setsockopt(listen_socket.descriptor(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  io::SocketAddress here;
+  io::to_socket_address(wanted, family, io::Zone::none, here);
+  if (bind(listen_socket.descriptor(), here.get(), here.bytes) != 0) return failed("bind");
+  if (listen(listen_socket.descriptor(), SOMAXCONN) != 0) return failed("listen");
+  io::SocketAddress bound;
+  bound.bytes = sizeof bound.storage;
+  getsockname(listen_socket.descriptor(), bound.get(), &bound.bytes);
+  listen_socket.bound_ = io::to_endpoint(bound.storage);
+  return listen_socket;
+}
+
+std::expected<RpcListenSocket, std::string> RpcListenSocket::open_unix(const std::string& path,
+                                                                       mode_t mode) {
+  const auto failed = [&](std::string_view why) {
+    return std::unexpected(fmt::format("listen unix {}: {}", path, why));
+  };
+  const auto failed_call = [&](std::string_view call) {
+    return failed(fmt::format("{}: {}", call, io::errno_text(errno)));
+  };
+  const auto address = unix_address(path);
+  if (!address) return failed(address.error());
+  const auto* const here = reinterpret_cast<const sockaddr*>(&*address);
+
+  RpcListenSocket listen_socket;
+  listen_socket.socket_ =
+      io::File(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!listen_socket.is_open()) return failed_call("socket");
+  // The file comes into being with this mode at most, so that nobody slips in before chmod.
+  fchmod(listen_socket.descriptor(), mode);
+  const io::File directory = locked_directory_of(path);
+  if (bind(listen_socket.descriptor(), here, sizeof *address) != 0) {
+    if (errno != EADDRINUSE) return failed_call("bind");
+    if (is_left_over(path, *address)) unlink(path.c_str());
+    if (bind(listen_socket.descriptor(), here, sizeof *address) != 0) return failed_call("bind");
+  }
+  listen_socket.path_ = path;
+  struct stat made {};
+  if (lstat(path.c_str(), &made) == 0) listen_socket.inode_ = made.st_ino;
+  if (listen(listen_socket.descriptor(), SOMAXCONN) != 0) return failed_call("listen");
+  if (chmod(path.c_str(), mode) != 0) return failed_call("chmod");
+  return listen_socket;
+}
+
+RpcListenSocket::RpcListenSocket(RpcListenSocket&& other) noexcept
+    : socket_(std::move(other.socket_)),
+      bound_(other.bound_),
+      path_(std::exchange(other.path_, {})),
+      inode_(other.inode_) {}
+
+RpcListenSocket::~RpcListenSocket() {
+  close();
+}
+
+void RpcListenSocket::close() {
+  // Another agent may have put its own there.
+  struct stat found {};
+  if (!path_.empty() && lstat(path_.c_str(), &found) == 0 && found.st_ino == inode_) {
+    unlink(path_.c_str());
+  }
+  path_.clear();
+  socket_.close();
+}
+
+std::expected<RpcListenSocket::Connection, int> RpcListenSocket::let_in() {
+  io::SocketAddress peer;
+  peer.bytes = sizeof peer.storage;
+  io::File socket(accept4(descriptor(), peer.get(), &peer.bytes, SOCK_CLOEXEC | SOCK_NONBLOCK));
+  if (!socket.open()) return std::unexpected(errno);
+  if (path_.empty()) {
+    keep_alive(socket.descriptor());
+    const Endpoint from = io::to_endpoint(peer.storage);
+    return Connection{.socket = std::move(socket), .from = from.address, .name = io::to_text(from)};
+  }
+  ucred who{};
+  socklen_t size = sizeof who;
+  getsockopt(socket.descriptor(), SOL_SOCKET, SO_PEERCRED, &who, &size);
+  return Connection{.socket = std::move(socket),
+                    .from = address_of_user(who.uid),
+                    .name = fmt::format("process {} of user {}", who.pid, who.uid)};
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,135 @@
+#include "agent/join_manager.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "agent/base/machine_name.h"
+#include "agent/config/node_addresses.h"
+#include "io/address.h"
+
+namespace starling::agent {
+
+JoinManager::JoinManager(const Parts& parts)
+    : parts_(parts),
+      rng_(parts.seed),
+      joiner_(parts.engine, parts.resolver, parts.log, parts.bind.port) {
+  start_rejoin();
+  start_auto_rejoin();
+}
+
+std::expected<void, std::string> JoinManager::start_mdns() {
+  if (parts_.config.discover.empty()) return {};
+  const std::string& interface =
+      parts_.config.mdns_interface.empty() ? parts_.config.interface : parts_.config.mdns_interface;
+  auto started = Mdns::start(
+      parts_.engine.loop(), parts_.log,
+      [this](std::vector<std::string> places) {
+        joiner_.join(
+            std::move(places), parts_.config.replay_on_join,
+            [this](std::size_t count, const std::string& error) {
+              if (error.empty())
+                return parts_.log.told("mdns-join").info("agent.mdns: Joined {} hosts", count);
+              parts_.log.refused("mdns-join-failed").err("agent.mdns: Failed to join: {}", error);
+            });
+      },
+      {.instance = {.service = mdns_service(parts_.config.discover),
+                    .instance = parts_.config.node_name,
+                    .host = machine_name() + ".",
+                    .address = unmapped(parts_.advertise.address),
+                    .port = parts_.advertise.port,
+                    .text = fmt::format("Serf '{}' cluster", parts_.config.discover)},
+       .interface = interface,
+       .ipv4 = !parts_.config.mdns_disable_ipv4,
+       .ipv6 = !parts_.config.mdns_disable_ipv6,
+       .seed = rng_.next()});
+  if (!started) return std::unexpected(started.error());
+  mdns_ = std::move(*started);
+  return {};
+}
+
+void JoinManager::start_retry_join(std::function<void()> exhausted) {
+  if (parts_.config.retry_join.empty()) return;
+  retry_join_ = std::make_unique<RetryJoin>(
+      parts_.engine.loop(), parts_.log,
+      [this](std::vector<std::string> targets, bool replay, RetryJoin::Done done) {
+        joiner_.join(std::move(targets), replay,
+                     [this, done = std::move(done)](std::size_t count, const std::string& error) {
+                       end_try(retry_join_open_);
+                       done(count, error);
+                     });
+      },
+      RetryJoin::Options{.targets = parts_.config.retry_join,
+                         .replay = parts_.config.replay_on_join,
+                         .interval = parts_.config.retry_interval,
+                         .tries_max = parts_.config.retry_max_attempts,
+                         .seed = rng_.next()},
+      std::move(exhausted));
+  retry_join_open_ = true;
+  retry_join_->start();
+}
+
+void JoinManager::when_tried(std::function<void()> tried) {
+  tried_ = std::move(tried);
+  if (!retry_join_open_ && !rejoin_open_) tried_();
+}
+
+void JoinManager::end_try(bool& open) {
+  const bool ended = std::exchange(open, false);
+  if (ended && tried_ && !retry_join_open_ && !rejoin_open_) tried_();
+}
+
+void JoinManager::start_rejoin() {
+  if (parts_.snapshot == nullptr) return;
+  rejoin_ = std::make_unique<SnapshotRejoin>(parts_.engine, parts_.log);
+  rejoin_open_ = true;
+  const bool anybody = rejoin_->start(parts_.snapshot->recovered().nodes,
+                                      {parts_.config.node_name, format_endpoint(parts_.advertise)},
+                                      [this](bool reached) {
+                                        end_try(rejoin_open_);
+                                        if (reached) parts_.snapshot->on_rejoined();
+                                      });
+  if (!anybody) rejoin_open_ = false;
+}
+
+void JoinManager::start_auto_rejoin() {
+  if (parts_.config.disable_auto_rejoin) return;
+  AutoRejoin::Options options;
+  options.configured = parts_.config.retry_join;
+  options.configured.insert(options.configured.end(), parts_.config.start_join.begin(),
+                            parts_.config.start_join.end());
+  if (parts_.snapshot != nullptr) {
+    for (const SnapshotNode& node : parts_.snapshot->recovered().nodes) {
+      if (node.name != parts_.config.node_name) options.earlier.push_back(node.address);
+    }
+  }
+  options.default_port = parts_.bind.port;
+  options.is_own = [this](const Endpoint& endpoint) {
+    return listens_at(parts_.bind, endpoint, interface_addresses());
+  };
+  options.replay = parts_.config.replay_on_join;
+  options.pause_alone_max = parts_.config.retry_interval;
+  options.remembered_for = parts_.config.reconnect_timeout;
+  options.seed = rng_.next();
+  auto_rejoin_resolver_ =
+      std::make_unique<Resolver>(parts_.engine.loop(), AutoRejoin::look_ups_at_once);
+  auto_rejoin_ = std::make_unique<AutoRejoin>(parts_.engine, *auto_rejoin_resolver_, parts_.members,
+                                              parts_.log, std::move(options), [this] {
+                                                if (parts_.snapshot != nullptr)
+                                                  parts_.snapshot->on_rejoined();
+                                              });
+}
+
+void JoinManager::look(Instant now, std::size_t others) {
+  if (auto_rejoin_) auto_rejoin_->look(now, others);
+}
+
+void JoinManager::remember(Instant now, const Endpoint& place) {
+  if (auto_rejoin_) auto_rejoin_->remember(now, place);
+}
+
+void JoinManager::stop() {
+  if (auto_rejoin_) auto_rejoin_->stop();
+}
+
+}  // namespace starling::agent

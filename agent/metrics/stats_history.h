@@ -1,0 +1,49 @@
+// What the engine said of itself lately: the last two readings, and a point every ten seconds for
+// the last six hours.
+//
+// For doors that tell figures without asking a shard. 2160 points are 100 KB. Owned by Doors,
+// control thread only.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "agent/base/callback_list.h"
+#include "core/api/counters.h"
+#include "core/base/time.h"
+
+namespace starling::agent {
+
+class StatsHistory {
+ public:
+  static constexpr Duration point_interval = std::chrono::seconds(10);
+  static constexpr std::size_t points_max = 2160;
+
+  struct Reading {
+    Instant at{};
+    starling::Stats stats;
+  };
+  struct Point {
+    std::uint32_t alive = 0, leaving = 0, left = 0, failed = 0, suspicions = 0;
+    std::uint32_t queue_age_ms = 0;             // of all queues
+    std::uint64_t bytes_in = 0, bytes_out = 0;  // since the point before
+  };
+
+  // About once a second.
+  void add(Instant now, const starling::Stats& stats);
+
+  const std::optional<Reading>& last() const { return last_; }
+  const std::optional<Reading>& before() const { return before_; }
+  const std::deque<Point>& points() const { return points_; }  // oldest first
+  Instant last_point_at() const { return last_point_.at; }
+  CallbackList<const Reading&>& news() { return news_; }
+
+ private:
+  std::optional<Reading> last_, before_;
+  Reading last_point_;
+  std::deque<Point> points_;
+  CallbackList<const Reading&> news_;
+};
+
+}  // namespace starling::agent

@@ -1,0 +1,78 @@
+#include "agent/ordered_broadcast.h"
+
+namespace starling::agent {
+
+OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
+                                   std::optional<order::MapFile> map)
+    : parts_(std::move(parts)),
+      seeds_(parts_.seed),
+      notes_(parts_.engine),
+      ordering_({.config = parts_.config,
+                 .engine = parts_.engine,
+                 .log = parts_.log,
+                 .sink = [this](const HandlerEvent& event) { tell(event); }},
+                static_cast<std::uint16_t>(seeds_.next())),
+      total_order_({.config = parts_.config,
+                    .engine = parts_.engine,
+                    .log = parts_.log,
+                    .notes = notes_,
+                    .ordering = ordering_,
+                    .seed = seeds_.next()},
+                   keyring),
+      map_({.config = parts_.config,
+            .loop = parts_.engine.loop(),
+            .log = parts_.log,
+            .post = notes_,
+            .on_change = parts_.on_change,
+            .seed = seeds_.next()},
+           std::move(map)) {
+  notes_.read({DirectMessageKind::map_sums, DirectMessageKind::key_versions,
+               DirectMessageKind::map_entries, DirectMessageKind::map_wanted},
+              [this](const order::ReplyTo& from, Bytes note) { map_.take(from, note); });
+  if (parts_.snapshot == nullptr) return;
+  for (const auto& [topic, id] : parts_.snapshot->recovered().topics) {
+    ordering_.resume(topic, Hlc{id});
+  }
+}
+
+// A member that starts again goes on in total order where it was.
+void OrderedBroadcast::tell(const HandlerEvent& event) {
+  const EventPosition& place = *event.place;
+  const bool told = event.kind == HandlerEvent::Kind::user || event.kind == HandlerEvent::Kind::gap;
+  if (parts_.snapshot != nullptr && told && place.order == to_text(Order::total)) {
+    // A gap ends before the next event.
+    const bool gap = event.kind == HandlerEvent::Kind::gap;
+    parts_.snapshot->on_ordered(place.topic, gap ? place.id - 1 : place.id);
+  }
+  parts_.on_ordered(event);
+}
+
+void OrderedBroadcast::on_member(const events::Member& member) {
+  // Only the first time: what it misses in a partition is missing, whoever joins whom afterwards.
+  if (!had_peers_ && member.status == MemberStatus::alive &&
+      member.name != parts_.config.node_name && !parts_.is_hosted_member(member.name)) {
+    had_peers_ = true;
+    ordering_.joined();
+    total_order_.on_first_peer();
+  }
+  const std::size_t living = parts_.members.living();
+  total_order_.on_member(member, living);
+  map_.set_members(living);
+}
+
+void OrderedBroadcast::publish(const PublishRequest& asked, StopRule gossip,
+                               Backend::PublishDone done) {
+  PublishRequest request = asked;
+  if (request.topic == "@") request.topic = parts_.config.node_name;  // each sender has its own
+  if (parse_order(request.order) == Order::total) {
+    return total_order_.publish(request, gossip, std::move(done));
+  }
+  ordering_.publish(request, gossip, std::move(done));
+}
+
+void OrderedBroadcast::add_numbers(Tags& numbers) const {
+  map_.add_numbers(numbers);
+  total_order_.add_numbers(numbers);
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,62 @@
+// Commons: what starlings have in common besides their members: ordered events, the shared map, and
+// the notes by which their agents talk about both.
+//
+// Owns these parts, and hands them what the engine says. Owned by the agent, control thread only.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "agent/cluster/delivery.h"
+#include "agent/cluster/direct_dispatcher.h"
+#include "agent/cluster/kv_manager.h"
+#include "agent/cluster/total_order.h"
+#include "agent/members/mirror.h"
+#include "agent/snapshot/snapshot.h"
+#include "core/base/rng.h"
+
+namespace starling::agent {
+
+class OrderedBroadcast {
+ public:
+  // All outlive it.
+  struct Parts {
+    const Config& config;
+    EngineRunner& engine;
+    Log& log;
+    const MembersMirror& members;
+    Snapshot* snapshot;                                         // nullptr: none is kept
+    std::function<void(const HandlerEvent& event)> on_ordered;  // an event in its place, or a gap
+    KvManager::OnChange on_change;
+    std::function<bool(std::string_view name)> is_hosted_member;  // a member that this agent hosts
+    std::uint64_t seed = 0;
+  };
+  OrderedBroadcast(Parts parts, const Keyring& keyring, std::optional<order::MapFile> map);
+
+  void on_member(const events::Member& member);
+  // False: it has no place among others.
+  bool take(const events::User& event) { return !event.stamp.empty() && ordering_.take(event); }
+  void take(const events::DirectMessage& note) { notes_.take(note); }
+  void rekey(const Keyring& keyring) { total_order_.rekey(keyring); }
+
+  void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
+  Ordering& ordering() { return ordering_; }
+  KvManager& map() { return map_; }
+  void on_claim(TotalOrder::Claim claim) { total_order_.on_claim(std::move(claim)); }
+  void add_numbers(Tags& numbers) const;
+  // Writes what is not on the disk yet. Idempotent.
+  void stop() { map_.stop(); }
+
+ private:
+  void tell(const HandlerEvent& event);
+
+  const Parts parts_;
+  Rng seeds_;
+  DirectDispatcher notes_;
+  Ordering ordering_;
+  TotalOrder total_order_;
+  KvManager map_;
+  bool had_peers_ = false;
+};
+
+}  // namespace starling::agent

@@ -1,0 +1,18 @@
+#include "agent/render/debouncer.h"
+
+#include "agent/base/durations.h"
+
+namespace starling::agent {
+
+std::expected<SettlingTimes, std::string> SettlingTimes::from(std::string_view text) {
+  const std::size_t colon = std::min(text.find(':'), text.size());
+  const auto quiet = parse_duration(text.substr(0, colon));
+  const auto most = parse_duration(text.substr(std::min(colon + 1, text.size())));
+  if (!quiet || !most || *quiet < Duration::zero() || *most < *quiet) {
+    return std::unexpected("It must be two times, the lesser one first, as in 2s:10s: " +
+                           std::string(text));
+  }
+  return SettlingTimes{.quiet = *quiet, .most = *most};
+}
+
+}  // namespace starling::agent

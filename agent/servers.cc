@@ -1,0 +1,193 @@
+#include "agent/servers.h"
+
+#include <utility>
+
+#include "agent/base/go_text.h"
+#include "agent/base/random_seed.h"
+#include "agent/base/text_file.h"
+#include "agent/base/version.h"
+#include "agent/http/actions.h"
+#include "agent/http/member_map.h"
+#include "agent/http/topics.h"
+#include "agent/web/page.h"
+
+namespace starling::agent {
+namespace {
+
+constexpr std::string_view metrics_type = "text/plain; version=0.0.4; charset=utf-8";
+
+// Why not, or `well`.
+HttpAnswer health_answer(std::string_view problem, std::string_view well) {
+  return {.status = problem.empty() ? 200U : 503U,
+          .body = std::string(problem.empty() ? well : problem) + "\n",
+          .type = plain_type};
+}
+
+}  // namespace
+
+Servers::Servers(const Parts& parts)
+    : parts_(parts),
+      members_seat_(parts.backend.members().changes().add([this](const auto& change) {
+        if (change.event.change) changes_.count(*change.event.change);
+      })),
+      member_pages_(parts.backend),
+      agent_pages_({.config = parts_.config,
+                    .facts = parts_.facts,
+                    .backend = parts_.backend,
+                    .history = parts_.history,
+                    .accusations = accusations_,
+                    .readings = readings_}),
+      streams_(parts.loop),
+      propagation_(parts.loop, parts.backend,
+                   {.interval = parts.config.propagation_interval,
+                    .own_name = parts.config.node_name,
+                    .query_bytes_max = static_cast<std::size_t>(parts.config.query_size_limit),
+                    .seed = random_seed()}) {}
+
+std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& parts) {
+  std::unique_ptr<Servers> servers(new Servers(parts));
+  auto discovery =
+      Discovery::open({.config = parts.config, .loop = parts.loop, .backend = parts.backend});
+  if (!discovery) return std::unexpected(discovery.error());
+  servers->discovery_ = std::move(*discovery);
+  servers->add_routes();
+  if (const auto opened = servers->open_http(); !opened) return std::unexpected(opened.error());
+  return servers;
+}
+
+// Everything that is told by HTTP, in the order of GET /v1/.
+void Servers::add_routes() {
+  add_page();
+  add_health();
+  add_metrics();
+  member_pages_.add_to(routes_);
+  discovery_->add_to(routes_);
+  agent_pages_.add_to(routes_);
+  add_topics(streams_, {.members = parts_.backend.members(),
+                        .readings = readings_,
+                        .accusations = accusations_,
+                        .events = events_,
+                        .pages = agent_pages_});
+  routes_.add({.method = "GET",
+               .path = "/v1/stream",
+               .sentence = "what happens, as it happens: server-sent events of ?topics=",
+               .handler = [this](const HttpRequest& request, const HttpDone& done) {
+                 streams_.open(request, done);
+               }});
+  add_actions(routes_, parts_.backend, parts_.loop);
+  routes_.add_index();
+}
+
+// Everybody gets the page, which holds nothing: it asks for the token where one is needed.
+void Servers::add_page() {
+  routes_.add({.method = "GET",
+               .path = "/",
+               .sentence = "the web page",
+               .right = HttpRight::open,
+               .handler = [](const HttpRequest&, const HttpDone& done) {
+                 done({.body = std::string(page_html),
+                       .type = "text/html; charset=utf-8",
+                       .headers = {{"Content-Security-Policy", std::string(page_policy)},
+                                   {"Referrer-Policy", "no-referrer"}}});
+               }});
+  streams_.add("map", [this](const HttpRequest& request, StreamOutput& out) {
+    return std::make_unique<MemberMap>(
+        MemberMap::Parts{
+            .loop = parts_.loop, .members = parts_.backend.members(), .history = parts_.history},
+        request, out);
+  });
+}
+
+void Servers::add_metrics() {
+  routes_.add({.method = "GET",
+               .path = "/metrics",
+               .sentence = "counters and states for Prometheus; with ?names=serf those of Serf",
+               .right = HttpRight::open,
+               .handler = [this](const HttpRequest& request, const HttpDone& done) {
+                 if (request.argument("names") == "serf") {
+                   return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
+                 }
+                 const auto& last = readings_.last();
+                 if (!last) return done(http_error(503, "the engine has not answered yet"));
+                 const AgentFacts& facts = parts_.facts;
+                 done({.body = metrics_page(last->stats, changes_,
+                                            {.version = program_version,
+                                             .io = facts.io,
+                                             .shards = facts.shards,
+                                             .members_max = static_cast<std::uint64_t>(
+                                                 parts_.config.members_max),
+                                             .memory_reserved = facts.memory_reserved}) +
+                               propagation_.metrics() + discovery_->metrics() + process_metrics(),
+                       .type = metrics_type});
+               }});
+}
+
+void Servers::add_health() {
+  routes_.add({.method = "GET",
+               .path = "/healthz",
+               .sentence = "ok, or 503 with the reason: whether the agent works by itself",
+               .right = HttpRight::open,
+               .handler = [this](const HttpRequest&, const HttpDone& done) {
+                 done(health_answer(parts_.health.sickness(EventLoop::now()), "ok"));
+               }});
+  routes_.add({.method = "GET",
+               .path = "/readyz",
+               .sentence = "ready, or 503 with the reason: whether it takes part",
+               .right = HttpRight::open,
+               .handler = [this](const HttpRequest&, const HttpDone& done) {
+                 done(health_answer(parts_.health.unreadiness(EventLoop::now()), "ready"));
+               }});
+}
+
+std::expected<std::string, std::string> Servers::http_token() const {
+  if (parts_.config.http_auth_file.empty()) return std::string();
+  auto text = read_text_file(parts_.config.http_auth_file);
+  if (!text) return std::unexpected("http_auth_file: " + text.error());
+  std::string token(trim_space(*text));
+  if (token.empty()) {
+    return std::unexpected("http_auth_file: " + parts_.config.http_auth_file + " holds no token");
+  }
+  return token;
+}
+
+std::expected<void, std::string> Servers::open_http() {
+  const Config& config = parts_.config;
+  if (config.http_addr.empty()) return {};
+  auto token = http_token();
+  if (!token) return std::unexpected(token.error());
+  const bool has_token = !token->empty();
+  HttpServer::Options options{.clients_max = static_cast<std::size_t>(config.http_clients_max)};
+  if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
+    return std::unexpected("http_tls_cert and http_tls_key belong together");
+  }
+  if (!config.http_tls_cert.empty()) {
+    auto certificate = read_text_file(config.http_tls_cert);
+    if (!certificate) return std::unexpected("http_tls_cert: " + certificate.error());
+    auto key = read_text_file(config.http_tls_key);
+    if (!key) return std::unexpected("http_tls_key: " + key.error());
+    options.tls_certificate = std::move(*certificate);
+    options.tls_key = std::move(*key);
+  }
+  auto server = HttpServer::listen(
+      config.http_addr, parts_.loop, parts_.log, routes_,
+      HttpAccess({.token = std::move(*token), .hosts = config.http_hosts}), options);
+  if (!server) return std::unexpected("Error starting HTTP listener: " + server.error());
+  http_ = std::move(*server);
+  parts_.metrics.keep_totals();
+  if (has_token && options.tls_key.empty() && !is_loopback(http_->bound().address)) {
+    parts_.log.warn("agent.http: Whoever sees the packets to {} can read the token in them",
+                    config.http_addr);
+  }
+  return {};
+}
+
+std::expected<void, std::string> Servers::reload() {
+  discovery_->reload();
+  if (!http_) return {};
+  auto token = http_token();
+  if (!token) return std::unexpected(token.error());
+  http_->access().set_token(std::move(*token));
+  return {};
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,173 @@
+// What putting events into their places costs a member, and what a sequencer's tokens cost.
+#include "order/holdback_queue.h"
+
+#include <array>
+#include <cstdio>
+#include <memory>
+#include <numeric>
+
+#include <openssl/evp.h>
+
+#include "bench/order_bench.h"
+#include "order/token.h"
+
+namespace starling::bench {
+namespace {
+
+using order::HoldbackQueue;
+using order::TokenKeys;
+
+constexpr std::size_t passing_events = 100'000;
+constexpr std::size_t senders = 64;
+// So many events of a chain come the wrong way round: all but one of them are held.
+constexpr std::size_t swapped = 16;
+constexpr std::uint64_t first_mark = 1'700'000'000'000'000;
+constexpr std::uint64_t mark_step = 1'000;
+
+constexpr Hlc mark_of(std::size_t event) {
+  return Hlc{first_mark + event * mark_step};
+}
+
+// What the users of a member are.
+class CountingReader final : public HoldbackQueue::Reader {
+ public:
+  void on_event(const order::OrderedEvent& event) override {
+    ++events_;
+    bytes_ += event.payload.size();
+  }
+  void on_gap(const order::Gap&) override { ++gaps_; }
+  bool has_all() const { return events_ == passing_events && gaps_ == 0 && bytes_ > 0; }
+
+ private:
+  std::size_t events_ = 0, bytes_ = 0, gaps_ = 0;
+};
+
+// Stamps of events that 64 senders publish in turns, each after it has seen the last one.
+std::vector<std::vector<std::byte>> stamps_in(Order order) {
+  const std::size_t chains = order == Order::total ? 1 : senders;
+  constexpr std::array<std::byte, order::token_bytes> token{};
+  std::vector<std::vector<std::byte>> all;
+  ChainId last_chain{};
+  for (std::size_t i = 0; i < passing_events; ++i) {
+    const std::string sender = "sender-" + std::to_string(i % senders);
+    Stamp stamp{.order = order,
+                .topic = "bench",
+                .sender = sender,
+                .mark = mark_of(i),
+                .before = i < chains ? Hlc{} : mark_of(i - chains),
+                .first = mark_of(i % chains),
+                .submitted = mark_of(i),
+                .token = token};
+    if (order == Order::causal && i > 0) {
+      stamp.named[stamp.named_count++] = {last_chain, mark_of(i - 1)};
+    }
+    last_chain = order::chain_of(stamp);
+    std::array<std::byte, stamp_bytes_max> buffer;
+    Writer out(buffer);
+    encode_stamp(stamp, out);
+    CHECK(out.ok());
+    all.emplace_back(out.written().begin(), out.written().end());
+  }
+  return all;
+}
+
+// In which order they come: turned round in parts of so many.
+std::vector<std::size_t> turned(std::size_t part) {
+  std::vector<std::size_t> all(passing_events);
+  std::iota(all.begin(), all.end(), 0u);
+  for (std::size_t i = 0; i < passing_events; i += part) {
+    std::reverse(all.begin() + static_cast<std::ptrdiff_t>(i),
+                 all.begin() + static_cast<std::ptrdiff_t>(std::min(i + part, passing_events)));
+  }
+  return all;
+}
+
+}  // namespace
+
+void bench_holdback(const OrderBenchOptions& options) {
+  const std::string payload(256, 'x');
+  std::printf("\nan event passes to its reader, ns of a core, medians of %d rounds\n",
+              options.rounds);
+  std::printf("  %-10s %14s %10s %10s\n", "", "without order", "in order", "held back");
+  for (const Order order : {Order::fifo, Order::causal, Order::total}) {
+    const auto stamps = stamps_in(order);
+    const auto in_order = turned(1);
+    const auto backwards = turned(swapped * (order == Order::total ? 1 : senders));
+    const auto event_at = [&](std::size_t i) {
+      const auto stamp = decode_stamp(stamps[i]);
+      CHECK(stamp);
+      return order::OrderedEvent{
+          .raw_stamp = stamps[i], .stamp = *stamp, .name = "event", .payload = as_bytes(payload)};
+    };
+    const auto through_holdback = [&](const std::vector<std::size_t>& arrivals) {
+      CountingReader reader;
+      HoldbackQueue holdback({}, reader);
+      // Long enough ago for every event to be expected.
+      holdback.joined(Hlc{first_mark - 3 * order::hlc_lead_max});
+      const double ns = core_ns(passing_events, [&](std::size_t i) {
+        holdback.take(Instant{}, mark_of(i), event_at(arrivals[i]));
+      });
+      CHECK(reader.has_all());
+      return ns;
+    };
+    Figures figures;
+    for (int round = 0; round < options.rounds; ++round) {
+      CountingReader reader;
+      HoldbackQueue::Reader* volatile user = &reader;  // an inbox does not know its reader either
+      figures.add("plain",
+                  core_ns(passing_events, [&](std::size_t i) { user->on_event(event_at(i)); }));
+      CHECK(reader.has_all());
+      figures.add("in order", through_holdback(in_order));
+      figures.add("held", through_holdback(backwards));
+    }
+    std::printf("  %-10s %14.0f %10.0f %10.0f\n", std::string(to_text(order)).c_str(),
+                figures.median("plain"), figures.median("in order"), figures.median("held"));
+  }
+}
+
+void bench_tokens(const OrderBenchOptions& options) {
+  const std::string payload(256, 'x');
+  Stamp stamp{.order = Order::total, .topic = "bench", .sender = "p1", .mark = Hlc{2}};
+  TokenKeys shared, signing;
+  const order::SigningKey key = order::SigningKey::draw();
+  const std::array<Bytes, 1> open_keys{key.open};
+  CHECK(signing.sign_with(key.secret) && signing.trust(open_keys));
+
+  Figures figures;
+  const auto measure = [&](const std::string& name, TokenKeys& keys, std::size_t times) {
+    order::Token token;
+    figures.add(name + " made", core_ns(times, [&](std::size_t i) {
+                  stamp.submitted = Hlc{i};
+                  token = keys.make(stamp, "event", as_bytes(payload));
+                }));
+    stamp.key = token.key;
+    stamp.token = token.view();
+    figures.add(name + " checked", core_ns(times, [&](std::size_t) {
+                  CHECK(keys.check(stamp, "event", as_bytes(payload)));
+                }));
+    stamp.token = {};
+  };
+  const std::unique_ptr<EVP_MD, void (*)(EVP_MD*)> sha(EVP_MD_fetch(nullptr, "SHA256", nullptr),
+                                                       EVP_MD_free);
+  const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> hash(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  for (int round = 0; round < options.rounds; ++round) {
+    figures.add("hash", core_ns(passing_events, [&](std::size_t) {
+                  std::array<unsigned char, EVP_MAX_MD_SIZE> sum;
+                  CHECK(EVP_DigestInit_ex2(hash.get(), sha.get(), nullptr) == 1);
+                  CHECK(EVP_DigestUpdate(hash.get(), payload.data(), payload.size()) == 1);
+                  CHECK(EVP_DigestFinal_ex(hash.get(), sum.data(), nullptr) == 1);
+                }));
+    measure("token", shared, passing_events);
+    measure("signature", signing, passing_events / 100);
+  }
+  std::printf("\nproofs for an event of 256 bytes, medians of %d rounds\n", options.rounds);
+  std::printf("  %-28s %8.2f us of a core\n", "SHA-256 of the bytes alone",
+              figures.median("hash") / 1'000);
+  for (const char* const name :
+       {"token made", "token checked", "signature made", "signature checked"}) {
+    std::printf("  %-28s %8.2f us of a core, %.1f times that\n", name, figures.median(name) / 1'000,
+                figures.ratio(name, "hash"));
+  }
+}
+
+}  // namespace starling::bench

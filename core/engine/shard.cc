@@ -1,0 +1,32 @@
+#include "core/engine/shard.h"
+
+#include "core/shard/shard_impl.h"
+
+namespace starling {
+
+PollResult Shard::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
+                       const Budget& budget) {
+  return impl_->poll(now, rx, tx, budget);
+}
+
+bool Shard::on_stream(Instant now, const StreamEvent& event) {
+  return impl_->on_stream(now, event);
+}
+
+bool Shard::wants_streams() const {
+  return impl_->wants_streams();
+}
+
+bool Shard::has_shard_messages() const {
+  return impl_->has_shard_messages();
+}
+
+MutableBytes Shard::take_idle_memory() {
+  return impl_->take_idle_memory();
+}
+
+std::span<const StreamOp> Shard::take_stream_ops() {
+  return impl_->take_stream_ops();
+}
+
+}  // namespace starling

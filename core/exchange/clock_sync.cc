@@ -1,0 +1,56 @@
+#include "core/exchange/clock_sync.h"
+
+#include "core/exchange/event_fetch.h"
+#include "core/members/lamport_order.h"
+#include "core/node/cookie.h"
+#include "core/node/send.h"
+
+namespace starling {
+
+namespace {
+
+void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
+                 const ClockSync& message) {
+  std::array<std::byte, 32> buffer;
+  Writer out(buffer);
+  encode(cookie, message, out);
+  send_uncompressed(shard, to, out.written());
+}
+
+}  // namespace
+
+void ask_for_clocks(ShardState& shard, const Endpoint& peer) {
+  send_clocks(shard, peer, cookie_for(shard, peer.address), {.asks = true});
+}
+
+void tell_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie) {
+  send_clocks(shard, to, cookie,
+              {.members = shard.member_time(),
+               .events = shard.events.time(),
+               .queries = shard.queries.time()});
+}
+
+void take_clocks(ShardState& shard, Instant now, const ClockSync& theirs, const DialOptions& dial) {
+  if (dial.enter_time) {
+    shard.member_clock.join_clock(theirs.members);
+    shard.queries.join_clock(theirs.queries);
+  }
+  shard.member_clock.witness_clock(theirs.members);
+  shard.queries.witness_clock(theirs.queries);
+  shard.publish();  // the other shards judge by it what is said of their members
+  take_event_clock(shard, now, theirs.events, dial);
+}
+
+void take_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial) {
+  const bool taken =
+      dial.enter_time ? time <= LamportClock::joined_max : shard.events.believes(time);
+  if (!taken) return;
+  const bool ignore_old = dial.ignore_old || leaves_past_out(shard);
+  if (!ignore_old) expect_events(shard, now, time);
+  if (dial.enter_time) shard.events.join_clock(time);
+  shard.events.witness_clock(time);
+  if (ignore_old) shard.events.raise_minimum(time);
+  note_past_known(shard);
+}
+
+}  // namespace starling

@@ -1,0 +1,199 @@
+#include "core/exchange/digest_shards.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "core/digest/answer.h"
+#include "core/digest/range_window.h"
+#include "core/digest/record_sender.h"
+#include "core/exchange/digest_sync.h"
+#include "core/exchange/left_sync.h"
+#include "core/exchange/shard_records.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/node/shard_requests.h"
+
+namespace starling {
+
+namespace {
+
+// A shard answers first in the turn in which it did its part, before that turn's packets are sent,
+// and then in the next.
+constexpr std::uint64_t answers_each = 2;
+
+std::uint32_t owners_of_records(const ShardState& shard, const SyncRecords& message) {
+  std::uint32_t shards = 0;
+  SyncRecordReader records(message.records);
+  for (SyncRecord record; records.next(record);) {
+    shards |= bit_of(shard.buckets.owner(hash_name(record.name)));
+  }
+  return shards;
+}
+
+// The shard whose turn a page of the range is.
+ShardId owner_of_page(std::uint32_t shards, std::uint32_t page) {
+  for (std::uint32_t before = page % static_cast<std::uint32_t>(std::popcount(shards)); before > 0;
+       --before) {
+    shards &= shards - 1;
+  }
+  return ShardId{static_cast<std::uint8_t>(std::countr_zero(shards))};
+}
+
+template <class Fn>
+void for_each_other(const ShardState& shard, std::uint32_t shards, Fn&& fn) {
+  for_each_shard(shards & other_shards(shard), fn);
+}
+
+// Asks every shard that has not been lost. A shard that cannot be asked is not waited for.
+void ask_whether_through(ShardState& shard, SyncState::Held& held, std::uint64_t number) {
+  held.number = number;
+  for_each_shard(other_shards(shard), [&](ShardId shard_id) {
+    if (post(shard, shard_id, shard_messages::SyncWait{.number = number})) {
+      held.missing |= bit_of(shard_id);
+    }
+  });
+}
+
+void release(ShardState& shard, Instant now, SyncState::Held& held) {
+  const SyncState::Held done = std::exchange(held, {});
+  if (done.outgoing) {
+    shard.counters.sync_bytes_out += done.message.size();
+    return send_uncompressed(shard, done.peer, done.message);
+  }
+  const Decoded<SyncMessage> message = decode_sync(Bytes(done.message).subspan(1));
+  if (message) take_sync(shard, now, done.peer, *message, done.message.size());
+}
+
+}  // namespace
+
+std::uint32_t owners_of(const ShardState& shard, const BucketRange& range) {
+  std::uint32_t shards = 0;
+  for (std::uint32_t i = 0; i < range.buckets; ++i) {
+    shards |=
+        bit_of(shard.buckets.owner(Bucket{static_cast<std::uint16_t>(to_number(range.first) + i)}));
+  }
+  return shards;
+}
+
+bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message,
+             const SyncMessage& decoded) {
+  const Exchange& exchange = shard.sync->exchange;
+  const bool for_our_exchange = decoded.header.from_responder;
+  const bool expected = (exchange.running() && exchange.id() == decoded.header.exchange) ||
+                        tells_who_has_left(shard, decoded);
+  if (for_our_exchange && !expected) {
+    return true;  // late, or nobody's
+  }
+  if (const auto* finished = std::get_if<SyncFinished>(&decoded.body)) {
+    if (for_our_exchange && finished->serial == 0) return false;  // to what we opened with
+    hold(shard, now, from, message, false);
+    return true;
+  }
+  const shard_messages::SyncPart part{.from = from, .message = message};
+  if (const auto* records = std::get_if<SyncRecords>(&decoded.body)) {
+    for_each_other(shard, owners_of_records(shard, *records),
+                   [&](ShardId shard_id) { post(shard, shard_id, part); });
+    return false;
+  }
+  if (const auto* wanted = std::get_if<SyncRangeWanted>(&decoded.body)) {
+    const BucketRange range{Bucket{wanted->first_bucket}, wanted->buckets};
+    if (NodeRecords(shard, now).digest().sum(range.first, range.buckets) == wanted->sum) {
+      return false;
+    }
+    const ShardId owner = owner_of_page(owners_of(shard, range), wanted->page);
+    if (owner == shard.id) return false;
+    post(shard, owner, part);
+    return true;
+  }
+  return false;
+}
+
+void hold(ShardState& shard, Instant now, const Endpoint& peer, Bytes message, bool outgoing) {
+  SyncState& sync = *shard.sync;
+  // Unused ones have number 0.
+  SyncState::Held& held = *std::ranges::min_element(sync.held, {}, &SyncState::Held::number);
+  held = {.outgoing = outgoing, .peer = peer};
+  std::ranges::copy(message.first(held.message.size()), held.message.begin());
+  sync.held_count += answers_each;
+  ask_whether_through(shard, held, sync.held_count);
+  if (held.missing == 0) release(shard, now, held);
+}
+
+std::span<const Symbol> ask_owners(ShardState& shard, std::span<Symbol> symbols,
+                                   const SyncHeader& header, const Endpoint& to) {
+  std::uint32_t shards = 0;
+  for (const Symbol symbol : symbols) shards |= bit_of(shard.buckets.owner(bucket_of(symbol)));
+  // As if the peer had wanted these rows.
+  SyncHeader asked = header;
+  asked.from_responder = !header.from_responder;
+  for_each_other(shard, shards, [&](ShardId shard_id) {
+    std::array<std::byte, sync_want_symbols_max * sync_symbol_bytes> buffer;
+    std::array<std::byte, sync_room_min> message;
+    Writer wanted(buffer);
+    const auto flush = [&] {
+      Writer out(message);
+      encode(asked, SyncWant{.symbols = SyncSymbols(wanted.written())}, out);
+      CHECK(out.ok());
+      post(shard, shard_id, shard_messages::SyncPart{.from = to, .message = out.written()});
+      wanted.rewind(0);
+    };
+    for (const Symbol symbol : symbols) {
+      if (shard.buckets.owner(bucket_of(symbol)) != shard_id) continue;
+      wanted.u64(to_number(symbol));
+      if (wanted.space() == 0) flush();
+    }
+    if (wanted.size() > 0) flush();
+  });
+  const auto others = std::ranges::remove_if(
+      symbols, [&](Symbol symbol) { return shard.buckets.owner(bucket_of(symbol)) != shard.id; });
+  return symbols.first(symbols.size() - others.size());
+}
+
+void ask_for_unseen(ShardState& shard, const BucketRange& range,
+                    std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
+                    const Endpoint& to) {
+  const shard_messages::SyncUnseen wanted{
+      .exchange = {.exchange = header.exchange, .cookie = header.cookie},
+      .first = range.first,
+      .buckets = range.buckets,
+      .to = to,
+      .fingerprints = std::as_bytes(fingerprints)};
+  for_each_other(shard, owners_of(shard, range),
+                 [&](ShardId shard_id) { post(shard, shard_id, wanted); });
+}
+
+void do_part(ShardState& shard, Instant now, const shard_messages::SyncPart& mail) {
+  const Decoded<SyncMessage> message = decode_sync(mail.message.subspan(1));
+  if (!message || !shard.sync) return;
+  NodeRecords records(shard, now);
+  answer_part(mail.from, *message, SyncState::space(shard.options), records);
+}
+
+void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& mail) {
+  std::array<std::uint32_t, RangeSlot::fingerprints_max> buffer;
+  const std::size_t count = std::min(mail.fingerprints.size() / sizeof buffer[0], buffer.size());
+  std::memcpy(buffer.data(), mail.fingerprints.data(), count * sizeof buffer[0]);
+  const std::span<const std::uint32_t> seen = std::span(buffer).first(count);
+
+  NodeRecords records(shard, now);
+  SyncOutbox out(records, mail.to, SyncState::space(shard.options));
+  RecordSender sender(out, mail.exchange, 0);
+  auto visit = [&](const MemberRecord& record) {
+    if (!RangeWindow::has_seen(seen, record.hash)) sender.add(record);
+    return true;
+  };
+  records.for_each_in_buckets(mail.first, mail.buckets, RecordVisitor(visit));
+  sender.finish(false);
+}
+
+void take_through(ShardState& shard, Instant now, ShardId from, std::uint64_t number) {
+  if (!shard.sync) return;
+  const auto held = std::ranges::find(shard.sync->held, number, &SyncState::Held::number);
+  if (held == shard.sync->held.end()) return;
+  held->missing &= ~bit_of(from);
+  if (held->missing != 0) return;
+  if (number % answers_each == 0) ask_whether_through(shard, *held, number + 1);
+  if (held->missing == 0) release(shard, now, *held);
+}
+
+}  // namespace starling

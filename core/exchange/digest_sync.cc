@@ -1,0 +1,409 @@
+#include "core/exchange/digest_sync.h"
+
+#include <algorithm>
+
+#include "core/digest/answer.h"
+#include "core/exchange/clock_sync.h"
+#include "core/exchange/digest_shards.h"
+#include "core/exchange/event_fetch.h"
+#include "core/exchange/left_sync.h"
+#include "core/exchange/local_state.h"
+#include "core/exchange/shard_records.h"
+#include "core/exchange/stream_sessions.h"
+#include "core/members/status.h"
+#include "core/node/cookie.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/node/sync_cells.h"
+#include "core/swim/scaling.h"
+
+namespace starling {
+
+namespace {
+
+// Up to this many a peer that falls silent in an exchange is tried over a stream.
+constexpr std::uint32_t stream_instead_max = 65'536;
+
+// Each question of a join without streams is repeated so often.
+constexpr std::uint8_t join_tries_more = 3;
+
+// An exchange waits so long for the cells of all shards: a million rows take a second or two.
+constexpr Duration cells_wait_max = std::chrono::seconds(10);
+constexpr Duration between_cell_looks = std::chrono::milliseconds(5);
+
+// memberlist's exchange of full states, not more often than memberlist would. The next is counted
+// from the turn that asked the peer: an answer that comes sooner than this one must not find it too
+// early, or every other turn would pass in vain.
+void full_exchange(ShardState& shard, Instant now, Instant asked, const Endpoint& peer) {
+  if (now < shard.sync->full_due) return;
+  shard.sync->full_due =
+      asked + push_pull_scale(shard.options.swim.push_pull_interval, shard.nodes());
+  dial_push_pull(shard, now, peer, {});
+}
+
+// A join by digests is over, if there was one.
+void end_join(ShardState& shard, Instant now, CommandResult result) {
+  const auto join = std::exchange(shard.sync->joins, std::nullopt);
+  if (!join) return;
+  if (result == CommandResult::ok && join->announce) announce_joins(shard, now);
+  shard.report.done(now, join->request_id, result);
+}
+
+// After every call of the exchange: its timer, and its end.
+void look_after(ShardState& shard, Instant now) {
+  SyncState& sync = *shard.sync;
+  const std::optional<Instant> due = sync.exchange.next_due();
+  if (due) {
+    shard.wheel.arm(timer(FixedTimer::sync), std::max(*due, now));
+  } else {
+    shard.wheel.cancel(timer(FixedTimer::sync));
+  }
+  if (sync.exchange.running() || sync.reported) return;
+  sync.reported = true;
+  const ExchangeOutcome& outcome = sync.exchange.outcome();
+  const bool heard = outcome.end == ExchangeEnd::converged || outcome.end == ExchangeEnd::differing;
+  end_join(shard, now, heard ? CommandResult::ok : CommandResult::timed_out);
+  switch (outcome.end) {
+    case ExchangeEnd::running:
+      return;
+    case ExchangeEnd::converged:
+      ++shard.counters.syncs_converged;
+      break;
+    case ExchangeEnd::differing:
+      ++shard.counters.syncs_differing;
+      break;
+    case ExchangeEnd::silent:
+    case ExchangeEnd::is_overloaded:
+      // Datagrams may not get through as they should; a stream may.
+      ++shard.counters.syncs_failed;
+      if (shard.nodes() <= stream_instead_max) {
+        full_exchange(shard, now, now, sync.exchange.peer());
+      }
+      break;
+  }
+  shard.report.trace(now, TraceKind::sync_ended,
+                     {.endpoint = sync.exchange.peer(),
+                      .number = outcome.differences,
+                      .text = outcome.converged() ? "tables are equal" : "tables differ still"},
+                     shard.counters);
+}
+
+// Only the recent events differ. Ids find what fits into datagrams. If the next turn finds another
+// difference, both sides' events go over a stream, without the members, unless that was in vain.
+void exchange_events(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t theirs) {
+  // Only a state says which events are old.
+  if (leaves_past_out(shard)) return dial_push_pull(shard, now, peer, {.events_only = true});
+  SyncState::EventDifference& last = shard.sync->event_difference;
+  const std::uint32_t ours = shard.events.digest();
+  note_past_known(shard);  // Serf's push/pull would have come now
+  last.listed = !last.listed;
+  if (last.listed) return send_event_list(shard, now, peer);
+  if (last.ours == ours && last.theirs == theirs) return;
+  last = {.ours = ours, .theirs = theirs};
+  dial_push_pull(shard, now, peer, {.events_only = true});
+}
+
+void begin_exchange(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie) {
+  SyncState& sync = *shard.sync;
+  if (sync.exchange.running()) return;
+  if (!digests_complete(shard) || now < sync.quiet_until) {
+    sync.waiting.reset();  // the key has changed meanwhile
+    return end_join(shard, now, CommandResult::no_capacity);
+  }
+  if (!cells_ready(shard, now)) {
+    const Instant until = sync.waiting ? sync.waiting->until : now + cells_wait_max;
+    if (now >= until) {
+      sync.waiting.reset();
+      return end_join(shard, now, CommandResult::timed_out);
+    }
+    sync.waiting = {peer, cookie, until};
+    const TimerId id = timer(FixedTimer::cells);
+    if (!shard.wheel.armed(id)) shard.wheel.arm(id, now + between_cell_looks);
+    return;
+  }
+  sync.waiting.reset();
+  ++shard.counters.syncs_started;
+  sync.reported = false;
+  NodeRecords records(shard, now);
+  sync.exchange.begin(now, new_exchange_id(shard), peer, cookie, records);
+  look_after(shard, now);
+}
+
+void on_digest_summary(ShardState& shard, Instant now, Instant asked, const Endpoint& peer,
+                       const DigestSummary& theirs) {
+  if (!digests_complete(shard)) return full_exchange(shard, now, asked, peer);
+  const Root ours = shard.view->root();
+  if (ours == Root{theirs.root, theirs.count}) {
+    ++shard.counters.syncs_equal;
+  } else {
+    begin_exchange(shard, now, peer, theirs.cookie);
+  }
+  if (shard.nodes() <= small_cluster_max && now >= shard.sync->full_due) {
+    return full_exchange(shard, now, asked, peer);  // events go with it, and who has left
+  }
+  const bool told_by_states = shard.nodes() <= small_cluster_max && shard.options.swim.streams;
+  if (!told_by_states) ask_who_has_left(shard, now, peer, theirs.cookie);
+  if (theirs.events != shard.events.digest()) exchange_events(shard, now, peer, theirs.events);
+}
+
+// The question is open from now on, and ends at `due`. nullptr: too many are.
+SyncState::Ask* note_question(ShardState& shard, const SyncState::Ask& question, Instant due) {
+  const auto free = std::ranges::find(shard.sync->asks, false, &SyncState::Ask::used);
+  if (free == shard.sync->asks.end()) return nullptr;
+  *free = question;
+  free->used = true;
+  free->sequence = shard.next_sequence();
+  free->due = due;
+  return &*free;
+}
+
+// Notes the question and sends it; false when too many are open. `name` may be empty: whoever is
+// there answers. It names no address of ours: the answer and its cookie are for the one that the
+// exchange will be seen to come from.
+bool ask(ShardState& shard, Instant now, std::string_view name, const SyncState::Ask& question) {
+  const Hosted* speaker = shard.hosted.speaker();
+  if (speaker == nullptr) return false;
+  const Instant due = now + shard.options.swim.probe_timeout;
+  const SyncState::Ask* const open = note_question(shard, question, due);
+  if (open == nullptr) return false;
+  // A join that only a starling can answer tells nothing of us: a member of Serf's would take us
+  // in, and call us failed when we give up. Its ack may still lead to that: then the owner has to
+  // leave.
+  const bool silent = !open->periodic && !shard.options.swim.streams;
+  DigestSummaryBuffer buffer;
+  send_message(shard, open->peer,
+               Ping{.sequence = open->sequence,
+                    .node = name,
+                    .source = {.address = {}, .node = shard.hosted.name(*speaker)},
+                    .digest_summary = own_digest_summary(shard, buffer)},
+               silent ? 0 : SIZE_MAX);
+  const TimerId id = timer(FixedTimer::sync_ask);
+  if (!shard.wheel.armed(id)) shard.wheel.arm(id, due);
+  return true;
+}
+
+// The question stays open for another time-out.
+void keep_open(ShardState& shard, Instant now, SyncState::Ask& question) {
+  question.used = true;
+  question.sequence = shard.next_sequence();  // further answers are nobody's
+  question.due = now + shard.options.swim.probe_timeout;
+  const TimerId id = timer(FixedTimer::sync_ask);
+  if (!shard.wheel.armed(id)) shard.wheel.arm(id, question.due);
+}
+
+// A join without streams has two steps before the tables are compared: a ping shows that the peer
+// is of our kind, and only then it is asked for its clocks. Here one of them has been answered, or
+// has waited in vain.
+void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& question,
+                          const std::optional<DigestSummary>& theirs) {
+  if (theirs) {
+    question.digest_summary = theirs;
+    question.tries_left = join_tries_more;
+  } else if (question.tries_left == 0) {
+    return shard.report.done(
+        now, question.dial.request_id, CommandResult::timed_out, 0,
+        "no starling with our key and label answers there, and others need streams for a join");
+  } else {
+    --question.tries_left;
+  }
+  if (!question.digest_summary) {
+    ask(shard, now, {}, SyncState::Ask(question));
+    return;
+  }
+  ask_for_clocks(shard, question.peer);
+  keep_open(shard, now, question);
+}
+
+// The last step: who the others are, and that we are there.
+void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& question) {
+  const DigestSummary& theirs = *question.digest_summary;
+  if (!question.dial.ignore_old && theirs.events != shard.events.digest()) {
+    send_event_list(shard, now, question.peer);
+  }
+  if (Root{theirs.root, theirs.count} == shard.view->root()) {
+    if (question.dial.announce) announce_joins(shard, now);
+    return shard.report.done(now, question.dial.request_id, CommandResult::ok);
+  }
+  shard.sync->joins = question.dial;
+  begin_exchange(shard, now, question.peer, theirs.cookie);
+}
+
+// The question is over: with an answer of our kind, or without.
+void answered(ShardState& shard, Instant now, SyncState::Ask& question,
+              const std::optional<DigestSummary>& theirs) {
+  question.used = false;
+  const bool streams = shard.options.swim.streams;
+  if (!question.periodic && !streams) return join_without_streams(shard, now, question, theirs);
+  if (!theirs && question.tries_left > 0) {
+    --question.tries_left;
+    ask(shard, now, {}, SyncState::Ask(question));
+    return;
+  }
+  if (!question.periodic) {
+    question.dial.partial = theirs.has_value();
+    return dial_push_pull(shard, now, question.peer, question.dial);
+  }
+  if (theirs && !streams) ask_for_clocks(shard, question.peer);
+  const Instant asked = question.due - shard.options.swim.probe_timeout;
+  if (theirs) return on_digest_summary(shard, now, asked, question.peer, *theirs);
+  full_exchange(shard, now, asked, question.peer);
+}
+
+// Whether an initiator's message is answered out of the cells.
+bool reads_cells(const SyncMessage& message, const Root& ours) {
+  if (std::holds_alternative<SyncCellsWanted>(message.body)) return true;
+  const auto* digest = std::get_if<SyncDigest>(&message.body);
+  return digest != nullptr && digest->cells.size() > 0 && Root{digest->root, digest->count} != ours;
+}
+
+}  // namespace
+
+ExchangeId new_exchange_id(ShardState& shard) {
+  return ExchangeId{static_cast<std::uint32_t>(shard.rng.next() >> 32)};
+}
+
+bool digests_complete(const ShardState& shard) {
+  if (!shard.sync || !shard.sync->complete()) return false;
+  return shard.alone() || shard.view->digests_agree();
+}
+
+void end_exchange(ShardState& shard, Instant now) {
+  shard.sync->exchange.abandon();
+  look_after(shard, now);
+}
+
+void sync_tick(ShardState& shard, Instant now) {
+  shard.wheel.arm(timer(FixedTimer::push_pull), now + shard.options.swim.push_pull_interval);
+  const std::optional<Slot> peer = draw_peer(shard, now, PeerUse::push_pull);
+  if (peer) compare_with(shard, now, shard.members.name(*peer), shard.members.endpoint(*peer));
+}
+
+void compare_with(ShardState& shard, Instant now, std::string_view name, const Endpoint& peer) {
+  ask(shard, now, name, {.periodic = true, .peer = peer});
+}
+
+void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options) {
+  if (!shard.options.swim.streams) {
+    const SyncState::Ask question{.tries_left = join_tries_more, .peer = peer, .dial = options};
+    if (shard.sync && ask(shard, now, {}, question)) return;
+    return shard.report.done(now, options.request_id, CommandResult::no_capacity, 0,
+                             "too many joins at a time");
+  }
+  const bool large = shard.sync && shard.nodes() > partial_nodes_max;
+  if (large && ask(shard, now, {}, {.peer = peer, .dial = options})) return;
+  dial_push_pull(shard, now, peer, options);
+}
+
+void sync_ask_due(ShardState& shard, Instant now) {
+  for (SyncState::Ask& question : shard.sync->asks) {
+    if (question.used && question.due <= now) answered(shard, now, question, std::nullopt);
+  }
+  // Afterwards: a new question may have taken any place.
+  Instant next = Instant::max();
+  for (const SyncState::Ask& question : shard.sync->asks) {
+    if (question.used) next = std::min(next, question.due);
+  }
+  if (next != Instant::max()) shard.wheel.arm(timer(FixedTimer::sync_ask), next);
+}
+
+void sync_due(ShardState& shard, Instant now) {
+  NodeRecords records(shard, now);
+  shard.sync->exchange.on_time(now, records);
+  look_after(shard, now);
+}
+
+void apply_sync(ShardState& shard, Instant now, Bytes message, const Endpoint& from) {
+  const Decoded<SyncMessage> decoded = decode_sync(message.subspan(1));
+  if (!decoded || !digests_complete(shard)) {
+    ++shard.counters.messages_dropped;
+    if (decoded) return;
+    shard.report.trace(now, TraceKind::message_dropped,
+                       {.endpoint = from, .error = decoded.error()}, shard.counters);
+    return;
+  }
+  const SyncHeader& header = decoded->header;
+  if (!header.from_responder && header.cookie != cookie_for(shard, from.address)) {
+    ++shard.counters.syncs_refused;
+    return;
+  }
+  shard.counters.sync_bytes_in += message.size();
+  if (!shard.alone() && pass_on(shard, now, from, message, *decoded)) return;
+  take_sync(shard, now, from, *decoded, message.size());
+}
+
+void take_sync(ShardState& shard, Instant now, const Endpoint& from, const SyncMessage& message,
+               std::size_t bytes) {
+  NodeRecords records(shard, now);
+  if (!message.header.from_responder) {
+    // Without an answer the peer asks again in a moment; by then they are there.
+    if (reads_cells(message, records.digest().root()) && !cells_ready(shard, now)) return;
+    return answer(from, message, SyncState::space(shard.options), records);
+  }
+  if (tells_who_has_left(shard, message)) {
+    return answer_part(from, message, SyncState::space(shard.options), records);
+  }
+  shard.view->note_cell_read();
+  shard.sync->exchange.on_message(now, message, bytes, records);
+  look_after(shard, now);
+}
+
+void cells_due(ShardState& shard, Instant now) {
+  gather_cells(shard, now);
+  if (!shard.sync->waiting || shard.wheel.armed(timer(FixedTimer::cells))) return;
+  const SyncState::Waiting waiting = *shard.sync->waiting;
+  begin_exchange(shard, now, waiting.peer, waiting.cookie);
+}
+
+bool apply_sync_ack(ShardState& shard, Instant now, const Ack& ack) {
+  if (!shard.sync) return false;
+  const auto question = std::ranges::find_if(shard.sync->asks, [&](const SyncState::Ask& each) {
+    return each.used && each.sequence == ack.sequence;
+  });
+  if (question == shard.sync->asks.end()) return false;
+  answered(shard, now, *question, read_digest_summary(ack.digest_summary));
+  return true;
+}
+
+bool take_clocks_of_join(ShardState& shard, Instant now, SyncCookie cookie,
+                         const ClockSync& clocks) {
+  SyncState& sync = *shard.sync;
+  const auto question = std::ranges::find_if(sync.asks, [&](const SyncState::Ask& each) {
+    return each.used && each.digest_summary && cookie == cookie_for(shard, each.peer.address);
+  });
+  if (question == sync.asks.end()) return false;
+  take_clocks(shard, now, clocks, question->dial);
+  // For the joins that are under way the past has ended now. What comes from here on is news.
+  for (SyncState::Ask& each : sync.asks) each.dial.ignore_old = false;
+  if (sync.exchange.running() || sync.waiting) {
+    // One exchange at a time: this join begins anew in a moment.
+    question->digest_summary.reset();
+    question->tries_left = join_tries_more;
+    keep_open(shard, now, *question);
+    return true;
+  }
+  question->used = false;
+  join_by_digests(shard, now, *question);
+  return true;
+}
+
+void go_on_by_digests(ShardState& shard, Instant now, const Endpoint& peer) {
+  if (!shard.sync || shard.sync->exchange.running()) return;
+  if (!digests_complete(shard) || now < shard.sync->quiet_until) return;
+  // While streams are heard there are no blanks: the timer asks, as if a first ping had been lost.
+  if (note_question(shard, {.periodic = true, .tries_left = 4, .peer = peer}, now) != nullptr) {
+    shard.wheel.arm(timer(FixedTimer::sync_ask), now);
+  }
+}
+
+Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer, const Endpoint* to) {
+  if (!digests_complete(shard)) return {};
+  const Root root = shard.alone() ? shard.sync->digest.root() : shard.view->root();
+  return write_digest_summary(
+      {.root = root.sum,
+       .count = root.count,
+       .events = recent_events_sum(shard),
+       .cookie = to == nullptr ? SyncCookie{} : cookie_for(shard, to->address)},
+      buffer);
+}
+
+}  // namespace starling

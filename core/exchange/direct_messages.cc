@@ -1,0 +1,60 @@
+#include "core/exchange/direct_messages.h"
+
+#include "core/node/cookie.h"
+#include "core/node/send.h"
+#include "core/swim/rules.h"
+#include "core/swim/versions.h"
+
+namespace starling {
+
+namespace {
+
+bool accepts_direct_messages(const ShardState& shard, Slot slot) {
+  return is_exposed(shard.members.state(slot)) && speaks_extensions(shard.members.versions(slot));
+}
+
+std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMessage& command) {
+  if (!command.to.empty()) {
+    const auto slot = shard.members.find(hash_name(command.to), command.to);
+    if (!slot || !accepts_direct_messages(shard, *slot)) return std::nullopt;
+    return shard.members.endpoint(*slot);
+  }
+  if (command.at.port != 0) return command.at;
+  std::array<Slot, 1> drawn;
+  const auto no_reader = [&](Slot slot) {
+    return shard.is_self(slot) || !accepts_direct_messages(shard, slot);
+  };
+  if (shard.peers.sample(shard.rng, drawn, no_reader) == 0) return std::nullopt;
+  return shard.members.endpoint(drawn[0]);
+}
+
+}  // namespace
+
+void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
+                         const commands::DirectMessage& command) {
+  const auto to = shard.sync ? address_for(shard, command) : std::nullopt;
+  if (!to) return shard.report.done(now, request_id, CommandResult::no_reader);
+  if (command.content.size() > direct_message_bytes_max) {
+    return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
+  }
+  std::array<std::byte, extension_header_bytes + sizeof(SyncCookie) + direct_message_bytes_max>
+      buffer;
+  Writer out(buffer);
+  encode(cookie_for(shard, to->address),
+         DirectMessageFrame{.shown = command.shown, .content = command.content}, out);
+  send_datagram(shard, *to, out.written(), false);
+  ++shard.counters.direct_messages_sent;
+  shard.report.done(now, request_id, CommandResult::ok);
+}
+
+void take_note(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
+               const DirectMessageFrame& note) {
+  const events::DirectMessage report{.at = from,
+                                     .cookie = cookie,
+                                     .proven = note.shown == cookie_for(shard, from.address),
+                                     .content = note.content};
+  ++(shard.report.send(now, report) ? shard.counters.direct_messages_received
+                                    : shard.counters.direct_messages_dropped);
+}
+
+}  // namespace starling

@@ -1,0 +1,382 @@
+#include "core/exchange/event_fetch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/exchange/clock_sync.h"
+#include "core/exchange/digest_sync.h"
+#include "core/exchange/direct_messages.h"
+#include "core/exchange/event_trace.h"
+#include "core/exchange/member_fetch.h"
+#include "core/node/cookie.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+
+namespace starling {
+
+namespace {
+
+// Ids in one question: a forged one must not draw a flood, and the rest is asked for next.
+constexpr std::size_t asked_at_once = 32;
+// Marks in one list, if they are not all of one time.
+constexpr std::size_t marks_usual = 64;
+// A shorter list earns ids or a list of ours, not both: it may be forged.
+constexpr std::size_t marks_answered = 16;
+// Ids told for a list that lacks them, a byte of it: eight times its length, or marks_usual.
+constexpr std::size_t ids_told_a_byte = 1;
+// How long an answer may take, as a part of the time-out of a probe.
+constexpr int answers_a_probe = 10;
+// Lists in a row that nobody answered, for checksums that were tried before, until the next ones
+// wait, and the longest wait, in pings.
+constexpr std::uint32_t failed_list_attempts = 4, wait_max_log2 = 6;
+// What the message of an event takes beside its words: keys, numbers, type bytes.
+constexpr std::size_t event_overhead_bytes = 64;
+
+void arm(ShardState& shard, Instant now) {
+  const Instant due = shard.event_wants.next_due();
+  if (due != Instant::max()) shard.wheel.arm(timer(FixedTimer::event_wants), std::max(due, now));
+}
+
+// Without push/pulls there is no join to wait for, and without streams only one that leaves the
+// past out: that waits for the clocks, see clock_sync.h.
+bool knows_past(const ShardState& shard) {
+  const SwimOptions& swim = shard.options.swim;
+  return shard.event_lists.past_known || swim.push_pull_interval <= Duration::zero() ||
+         (!swim.streams && !leaves_past_out(shard));
+}
+
+// EventIHave or EventIWant, with at most announced_ids_max.
+template <class Message>
+void send_message_of_ids(ShardState& shard, const Endpoint& to, SyncCookie cookie,
+                         std::span<const EventId> ids) {
+  EventIds::Buffer ids_buffer;
+  std::array<std::byte, extension_header_bytes + sizeof ids_buffer> buffer;
+  Writer out(buffer);
+  encode(cookie, Message{EventIds(ids, ids_buffer)}, out);
+  send_uncompressed(shard, to, out.written());
+}
+
+void send_ids(ShardState& shard, const Endpoint& to, std::span<const EventId> ids) {
+  shard.counters.event_ids_out += ids.size();
+  while (!ids.empty()) {
+    const std::size_t count = std::min(announced_ids_max, ids.size());
+    send_message_of_ids<EventIHave>(shard, to, cookie_for(shard, to.address), ids.first(count));
+    ids = ids.subspan(count);
+  }
+}
+
+void note_list_sent(ShardState& shard, Instant now, const Endpoint& peer) {
+  EventLists& lists = shard.event_lists;
+  lists.sent[lists.sent_next++ % lists.sent.size()] = {peer,
+                                                       now + shard.options.swim.probe_timeout};
+}
+bool answers_list(const ShardState& shard, Instant now, const Endpoint& from) {
+  return std::ranges::any_of(shard.event_lists.sent, [&](const EventLists::Sent& list) {
+    return now < list.until && list.to == from;
+  });
+}
+
+struct ExtensionIn {
+  ShardState& shard;
+  Instant now;
+  const Endpoint& from;
+  SyncCookie cookie;
+  std::size_t bytes;
+
+  void operator()(const EventIHave& message) {
+    std::optional<EventSource> way;  // looked for when an event is missing
+    for (std::size_t i = 0; i < message.ids.size(); ++i) {
+      if (DeliveryRecord* const known = shard.events.delivery_record_of(message.ids[i])) {
+        ++shard.counters.event_ids_duplicate;
+        count_up(known->ids);
+        count_up(known->progress.heard);
+      } else {
+        if (!way) way = answers_list(shard, now, from) ? EventSource::repaired : EventSource::asked;
+        shard.event_wants.hear(message.ids[i], {from, cookie}, now, *way);
+      }
+    }
+    if (way) ask_for_events(shard, now);
+  }
+
+  void operator()(const EventIWant& message) {
+    shard.event_lists.failed_attempts = 0;
+    std::array<EventId, asked_at_once> held;
+    std::size_t count = 0;
+    const bool trusted = cookie == cookie_for(shard, from.address);
+    PacketBatcher packets(shard, from);
+    for (std::size_t i = 0; i < std::min(message.ids.size(), asked_at_once); ++i) {
+      const auto event = shard.events.find(message.ids[i]);
+      if (!event || !fits_datagram(shard, *event)) continue;
+      held[count++] = message.ids[i];
+      event->delivery->asked = true;
+      if (!trusted) continue;
+      const Bytes text = event_message(shard, *event);
+      if (!packets.add(text)) break;
+      count_up(event->delivery->answers);
+      ++shard.counters.user_events_served;
+      ++shard.counters.user_events_out;
+      ++shard.counters.serf_messages_out;
+      shard.counters.serf_message_bytes_out += text.size() - 1;
+    }
+    if (trusted) return packets.send();
+    // Told as often as asked, with the cookie for the address that the question came from.
+    send_ids(shard, from, std::span(held).first(count));
+  }
+
+  void operator()(const EventIdList& message) {
+    if (!knows_past(shard)) return;
+    ++shard.event_lists.number;
+    std::size_t lacking = 0;
+    for (std::size_t i = 0; i < message.marks.size(); ++i) {
+      const EventRef mark = message.marks[i];
+      const LamportTime time{to_number(message.from) + mark.after};
+      if (const auto known = shard.events.find(mark.id)) {
+        known->delivery->listed = shard.event_lists.number;
+      } else if (time >= shard.events.oldest_accepted() && shard.events.believes(time)) {
+        shard.event_wants.hear(mark.id, {from, cookie}, now, EventSource::repaired);
+        ++lacking;
+      }
+    }
+    std::array<EventId, 1'024> missing;
+    const std::size_t missing_max =
+        std::clamp<std::size_t>(ids_told_a_byte * bytes, marks_usual, missing.size());
+    std::size_t count = 0;
+    shard.events.newest_first(message.to, [&](const EventBuffer::Held& event) {
+      if (event.time < message.from || count == missing_max) return false;
+      const bool told = event.delivery->listed == shard.event_lists.number;
+      if (!told && fits_datagram(shard, event)) missing[count++] = event.id;
+      return true;
+    });
+    if (lacking + count > 0) shard.event_lists.failed_attempts = 0;
+    ask_for_events(shard, now);
+    send_ids(shard, from, std::span(missing).first(count));
+    if (count == 0 || message.marks.size() >= marks_answered) compare_older(message);
+  }
+
+  void operator()(const EventChecksum& message) {
+    std::array<std::byte, 16> buffer;
+    Writer out(buffer);
+    encode(cookie, EventChecksumReply{.equal = message.sum == shard.events.digest()}, out);
+    send_uncompressed(shard, from, out.written());
+  }
+
+  void operator()(const EventChecksumReply& message) {
+    if (cookie != cookie_for(shard, from.address)) return;
+    ++(message.equal ? shard.event_gossip.sums_equal : shard.event_gossip.sums_different);
+    if (!message.equal) send_event_list(shard, now, from);
+  }
+
+  void operator()(const TraceRequest& message) {
+    send_trace_response(shard, now, from, cookie, message);
+  }
+  void operator()(const TraceResponse& message) { take_report(shard, now, cookie, message); }
+  void operator()(const DirectMessageFrame& message) {
+    take_note(shard, now, from, cookie, message);
+  }
+  void operator()(const MemberIHave& message) {
+    take_member_ids(shard, now, {from, cookie}, message);
+  }
+  void operator()(const MemberIWant& message) { tell_members(shard, {from, cookie}, message); }
+  void operator()(const ClockSync& message) {
+    if (message.asks) return tell_clocks(shard, from, cookie);
+    if (shard.options.swim.streams || take_clocks_of_join(shard, now, cookie, message)) return;
+    if (cookie == cookie_for(shard, from.address)) take_clocks(shard, now, message);
+  }
+
+  void compare_older(const EventIdList& theirs);
+};
+
+constexpr LamportTime newest{UINT64_MAX};
+
+// What our events of these times add up to, as far as lists can name them.
+std::uint32_t sum_between(ShardState& shard, LamportTime from, LamportTime to) {
+  std::uint64_t sum = 0;
+  shard.events.newest_first(to, [&](const EventBuffer::Held& event) {
+    if (event.time < from) return false;
+    if (fits_datagram(shard, event)) sum += to_number(event.id);
+    return true;
+  });
+  return static_cast<std::uint32_t>(sum >> 32);
+}
+
+struct Listed {
+  LamportTime time;
+  EventId id;
+};
+// `times`: what the list covers.
+struct Covered {
+  LamportTime from, to;
+};
+void send_list(ShardState& shard, Instant now, const Endpoint& peer, Covered times,
+               std::span<const Listed> page = {}) {
+  static_assert(extension_header_bytes + 28 + event_refs_max * event_ref_bytes <=
+                event_list_bytes_max);
+  std::array<std::byte, event_list_bytes_max> buffer;
+  Writer out(buffer);
+  const LamportTime oldest = shard.events.oldest_accepted();
+  encode(cookie_for(shard, peer.address),
+         EventIdList{.from = times.from,
+                     .to = times.to,
+                     .oldest = oldest,
+                     .older = sum_between(shard, oldest, times.from)},
+         out);
+  for (const Listed& event : page) {
+    const std::uint64_t after = to_number(event.time) - to_number(times.from);
+    put_mark({.after = static_cast<std::uint16_t>(after), .id = event.id}, out);
+  }
+  ++shard.counters.event_lists_out;
+  note_list_sent(shard, now, peer);
+  send_uncompressed(shard, peer, out.written());
+}
+
+// Our newest events before `before`.
+void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime before) {
+  std::array<Listed, event_refs_max> page;
+  std::size_t count = 0;
+  LamportTime from = std::min(before, shard.events.oldest_accepted());
+  shard.events.newest_first(before, [&](const EventBuffer::Held& event) {
+    if (!fits_datagram(shard, event)) return true;
+    const bool next_time = count > 0 && event.time != page[count - 1].time;
+    if (count < event_refs_max && !(next_time && count >= marks_usual)) {
+      page[count++] = {event.time, event.id};
+      return true;
+    }
+    // A time that is not listed whole is left out, unless there is no other.
+    if (page[0].time != event.time) {
+      while (page[count - 1].time == event.time) --count;
+    }
+    from = page[count - 1].time;
+    return false;
+  });
+  while (count > 1 && to_number(page[0].time) - to_number(page[count - 1].time) > UINT16_MAX) {
+    --count;
+  }
+  if (count > 0 && to_number(page[0].time) - to_number(from) > UINT16_MAX) {
+    from = page[count - 1].time;
+  }
+  send_list(shard, now, peer, {from, before}, std::span(page).first(count));
+}
+
+// Both go on, each with its own older events, until what is left adds up to the same.
+void ExtensionIn::compare_older(const EventIdList& theirs) {
+  const LamportTime oldest = shard.events.oldest_accepted();
+  if (theirs.from <= oldest || !may_answer(shard)) return;
+  if (theirs.oldest < oldest) {
+    // We have forgotten more than they: they have to say whether the rest is the same.
+    return send_list(shard, now, from, {.from = theirs.from, .to = theirs.from});
+  }
+  if (sum_between(shard, theirs.oldest, theirs.from) != theirs.older) {
+    send_page(shard, now, from, theirs.from);
+  }
+}
+
+}  // namespace
+
+void apply_extension(ShardState& shard, Instant now, Bytes message, const Endpoint& from) {
+  const Decoded<ExtensionMessage> decoded = decode_extension(message.subspan(1));
+  if (!decoded || !shard.sync) {
+    ++shard.counters.messages_dropped;
+    if (decoded) return;
+    shard.report.trace(now, TraceKind::message_dropped,
+                       {.endpoint = from, .error = decoded.error()}, shard.counters);
+    return;
+  }
+  std::visit(ExtensionIn{shard, now, from, decoded->cookie, message.size()}, decoded->body);
+}
+
+std::uint32_t recent_events_sum(const ShardState& shard) {
+  if (shard.id == shard_zero) return shard.events.digest();
+  return shard.view->shard(shard_zero).events.load(std::memory_order_relaxed);
+}
+
+void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t sum) {
+  // Our join has failed, and others have come to us: no state will say where the past ends.
+  if (shard.id == shard_zero && !shard.options.swim.streams && !knows_past(shard) &&
+      may_answer(shard)) {
+    return ask_for_clocks(shard, peer);
+  }
+  if (sum == recent_events_sum(shard)) return;
+  if (shard.id != shard_zero) {
+    post(shard, shard_zero, shard_messages::EventsOf{.peer = peer, .sum = sum});
+    return;
+  }
+  // The next ping does as well.
+  if (shard.is_overloaded() || !may_answer(shard) || !knows_past(shard)) return;
+  EventLists& lists = shard.event_lists;
+  const std::uint32_t pair = sum * 0x9e37'79b1 + shard.events.digest();
+  std::uint32_t& tried = lists.tried[pair % EventLists::tried_max];
+  if (std::exchange(tried, pair) == pair) {
+    if (lists.wait > 0) {
+      --lists.wait;
+      return;
+    }
+    if (++lists.failed_attempts > failed_list_attempts) {
+      lists.wait = 1u << std::min(lists.failed_attempts - failed_list_attempts, wait_max_log2);
+    }
+  }
+  send_event_list(shard, now, peer);
+}
+
+void note_past_known(ShardState& shard) {
+  shard.event_lists.past_known = true;
+  shard.event_lists.without_past = false;
+}
+
+void note_join(ShardState& shard, bool ignore_old) {
+  shard.event_lists.without_past = ignore_old && !shard.event_lists.past_known;
+}
+
+bool leaves_past_out(const ShardState& shard) {
+  return shard.event_lists.without_past;
+}
+
+void send_event_list(ShardState& shard, Instant now, const Endpoint& peer) {
+  if (!knows_past(shard)) return;
+  send_page(shard, now, peer, newest);
+}
+
+void ask_for_events(ShardState& shard, Instant now) {
+  const Instant again = now + shard.options.swim.probe_timeout / answers_a_probe;
+  std::array<EventId, asked_at_once> ids;
+  WantList::Announcer announcer;
+  while (may_answer(shard)) {
+    const std::size_t count = shard.event_wants.take_due(now, again, announcer, ids);
+    if (count == 0) break;
+    shard.counters.user_events_requested += count;
+    send_message_of_ids<EventIWant>(shard, announcer.at, announcer.cookie,
+                                    std::span(ids).first(count));
+  }
+  arm(shard, now);
+}
+
+Bytes event_message(ShardState& shard, const EventBuffer::Held& event) {
+  // The hops behind it are the only thing that changes on its way.
+  std::array<std::byte, event_parts_bytes_max> buffer;
+  std::ranges::copy(event.parts, buffer.begin());
+  const Bytes gossip = find_event_part(event.parts, EventPart::gossip);
+  if (gossip.size() == gossip_part_bytes) {
+    const auto hops = static_cast<std::uint8_t>(std::min(event.delivery->progress.hop + 1, 255));
+    buffer[static_cast<std::size_t>(gossip.data() - event.parts.data()) + gossip_part_bytes - 1] =
+        std::byte{hops};
+  }
+  Writer out(shard.user_scratch);
+  out.u8(static_cast<std::uint8_t>(MessageType::user));
+  encode(UserEvent{.time = event.time,
+                   .name = event.event.name,
+                   .payload = event.event.payload,
+                   .coalesce = event.coalesce,
+                   .parts = Bytes(buffer).first(event.parts.size())},
+         out);
+  CHECK(out.ok());  // it came in a message, and is no longer than that
+  return out.written();
+}
+
+bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event) {
+  return fits_datagram(shard,
+                       event.event.name.size() + event.event.payload.size() + event.parts.size());
+}
+bool fits_datagram(const ShardState& shard, std::size_t event_bytes) {
+  return event_bytes + event_overhead_bytes <= tx_buffer_size(shard);
+}
+
+}  // namespace starling

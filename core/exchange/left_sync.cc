@@ -1,0 +1,45 @@
+#include "core/exchange/left_sync.h"
+
+#include <algorithm>
+
+#include "core/digest/record_sender.h"
+#include "core/exchange/digest_sync.h"
+#include "core/exchange/shard_records.h"
+#include "core/node/route.h"
+
+namespace starling {
+
+void ask_who_has_left(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie) {
+  const SyncHeader question{.exchange = new_exchange_id(shard), .cookie = cookie};
+  shard.sync->left_question = question;
+  ask_about_failed(shard, now, question, peer);
+  if (shard.alone()) return;
+  post_all(shard, shard_messages::SyncFailed{.question = question, .peer = peer});
+}
+
+void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& question,
+                      const Endpoint& peer) {
+  const std::span<const Slot> failed = shard.serf.failed();
+  if (failed.empty()) return;
+  NodeRecords records(shard, now);
+  SyncOutbox out(records, peer, SyncState::space(shard.options));
+  RecordSender sender(out, question, 0);
+  // Others next time.
+  const std::size_t first = shard.rng.below(failed.size());
+  for (std::size_t i = 0; i < std::min<std::size_t>(failed.size(), failed_asked_max); ++i) {
+    const Slot slot = failed[(first + i) % failed.size()];
+    sender.add(question_about(shard.members.name(slot), shard.members.hash(slot)));
+  }
+  sender.finish(false);
+}
+
+// Before the first question there is no cookie: anybody could name an exchange that is all zero.
+bool tells_who_has_left(const ShardState& shard, const SyncMessage& message) {
+  const SyncHeader& asked = shard.sync->left_question;
+  const SyncHeader& header = message.header;
+  return asked.cookie != SyncCookie{} && header.from_responder &&
+         header.exchange == asked.exchange && header.cookie == asked.cookie &&
+         std::holds_alternative<SyncRecords>(message.body);
+}
+
+}  // namespace starling

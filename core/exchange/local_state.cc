@@ -1,0 +1,266 @@
+#include "core/exchange/local_state.h"
+
+#include <algorithm>
+
+#include "core/swim/versions.h"
+#include "wire/push_pull.h"
+#include "wire/serf_state.h"
+
+namespace starling {
+
+namespace {
+
+// Room kept in front of the nodes for the header, whose length depends on what follows.
+constexpr std::size_t header_room_bytes = 64;
+// Encryption and a label add less.
+constexpr std::size_t envelope_buffer_bytes = 512;
+// A status beside its name, at the most: lengths and a time.
+constexpr std::size_t status_bytes = 12;
+// No member takes less: the keys of its node state.
+constexpr std::size_t member_bytes_min = 64;
+
+// What peers take of a state, the wrapping not counted.
+std::size_t state_buffer(const ShardState& shard) {
+  const StateLimits& limits = shard.options.state_limits;
+  const std::size_t whole = shard.cipher.enabled() ? limits.sealed_bytes_max : limits.bytes_max;
+  return whole - std::min(whole, envelope_buffer_bytes);
+}
+
+// The part of it that is this shard's. A quarter is for recent events.
+struct StateShare {
+  std::size_t bytes = 0;
+  std::uint32_t nodes = 0;
+};
+StateShare share_of(const ShardState& shard) {
+  // One more for each shard: who owns nobody else may still know who has left.
+  const std::uint64_t mine = shard.peers.size() + 1;
+  const std::uint64_t all = std::max<std::uint64_t>(mine, shard.nodes() + shard.shards);
+  return {.bytes = state_buffer(shard) / 4 * 3 * mine / all,
+          .nodes = static_cast<std::uint32_t>(shard.options.state_limits.nodes_max * mine / all)};
+}
+
+void write_node(const ShardState& shard, Slot slot, Writer& out) {
+  const VersionNumbers versions = write_versions(shard.members.versions(slot));
+  const Endpoint& at = shard.members.endpoint(slot);
+  encode(NodeState{.name = shard.members.name(slot),
+                   .address = at.address.bytes(),
+                   .port = at.port,
+                   .meta = shard.members.meta(slot),
+                   .incarnation = shard.members.incarnation(slot),
+                   .state = static_cast<std::int64_t>(shard.members.state(slot)),
+                   .versions = versions},
+         out);
+}
+
+// Cuts what was written into its three pieces.
+void set_pieces(LocalStatePart& part, Bytes written, std::size_t nodes_end, std::size_t left_end) {
+  part.nodes = written.first(nodes_end);
+  part.left = written.subspan(nodes_end, left_end - nodes_end);
+  part.statuses = written.subspan(left_end);
+}
+
+// Everybody: memberlist's nodes, and Serf's members, which are more, for it remembers who left.
+// False when it is more than the share.
+bool write_all(const ShardState& shard, const StateShare& share, MutableBytes buffer,
+               LocalStatePart& part) {
+  const std::uint32_t nodes = shard.peers.size();
+  if (nodes > share.nodes || nodes * member_bytes_min > share.bytes) return false;
+  Writer out(buffer.first(std::min(buffer.size(), share.bytes)));
+  for (const Slot slot : shard.peers.all()) write_node(shard, slot, out);
+  const std::size_t nodes_end = out.size();
+  SerfStateWriter state(out);
+  for (const Slot slot : shard.serf.left()) state.left_member(shard.members.name(slot));
+  const std::size_t left_end = out.size();
+  const auto end = to_number(shard.members.slots_end());
+  for (std::uint32_t i = 0; out.ok() && i < end; ++i) {
+    const Slot slot{i};
+    if (!shard.members.occupied(slot) || !shard.serf.contains(slot)) continue;
+    state.status(shard.members.name(slot), shard.serf.status_time(slot));
+  }
+  // Peers bound Serf's state by itself, too.
+  if (!out.ok() || out.size() - nodes_end > share.bytes / 2) return false;
+  set_pieces(part, out.written(), nodes_end, left_end);
+  part.node_count = nodes;
+  part.left_count = static_cast<std::uint32_t>(shard.serf.left().size());
+  part.status_count = shard.serf.counts().total;
+  return true;
+}
+
+// A stretch of a list that is shuffled all the time, so that it is a random sample from anywhere.
+struct Stretch {
+  std::uint32_t first = 0, count = 0;
+};
+
+// The members that have left, as many as an eighth of the share holds.
+Stretch choose_left(ShardState& shard, std::size_t bytes_max) {
+  const std::span<const Slot> left = shard.serf.left();
+  Stretch stretch;
+  if (left.empty()) return stretch;
+  stretch.first = shard.rng.below(static_cast<std::uint32_t>(left.size()));
+  for (std::size_t bytes = 0; stretch.count < left.size(); ++stretch.count) {
+    const Slot slot = left[(stretch.first + stretch.count) % left.size()];
+    bytes += 2 * (shard.members.name(slot).size() + status_bytes);
+    if (bytes > bytes_max) break;
+  }
+  return stretch;
+}
+
+// Calls fn(Slot) for each of the sample: our own members, then a stretch of the others. False
+// stops.
+template <class Fn>
+void for_each_sampled(ShardState& shard, const Stretch& stretch, Fn&& fn) {
+  std::uint32_t own = 0;
+  bool more = true;
+  shard.hosted.for_each([&](const Hosted& member) {
+    // Of members at home in other shards only the names are known here.
+    if (!more || member.slot == no_slot || own == partial_nodes_max) return;
+    ++own;
+    more = fn(member.slot);
+  });
+  for (std::uint32_t i = 0; more && i < stretch.count; ++i) {
+    const Slot slot = shard.peers.at((stretch.first + i) % shard.peers.size());
+    if (!shard.is_self(slot)) more = fn(slot);
+  }
+}
+
+// As many of the members as fit, and of Serf's state what is about them and about the left.
+LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uint32_t members_max,
+                            MutableBytes buffer) {
+  LocalStatePart part;
+  if (shard.peers.empty()) return part;
+  const Stretch sample{.first = shard.rng.below(shard.peers.size()),
+                       .count = std::min(members_max, shard.peers.size())};
+  const std::span<const Slot> left = shard.serf.left();
+  const Stretch gone = choose_left(shard, share.bytes / 8);
+  Writer out(buffer);
+  std::size_t names_bytes = share.bytes / 8;  // what follows the nodes
+  for_each_sampled(shard, sample, [&](Slot slot) {
+    const std::size_t before = out.size();
+    write_node(shard, slot, out);
+    names_bytes += shard.members.name(slot).size() + status_bytes;
+    if (!out.ok() || out.size() + names_bytes > share.bytes || part.node_count == share.nodes) {
+      out.rewind(before);
+      return false;
+    }
+    ++part.node_count;
+    return true;
+  });
+  const std::size_t nodes_end = out.size();
+  SerfStateWriter state(out);
+  const auto left_at = [&](std::uint32_t i) { return left[(gone.first + i) % left.size()]; };
+  for (std::uint32_t i = 0; i < gone.count; ++i) state.left_member(shard.members.name(left_at(i)));
+  const std::size_t left_end = out.size();
+  const auto write_status = [&](Slot slot) {
+    state.status(shard.members.name(slot), shard.serf.status_time(slot));
+    ++part.status_count;
+  };
+  for (std::uint32_t i = 0; i < gone.count; ++i) write_status(left_at(i));
+  std::uint32_t seen = 0;
+  for_each_sampled(shard, sample, [&](Slot slot) {
+    if (seen++ == part.node_count) return false;
+    // One that has left and is not in the list above must not look as if it had joined.
+    const MemberStatus status = shard.serf.status(slot);
+    if (status != MemberStatus::none && status != MemberStatus::left) write_status(slot);
+    return true;
+  });
+  if (!out.ok()) return {};
+  set_pieces(part, out.written(), nodes_end, left_end);
+  part.left_count = gone.count;
+  return part;
+}
+
+// The parts that go into a state. The shards have counted the members at moments of their own, so
+// that all shares may be a little more than the whole while very many join: one is left out then.
+class StateParts {
+ public:
+  void add(const ShardState& shard, const LocalStatePart& part) {
+    const std::size_t bytes = part.nodes.size() + part.left.size() + part.statuses.size();
+    if (bytes == 0) return;  // this shard's place among the others'
+    if (bytes_ + bytes > state_buffer(shard) - header_room_bytes) return;
+    if (nodes_ + part.node_count > shard.options.state_limits.nodes_max) return;
+    bytes_ += bytes;
+    nodes_ += part.node_count;
+    parts_[count_++] = &part;
+  }
+  std::size_t count(std::uint32_t LocalStatePart::*which) const {
+    std::size_t sum = 0;
+    for (const LocalStatePart* part : all()) sum += part->*which;
+    return sum;
+  }
+  void put(Bytes LocalStatePart::*which, Writer& out) const {
+    for (const LocalStatePart* part : all()) out.put(part->*which);
+  }
+
+ private:
+  std::span<const LocalStatePart* const> all() const { return std::span(parts_).first(count_); }
+
+  std::array<const LocalStatePart*, shards_max> parts_{};
+  std::size_t count_ = 0, bytes_ = 0, nodes_ = 0;
+};
+
+void write_serf_state(ShardState& shard, const StateParts& parts, bool events, Writer& out) {
+  const SerfClocks clocks{
+      .member = shard.member_time(), .event = shard.events.time(), .query = shard.queries.time()};
+  SerfStateWriter state(out);
+  state.begin(clocks, events ? shard.events.slots() : 0);
+  if (events) {
+    shard.events.for_each_slot(
+        [&](LamportTime time, std::size_t count) { state.slot(time, count); },
+        [&] { state.empty_slot(); },
+        [&](const EventBuffer::Event& event) { state.slot_event(event.name, event.payload); });
+  }
+  state.left_members(clocks, parts.count(&LocalStatePart::left_count));
+  parts.put(&LocalStatePart::left, out);
+  state.statuses(clocks, parts.count(&LocalStatePart::status_count));
+  parts.put(&LocalStatePart::statuses, out);
+}
+
+}  // namespace
+
+LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer) {
+  const StateShare share = share_of(shard);
+  const bool sampled = partial && shard.peers.size() > partial_nodes_max;
+  LocalStatePart part;
+  if (!sampled && write_all(shard, share, buffer, part)) return part;
+  return write_sample(shard, share, sampled ? partial_nodes_max : shard.peers.size(), buffer);
+}
+
+Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes part_buffer,
+                      MutableBytes buffer) {
+  if (buffer.size() < header_room_bytes) return {};
+  LocalStatePart own;
+  StateParts parts;
+  if (!wish.events_only) {
+    own = write_local_state_part(shard, wish.partial, part_buffer);
+    parts.add(shard, own);
+    for (const LocalStatePart& part : shard.image.parts) parts.add(shard, part);
+  }
+  const MutableBytes rest = buffer.subspan(header_room_bytes);
+  Writer body(rest.first(std::min(rest.size(), state_buffer(shard))));
+  parts.put(&LocalStatePart::nodes, body);
+  if (!body.ok()) return {};
+  const std::size_t nodes_bytes = body.size();
+  write_serf_state(shard, parts, true, body);
+  if (!body.ok()) {
+    // Recent events are larger than their quarter: whoever misses one asks for it.
+    body.rewind(nodes_bytes);
+    write_serf_state(shard, parts, false, body);
+  }
+  if (!body.ok()) return {};
+
+  std::array<std::byte, header_room_bytes> header_bytes;
+  Writer header(header_bytes);
+  encode(
+      PushPullHeader{.nodes = static_cast<std::int64_t>(parts.count(&LocalStatePart::node_count)),
+                     .user_state_bytes = static_cast<std::int64_t>(body.size() - nodes_bytes),
+                     .join = wish.join,
+                     .digests = shard.sync.has_value()},
+      header, SignedStyle::unsigned_form);
+  CHECK(header.ok());
+  const std::size_t start = header_room_bytes - header.size();
+  std::copy(header.written().begin(), header.written().end(),
+            buffer.begin() + static_cast<std::ptrdiff_t>(start));
+  return Bytes(buffer).subspan(start, header.size() + body.size());
+}
+
+}  // namespace starling

@@ -1,0 +1,139 @@
+#include "core/exchange/member_fetch.h"
+
+#include <algorithm>
+
+#include "core/node/cookie.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/swim/rules.h"
+#include "core/swim/versions.h"
+
+namespace starling {
+
+namespace {
+
+// Members in one question: a forged one must not draw a flood, and the rest is asked for next.
+constexpr std::size_t members_at_once = 32;
+// How long an answer may take, as a part of the time-out of a probe.
+constexpr int answers_a_probe_time = 10;
+
+using MessageBuffer = std::array<std::byte, extension_header_bytes + member_ids_bytes_max>;
+
+// What concerns the members of other shards, to them.
+template <class Message>
+void hand_on(ShardState& shard, const WantList::Announcer& from, const Message& message) {
+  for (std::uint32_t i = 0; !shard.alone() && i < shard.shards; ++i) {
+    const ShardId shard_id{static_cast<std::uint8_t>(i)};
+    if (shard_id == shard.id) continue;
+    MessageBuffer buffer;
+    Writer out(buffer);
+    encode(from.cookie, Message{}, out);
+    message.ids.for_each([&](const MemberId& id) {
+      if (shard.buckets.owner(NameHash{id.name}) == shard_id) put_member_id(id, out);
+    });
+    if (out.size() == extension_header_bytes) continue;
+    const RoutedMessage routed{.message = out.written()};
+    post_batch(shard, shard_id, from.at, std::span(&routed, 1));
+  }
+}
+
+bool may_send(const ShardState& shard) {
+  return shard.out.packets_left() > shard.out.packets_reserved();
+}
+
+// The row as its member would say it.
+Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
+  const VersionNumbers versions = write_versions(shard.members.versions(slot));
+  const Endpoint& at = shard.members.endpoint(slot);
+  Writer out(buffer);
+  encode(Alive{.incarnation = shard.members.incarnation(slot),
+               .node = shard.members.name(slot),
+               .address = at.address.bytes(),
+               .port = at.port,
+               .meta = shard.members.meta(slot),
+               .versions = versions},
+         out);
+  CHECK(out.ok());  // names and metadata are bounded when they come in
+  return out.written();
+}
+
+}  // namespace
+
+void take_member_ids(ShardState& shard, Instant now, const WantList::Announcer& announcer,
+                     const MemberIHave& message) {
+  hand_on(shard, announcer, message);
+  message.ids.for_each([&](const MemberId& id) { shard.members.prefetch(NameHash{id.name}); });
+  message.ids.for_each([&](const MemberId& id) { shard.members.prefetch_row(NameHash{id.name}); });
+  message.ids.for_each([&](const MemberId& id) {
+    const NameHash name{id.name};
+    if (!shard.owns(name)) return;
+    const std::optional<Slot> slot = shard.members.find(name);
+    // A dead one may have come back elsewhere, with an incarnation that begins anew.
+    if (slot && shard.members.listed(*slot) && is_exposed(shard.members.state(*slot)) &&
+        shard.members.incarnation(*slot) >= id.incarnation) {
+      ++shard.counters.member_ids_duplicate;
+    } else {
+      shard.member_wants.hear(EventId{id.name}, announcer, now, EventSource::asked,
+                              to_number(id.incarnation));
+    }
+  });
+  ask_about_members(shard, now);
+}
+
+void tell_members(ShardState& shard, const WantList::Announcer& asker, const MemberIWant& message) {
+  hand_on(shard, asker, message);
+  const SyncCookie cookie = cookie_for(shard, asker.at.address);
+  const bool trusted = asker.cookie == cookie;
+  const std::uint64_t bytes_before = shard.counters.bytes_out;
+  MessageBuffer ids_buffer;
+  Writer ids(ids_buffer);
+  encode(cookie, MemberIHave{}, ids);
+  CompoundBuilder builder(shard.packet_scratch);
+  std::size_t count = 0;
+  message.ids.for_each([&](const MemberId& id) {
+    const NameHash name{id.name};
+    if (!shard.owns(name) || ++count > members_at_once) return;
+    const std::optional<Slot> slot = shard.members.find(name);
+    if (!slot || !shard.members.listed(*slot) || !is_exposed(shard.members.state(*slot))) return;
+    if (!trusted) {
+      put_member_id({.name = id.name, .incarnation = shard.members.incarnation(*slot)}, ids);
+      return;
+    }
+    std::array<std::byte, 4096> buffer;
+    const Bytes alive = alive_message(shard, *slot, buffer);
+    if (builder.parts() > 0 &&
+        builder.size() + alive.size() + 2 * compound_part_overhead_bytes > tx_buffer_size(shard)) {
+      send_datagram(shard, asker.at, builder.finish(), false);
+      builder = CompoundBuilder(shard.packet_scratch);
+    }
+    if (!may_send(shard)) return;
+    builder.add(alive);
+    ++shard.counters.member_updates_served;
+  });
+  if (builder.parts() > 0) send_datagram(shard, asker.at, builder.finish(), false);
+  // Told again, with the cookie for the address that the question came from.
+  if (ids.size() > extension_header_bytes) send_uncompressed(shard, asker.at, ids.written());
+  spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
+}
+
+void ask_about_members(ShardState& shard, Instant now) {
+  const Instant again = now + shard.options.swim.probe_timeout / answers_a_probe_time;
+  std::array<EventId, members_at_once> names;
+  WantList::Announcer announcer;
+  while (may_send(shard)) {
+    const std::size_t count = shard.member_wants.take_due(now, again, announcer, names);
+    if (count == 0) break;
+    MessageBuffer buffer;
+    Writer out(buffer);
+    encode(announcer.cookie, MemberIWant{}, out);
+    for (const EventId name : std::span(names).first(count)) {
+      put_member_id({.name = to_number(name)}, out);
+    }
+    shard.counters.member_updates_requested += count;
+    send_uncompressed(shard, announcer.at, out.written());
+  }
+  const Instant due = shard.member_wants.next_due();
+  if (due != Instant::max()) shard.wheel.arm(timer(FixedTimer::member_wants), std::max(due, now));
+}
+
+}  // namespace starling

@@ -1,0 +1,44 @@
+// NodeRecords: a shard's rows and packets, as an exchange of digests wants them.
+//
+// The digest is that of all shards, the rows are this shard's; what concerns those of other shards
+// is asked of them by mail (digest_shards.h). Made for one call, on the shard that makes it.
+#pragma once
+
+#include "core/digest/record_source.h"
+#include "core/node/shard_state.h"
+
+namespace starling {
+
+class NodeRecords final : public RecordSource {
+ public:
+  NodeRecords(ShardState& shard, Instant now);
+  NodeRecords(const NodeRecords&) = delete;
+  NodeRecords& operator=(const NodeRecords&) = delete;
+
+  const DigestSum& digest() const override { return digest_; }
+  void for_each_in_buckets(Bucket first, std::uint32_t buckets,
+                           const RecordVisitor& visit) const override;
+  std::optional<MemberRecord> find(NameHash hash, std::string_view name) const override;
+  std::optional<MemberRecord> find_left(NameHash hash, std::string_view name) const override;
+  void apply(const MemberRecord& record, const Endpoint& from) override;
+  // A question where the peer stands waits until the other shards are through.
+  void send(const Endpoint& to, Bytes message) override;
+
+  bool owns(NameHash hash) const override { return shard_.owns(hash); }
+  std::span<const Symbol> keep_own(std::span<Symbol> symbols, const SyncHeader& header,
+                                   const Endpoint& to) override;
+  void send_unseen_of_others(Bucket first, std::uint32_t buckets,
+                             std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
+                             const Endpoint& to) override;
+  PageShare turn_at(Bucket first, std::uint32_t buckets) const override;
+
+ private:
+  void apply_alive_record(const MemberRecord& record, const Endpoint& from);
+
+  ShardState& shard_;
+  Instant now_;
+  std::array<const DigestTable*, shards_max> tables_;
+  DigestSum digest_;
+};
+
+}  // namespace starling

@@ -1,0 +1,136 @@
+#include "core/exchange/stream_admission.h"
+
+#include <algorithm>
+
+#include "core/base/source.h"
+
+namespace starling {
+
+namespace {
+
+// With fewer bytes than this in the time for silence a stream is silent.
+constexpr std::size_t heard_bytes = 1024;
+
+bool scarce(const ShardState& shard) {
+  const std::uint32_t most = shard.options.capacity.streams_max;
+  return shard.sessions.used() + (most + 7) / 8 >= most;
+}
+bool last_one(const ShardState& shard) {
+  return shard.sessions.used() + 1 >= shard.options.capacity.streams_max;
+}
+
+// Of the usual ten seconds: 1.25 s, 100 ms and 20 ms.
+Duration short_patience(const ShardState& shard) {
+  return shard.options.swim.stream_timeout / 8;
+}
+Duration silence(const ShardState& shard) {
+  return shard.options.swim.stream_timeout / 100;
+}
+Duration short_silence(const ShardState& shard) {
+  return shard.options.swim.stream_timeout / 500;
+}
+
+Instant accepted_at(const ShardState& shard, const Session& session) {
+  return session.due - shard.options.swim.stream_timeout;
+}
+
+std::uint32_t share(const ShardState& shard) {
+  const std::uint32_t alone = shard.options.capacity.source_streams();
+  if (!scarce(shard)) return alone;
+  return std::max(1u, alone / std::max(1u, shard.sessions.sources()));
+}
+
+bool beyond_share(const ShardState& shard, const Session& session) {
+  return shard.sessions.source_of(session).waiting > share(shard);
+}
+
+// The waiting stream with the least of `rank`, of `source` or of all; nullptr: none waits.
+template <class Rank>
+Session* first_by(ShardState& shard, const IpAddress* source, Rank rank) {
+  Session* first = nullptr;
+  for (Session& session : shard.sessions.made()) {
+    if (session.source == 0) continue;
+    if (source != nullptr && shard.sessions.source_of(session).address != *source) continue;
+    if (first == nullptr || session.*rank < first->*rank) first = &session;
+  }
+  return first;
+}
+
+}  // namespace
+
+Session* in_the_way(ShardState& shard, Instant now, const IpAddress& source) {
+  const std::uint32_t most = share(shard);
+  const bool over = shard.sessions.waiting(source) >= most;
+  if (!over && !scarce(shard)) return nullptr;
+  const Sessions::Source* const largest = shard.sessions.largest_source();
+  if (largest == nullptr) return nullptr;
+  if (over || largest->waiting > most) {
+    Session* const silent = first_by(shard, over ? &source : &largest->address, &Session::heard);
+    // A source that is beyond its share gains nothing by this, and may have come in a burst.
+    Duration least = silence(shard);
+    if (last_one(shard)) least = over ? short_silence(shard) : Duration::zero();
+    if (now - silent->heard > least) return silent;
+  }
+  if (!scarce(shard)) return nullptr;
+  Session* const oldest = first_by(shard, nullptr, &Session::due);
+  return now - accepted_at(shard, *oldest) >= short_patience(shard) ? oldest : nullptr;
+}
+
+Instant next_look(const ShardState& shard, Instant now, const Session& session) {
+  if (beyond_share(shard, session)) return std::min(now + silence(shard), session.due);
+  const Instant early = accepted_at(shard, session) + short_patience(shard);
+  return scarce(shard) && now < early ? early : session.due;
+}
+
+bool overdue(const ShardState& shard, Instant now, const Session& session) {
+  const bool beyond = beyond_share(shard, session);
+  if (beyond && now - session.heard >= silence(shard)) return true;
+  return (beyond || scarce(shard)) && now - accepted_at(shard, session) >= short_patience(shard);
+}
+
+Session* in_the_way_of_frame(ShardState& shard, Instant now, const Session& session,
+                             std::size_t bytes) {
+  if (session.inbound.frame_bytes_held() == 0) return nullptr;  // a frame begins small
+  std::size_t held = bytes;
+  Session* silent = nullptr;
+  Session* slowest = nullptr;
+  const auto pace = [&](const Session& one) {
+    const Duration taken = std::max<Duration>(now - accepted_at(shard, one), Duration(1));
+    return static_cast<double>(one.inbound.frame_bytes_held()) / static_cast<double>(taken.count());
+  };
+  for (Session& one : shard.sessions.made()) {
+    if (one.kind == Session::Kind::unused || one.inbound.frame_bytes_held() == 0) continue;
+    held += one.inbound.frame_bytes_held();
+    if (one.source == 0) continue;  // we have dialled it
+    const bool is_silent = now - one.heard > silence(shard);
+    if (is_silent && (silent == nullptr || one.heard < silent->heard)) silent = &one;
+    if (slowest == nullptr || pace(one) < pace(*slowest)) slowest = &one;
+  }
+  if (held <= shard.options.capacity.stream_frames_bytes_max) return nullptr;
+  return silent != nullptr ? silent : slowest;
+}
+
+bool has_local_state_for(ShardState& shard, const Session& session) {
+  const IpAddress source = source_of(session.peer.address);
+  std::uint32_t lent = 0;
+  bool to_this_source = false;
+  for (const Session& one : shard.sessions.made()) {
+    if (one.image == 0) continue;
+    ++lent;
+    to_this_source |= source_of(one.peer.address) == source;
+  }
+  return lent + (to_this_source ? 1 : 0) < Sessions::local_states_max;
+}
+
+Instant next_local_state_attempt(const ShardState& shard, Instant now, const Session& session) {
+  return std::min(now + short_silence(shard) / 4, session.due);
+}
+
+void note_heard(Session& session, Instant now, Bytes bytes) {
+  session.bytes_since_heard += bytes.size();
+  if (session.bytes_since_heard < heard_bytes) return;
+  session.bytes_since_heard = 0;
+  session.heard = now;
+}
+
+}  // namespace starling

@@ -1,0 +1,79 @@
+#include "core/members/lamport_order.h"
+
+namespace starling {
+
+namespace {
+
+constexpr LamportTime end_of_time{UINT64_MAX};
+
+// The second round of gossip after the one that was missed has nearly always brought the event.
+Duration patience(const ShardState& shard) {
+  return 2 * shard.options.swim.gossip_interval;
+}
+
+bool tell_event(ShardState& shard, Instant now, const EventBuffer::Held& event) {
+  const events::User report{.time = event.time,
+                            .coalesce = event.coalesce,
+                            .repeated = event.repeated,
+                            .name = event.event.name,
+                            .payload = event.event.payload,
+                            .stamp = find_event_part(event.parts, EventPart::stamp)};
+  if (shard.report.send(now, report)) return true;
+  // One that is too long for the ring would keep all others from being told, too.
+  if (shard.report.ever_takes(report)) return false;
+  ++shard.counters.user_events_lost;
+  return true;
+}
+
+void tell_up_to(ShardState& shard, Instant now, LamportTime last) {
+  shard.events.tell(last,
+                    [&](const EventBuffer::Held& event) { return tell_event(shard, now, event); });
+}
+
+void wait_for_gap(ShardState& shard, Instant now, LamportTime clock) {
+  shard.event_order.to = clock;
+  shard.wheel.arm(timer(FixedTimer::event_order), now + patience(shard));
+}
+
+}  // namespace
+
+void tell_events(ShardState& shard, Instant now) {
+  EventOrder& order = shard.event_order;
+  const TimerId due = timer(FixedTimer::event_order);
+  if (shard.events.untold() == 0) {
+    if (!shard.wheel.armed(due)) order.from = shard.events.time();
+    return;
+  }
+  const auto missing = shard.events.first_missing(order.from, shard.events.time());
+  if (!missing || patience(shard) <= Duration::zero()) {
+    order.from = shard.events.time();
+    shard.wheel.cancel(due);
+    return tell_up_to(shard, now, end_of_time);
+  }
+  order.from = *missing;
+  tell_up_to(shard, now, *missing);  // of which there is none
+  if (shard.events.untold() > 0 && !shard.wheel.armed(due)) {
+    wait_for_gap(shard, now, shard.events.time());
+  }
+}
+
+void tell_events_before(ShardState& shard, Instant now, LamportTime time, std::size_t bytes) {
+  if (!shard.events.displaces(time, bytes)) return;
+  shard.events.tell(end_of_time, [&](const EventBuffer::Held& event) {
+    if (!tell_event(shard, now, event)) ++shard.counters.user_events_lost;
+    return true;
+  });
+}
+
+void expect_events(ShardState& shard, Instant now, LamportTime clock) {
+  if (clock <= shard.events.time() || shard.wheel.armed(timer(FixedTimer::event_order))) return;
+  shard.event_order.from = shard.events.time();
+  wait_for_gap(shard, now, clock);
+}
+
+void event_order_due(ShardState& shard, Instant now) {
+  shard.event_order.from = std::max(shard.event_order.from, shard.event_order.to);
+  tell_events(shard, now);
+}
+
+}  // namespace starling

@@ -1,0 +1,74 @@
+#include "core/node/member_announce.h"
+
+#include <algorithm>
+
+#include "core/node/broadcast.h"
+
+namespace starling {
+
+namespace {
+
+// In the queue it stands where the message has its type.
+constexpr std::byte by_id_mark{extension_message_type};
+
+std::uint32_t starling_peers_estimate(const ShardState& shard) {
+  return shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
+}
+bool strangers_about(const ShardState& shard) {
+  return (shard.alone() ? shard.live_others : shard.view->live_others()) >
+         starling_peers_estimate(shard);
+}
+
+}  // namespace
+
+void let_go_by_id(ShardState& shard, Subject subject) {
+  const MutableBytes queued = shard.broadcasts.about(subject);
+  // Who has no digests is not told ids, and could not answer.
+  if (!shard.sync || queued.empty()) return;
+  queued.front() = by_id_mark;
+  shard.announcements_queued = starling_peers_estimate(shard) > 0;
+}
+
+bool goes_by_id(Bytes queued) {
+  return queued.front() == by_id_mark;
+}
+
+Bytes in_full(ShardState& shard, Bytes queued) {
+  if (!goes_by_id(queued)) return queued;
+  std::ranges::copy(queued, shard.user_scratch.begin());
+  shard.user_scratch.front() = std::byte{static_cast<std::uint8_t>(MessageType::alive)};
+  return shard.user_scratch.first(queued.size());
+}
+
+IdsAlong::IdsAlong(ShardState& shard, CompoundBuilder& builder)
+    : shard_(shard), builder_(builder), strangers_(strangers_about(shard)), out_(room_) {
+  begin();
+}
+
+void IdsAlong::begin() {
+  out_ = Writer(room_);
+  encode(SyncCookie{}, MemberIHave{}, out_);
+}
+
+std::size_t IdsAlong::add(Bytes queued) {
+  if (out_.space() < member_id_bytes_max) {
+    finish();
+    begin();
+  }
+  const bool first = out_.size() == extension_header_bytes;
+  const std::size_t before = first ? 0 : out_.size();
+  Scratch scratch;  // not needed for what we have written ourselves
+  const Decoded<Alive> alive = decode_alive(queued.subspan(1), scratch);
+  CHECK(alive);
+  put_member_id({.name = to_number(hash_name(alive->node)), .incarnation = alive->incarnation},
+                out_);
+  ++shard_.counters.member_ids_out;
+  if (strangers_) return queued.size() + compound_part_overhead_bytes;
+  return out_.size() - before + (first ? compound_part_overhead_bytes : 0);
+}
+
+void IdsAlong::finish() {
+  if (out_.size() > extension_header_bytes) builder_.add(out_.written());
+}
+
+}  // namespace starling

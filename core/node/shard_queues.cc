@@ -1,0 +1,121 @@
+#include "core/node/shard_queues.h"
+
+#include <algorithm>
+#include <cstring>
+
+namespace starling {
+
+namespace {
+
+// Before each message of a bundle.
+struct RoutingLabel {
+  NameHash subject;
+  KnownAlives::Sum sum;
+  std::uint32_t bytes;
+};
+
+// This part of a ring is left free by mails that give way.
+constexpr std::size_t reserved_share = 8;
+// What a command may say to one shard.
+constexpr std::size_t command_message_bytes = 8'192;
+
+// Rings nobody uses are smaller than any that is.
+constexpr std::size_t smallest_ring_bytes = 64;
+std::size_t ring_bytes_of(std::size_t from, std::size_t to, std::size_t ring_bytes) {
+  return from == to ? smallest_ring_bytes : ring_bytes;
+}
+
+}  // namespace
+
+std::size_t read_batch(Bytes bundle, std::span<RoutedMessage, batch_messages_max> routed_messages) {
+  std::size_t count = 0;
+  while (!bundle.empty() && count < routed_messages.size()) {
+    RoutingLabel label;
+    CHECK(bundle.size() >= sizeof label);
+    std::memcpy(&label, bundle.data(), sizeof label);
+    bundle = bundle.subspan(sizeof label);
+    CHECK(bundle.size() >= label.bytes);
+    routed_messages[count++] = {label.subject, bundle.first(label.bytes), label.sum};
+    bundle = bundle.subspan(label.bytes);
+  }
+  return count;
+}
+
+bool ShardQueues::takes(ShardId to, std::size_t bytes, bool gives_way) const {
+  const RingWriter& ring = ends_.to[static_cast<std::size_t>(to)];
+  if (bytes > ring.record_bytes_max()) return false;
+  return !gives_way || ring.space() >= bytes + ring.record_bytes_max() / reserved_share;
+}
+
+// The messages go from where they lie straight into the ring.
+bool ShardQueues::send_batch(ShardId to, const Endpoint& from,
+                             std::span<const RoutedMessage> routed_messages) {
+  std::size_t content = routed_messages.size() * sizeof(RoutingLabel);
+  for (const RoutedMessage& routed : routed_messages) content += routed.message.size();
+  const std::size_t bytes = ShardMessageRecords::bytes(shard_messages::MessageBatch{}) + content;
+  if (!takes(to, bytes, true)) return false;
+  MutableBytes buffer = ring_to(to).claim(bytes);
+  if (buffer.empty()) return false;
+  const shard_messages::MessageBatch bundle{
+      .from = from, .routed_messages = buffer.last(content)};  // as yet to be written
+  buffer = buffer.subspan(ShardMessageRecords::write_struct(buffer, {}, bundle));
+  const auto append = [&buffer](Bytes part) {
+    if (!part.empty()) std::memcpy(buffer.data(), part.data(), part.size());
+    buffer = buffer.subspan(part.size());
+  };
+  for (const RoutedMessage& routed : routed_messages) {
+    const RoutingLabel label{routed.subject, routed.sum,
+                             static_cast<std::uint32_t>(routed.message.size())};
+    append(std::as_bytes(std::span(&label, 1)));
+    append(routed.message);
+  }
+  ring_to(to).commit();
+  note_written(to);
+  return true;
+}
+
+bool ShardQueues::takes_commands() const {
+  for (const RingWriter& ring : ends_.to) {
+    if (ring.space() < std::min(ring.record_bytes_max(), command_message_bytes)) return false;
+  }
+  return true;
+}
+
+bool ShardQueues::roomy() const {
+  for (const RingWriter& ring : ends_.to) {
+    if (ring.record_bytes_max() < smallest_ring_bytes) continue;  // a shard's ring to itself
+    if (ring.space() < ring.record_bytes_max() / 2) return false;
+  }
+  return true;
+}
+
+std::vector<ShardQueues> make_shard_queues(Arena& arena, std::uint32_t shards,
+                                           std::size_t ring_bytes) {
+  std::vector<ShardQueues::Ends> ends(shards);
+  for (ShardQueues::Ends& end : ends) {
+    end.to.reserve(shards);
+    end.from.reserve(shards);
+  }
+  for (std::size_t from = 0; from < shards; ++from) {
+    for (std::size_t to = 0; to < shards; ++to) {
+      auto [writer, reader] = make_ring(arena, ring_bytes_of(from, to, ring_bytes));
+      ends[from].to.push_back(std::move(writer));
+      ends[to].from.push_back(std::move(reader));
+    }
+  }
+  std::vector<ShardQueues> boxes;
+  for (ShardQueues::Ends& end : ends) boxes.emplace_back(std::move(end));
+  return boxes;
+}
+
+std::size_t shard_queues_footprint(std::uint32_t shards, std::size_t ring_bytes) {
+  Footprint sum;
+  for (std::size_t from = 0; from < shards; ++from) {
+    for (std::size_t to = 0; to < shards; ++to) {
+      sum.add(ring_footprint(ring_bytes_of(from, to, ring_bytes)));
+    }
+  }
+  return sum.total();
+}
+
+}  // namespace starling

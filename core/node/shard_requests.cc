@@ -1,0 +1,68 @@
+#include "core/node/shard_requests.h"
+
+namespace starling {
+
+namespace {
+
+// Longer than a busy shard's turn; a ring is full for a burst of packets at most.
+constexpr Duration between_questions = std::chrono::milliseconds(20);
+
+void ask_again_later(ShardState& shard, Instant now) {
+  const TimerId again = timer(FixedTimer::requests);
+  if (!shard.wheel.armed(again)) shard.wheel.arm(again, now + between_questions);
+}
+
+void ask_missing(ShardState& shard, const Request& request) {
+  for_each_shard(request.missing,
+                 [&](ShardId shard_id) { request.ask(shard, shard_id, request.number); });
+}
+
+Request& request_for(ShardState& shard, Purpose purpose) {
+  return shard.requests[static_cast<std::size_t>(purpose)];
+}
+
+}  // namespace
+
+std::uint64_t ask_shards(ShardState& shard, Instant now, Purpose purpose, std::uint32_t shards,
+                         Request::Ask ask, Duration patience) {
+  Request& request = request_for(shard, purpose);
+  request = {.ask = ask,
+             .number = request.number + 1,
+             .missing = shards,
+             .until = patience == Duration::max() ? Instant::max() : now + patience};
+  ask_missing(shard, request);
+  if (shards != 0) ask_again_later(shard, now);
+  return request.number;
+}
+
+bool awaits(const ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number) {
+  const Request& request = shard.requests[static_cast<std::size_t>(purpose)];
+  return request.number == number && (request.missing & bit_of(from)) != 0;
+}
+
+bool take_answer(ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number) {
+  if (!awaits(shard, purpose, from, number)) return false;
+  Request& request = request_for(shard, purpose);
+  request.missing &= ~bit_of(from);
+  return request.missing == 0;
+}
+
+bool under_way(const ShardState& shard, Purpose purpose) {
+  return shard.requests[static_cast<std::size_t>(purpose)].missing != 0;
+}
+
+void give_up(ShardState& shard, Purpose purpose) {
+  request_for(shard, purpose).missing = 0;
+}
+
+void ask_again(ShardState& shard, Instant now) {
+  bool missing = false;
+  for (Request& request : shard.requests) {
+    if (now >= request.until) request.missing = 0;
+    ask_missing(shard, request);
+    missing |= request.missing != 0;
+  }
+  if (missing) ask_again_later(shard, now);
+}
+
+}  // namespace starling

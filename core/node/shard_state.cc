@@ -1,0 +1,380 @@
+#include "core/node/shard_state.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+
+#include "core/api/commands.h"
+
+namespace starling {
+
+namespace {
+
+// Messages of one turn before they are applied; a datagram may unfold to parts_max of them.
+constexpr std::size_t parts_per_poll = 4096;
+constexpr std::size_t scratch_bytes = 65'536;
+constexpr std::uint32_t recent_intents_max = 4096;
+constexpr std::uint32_t serf_updates_max = 16'384;
+
+// A subject for each slot, and above them one for the refutations of each hosted member.
+std::uint32_t subjects_of(const EngineOptions& options) {
+  return options.capacity.members_max + options.capacity.hosted_max;
+}
+
+// Twice what can wait at a time, so that a free place is near.
+std::size_t prober_places(const CapacityOptions& capacity) {
+  return std::bit_ceil(std::size_t{capacity.hosted_max} * 2 + 14);
+}
+
+EnvelopePolicy policy_of(const EngineOptions& options) {
+  return {.label = {.label = options.label, .skip_inbound_check = options.skip_inbound_label_check},
+          .verify_incoming = options.verify_incoming,
+          .verify_outgoing = options.verify_outgoing,
+          .compress = options.compress,
+          .encryption_version = options.versions.protocol_current == 1 ? 0u : 1u};
+}
+
+AllowList allow_list_of(const EngineOptions& options) {
+  AllowList list;
+  for (const std::string& network : options.swim.cidrs_allowed) {
+    CHECK(list.add(network));  // validate has looked at them
+  }
+  return list;
+}
+
+// The longest message that a datagram has room for. A longer one would wait in its queue for ever.
+std::uint32_t queued_bytes_max(const EngineOptions& options, std::size_t part_overhead) {
+  const EnvelopePolicy policy = policy_of(options);
+  const std::size_t sealing = options.keyring.empty()          ? 0
+                              : policy.encryption_version == 0 ? encrypt_overhead_v0_max
+                                                               : encrypt_overhead_v1;
+  const std::size_t overhead =
+      compound_header_bytes + label_overhead(options.label) + sealing + part_overhead;
+  CHECK(overhead < options.swim.udp_buffer_bytes);
+  return static_cast<std::uint32_t>(options.swim.udp_buffer_bytes - overhead);
+}
+
+DisseminationLimits membership_limits(const EngineOptions& options) {
+  return {.updates_max = subjects_of(options),
+          .subjects_max = subjects_of(options),
+          .slab_bytes = options.capacity.queue_slab_bytes,
+          .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes)};
+}
+
+// `prefix`: what the queue keeps before a message, in place of the type byte of the message of
+// memberlist's that it travels in.
+DisseminationLimits serf_limits(const EngineOptions& options, std::size_t prefix) {
+  return {
+      .updates_max = serf_updates_max,
+      .subjects_max = 0,
+      .slab_bytes = options.capacity.queue_slab_bytes / 2,
+      .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes + 1 - prefix)};
+}
+
+EventBufferLimits event_limits(const EngineOptions& options) {
+  return {.slots = static_cast<std::uint32_t>(options.serf.event_slots),
+          .events_max = 8192,
+          .storage_bytes = static_cast<std::uint32_t>(options.capacity.event_slab_bytes)};
+}
+
+QueryBufferLimits query_limits(const EngineOptions& options) {
+  return {.slots = static_cast<std::uint32_t>(options.serf.query_slots), .ids_per_slot_max = 64};
+}
+
+OpenQueryLimits open_query_limits(const CapacityOptions& capacity) {
+  return {.queries_max = capacity.open_queries_max, .answers_max = capacity.answers_max()};
+}
+
+AnswerableQueryLimits answerable_limits(const CapacityOptions& capacity) {
+  return {.queries_max = capacity.answerable_queries_max,
+          .name_bytes_max = static_cast<std::uint32_t>(capacity.name_bytes_max)};
+}
+
+// Answers that may be due at a time: to what waits for a broadcast, for a stream, for the end of a
+// query or of a trace, and to the commands that another shard may have sent ahead.
+Reporter::Limits report_limits(const CapacityOptions& capacity, std::uint32_t shard = 0,
+                               std::uint32_t shards = 1) {
+  return {.members_max = capacity.members_max,
+          .answers_max = Waiters::waiters_max + capacity.streams_max + capacity.open_queries_max +
+                         CommandFlow::ahead_max + 1,
+          .shard = shard,
+          .shards = shards};
+}
+
+// The allowance may gather for a tick, so that a quiet tick does not cost the next one its share.
+TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
+  return {.bytes_per_second = swim.gossip_bytes_per_second_max,
+          .burst = std::clamp<Duration>(swim.gossip_interval, Duration::zero(),
+                                        std::chrono::seconds(1))};
+}
+
+std::size_t stream_ops_max(const CapacityOptions& capacity) {
+  // See Outbox::takes_stream_events. A tether is closed and dialled again.
+  return std::size_t{capacity.streams_max} * 8 + LivenessConnections::own_max * 8 + 64;
+}
+
+// What the node goes on with: without secrets, and with what it is able to do. The keys change
+// while it runs, and a copy of the first ones would outlive their removal.
+EngineOptions settled(const EngineOptions& given) {
+  EngineOptions options = given;
+  options.versions.abilities =
+      SyncState::possible(given) ? ability_extensions | ability_heartbeats : std::uint8_t{0};
+  options.keyring = {};
+  options.entropy = {};
+  return options;
+}
+
+// What the entropy is used for, see Keystream.
+constexpr std::uint32_t purpose_nonces = 1;
+constexpr std::uint32_t purpose_cookies = 2;
+constexpr std::uint32_t purpose_places = 3;
+constexpr std::uint32_t purpose_known = 4;
+constexpr std::uint32_t purpose_coordinates = 5;
+
+// An engine without keys may have no entropy. Then its seed is all that an outsider does not know.
+KeystreamBlock secret_of(const EngineOptions& given, std::uint32_t purpose, ShardId id = {}) {
+  return keystream_block(given.entropy, {static_cast<std::uint32_t>(given.seed),
+                                         static_cast<std::uint32_t>(given.seed >> 32),
+                                         static_cast<std::uint32_t>(id), purpose});
+}
+
+Entropy cookie_key_of(const EngineOptions& given) {
+  const KeystreamBlock block = secret_of(given, purpose_cookies);
+  Entropy key;
+  std::ranges::copy(Bytes(block).first(key.size()), key.begin());
+  return key;
+}
+
+// Every shard of a node cuts the members the same way, every node another way.
+BucketMap buckets_of(const EngineOptions& options, std::uint32_t shards, Rng& rng) {
+  if (shards == 1) return BucketMap(1, rng);
+  Rng shared(options.seed ^ 0x6275'636b'6574'7300);
+  return BucketMap(shards, shared);
+}
+
+std::uint64_t seed_of(const EngineOptions& options, ShardId id) {
+  return options.seed + static_cast<std::uint64_t>(id) * 0x9e37'79b9'7f4a'7c15;
+}
+
+// Where the names that strangers bring go in a table: nobody outside can tell.
+HashKey place_key(const EngineOptions& given, std::uint32_t purpose, ShardId id = {}) {
+  const KeystreamBlock block = secret_of(given, purpose, id);
+  std::uint64_t secret = 0;
+  std::memcpy(&secret, block.data(), sizeof secret);
+  return HashKey(secret);
+}
+
+NodeView* view_of(Arena& arena, const EngineOptions& options, NodeView* shared,
+                  std::optional<NodeView>& own) {
+  if (shared != nullptr) return shared;
+  NodeView& view = own.emplace(arena, 1, options.capacity.hosted_max);
+  view.known.emplace(arena, options.capacity.members_max, key_of_known(options));
+  return &view;
+}
+
+}  // namespace
+
+HashKey key_of_known(const EngineOptions& given) {
+  return place_key(given, purpose_known);
+}
+
+std::size_t ShardState::footprint(const EngineOptions& options) {
+  const CapacityOptions& capacity = options.capacity;
+  const std::uint32_t members = capacity.members_max;
+  Footprint need;
+  need.add(TimerWheel::footprint(TimerRanges(capacity).end));
+  need.make<StreamOp>(stream_ops_max(capacity));
+  need.add(Reporter::footprint(report_limits(capacity)));
+  need.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits));
+  need.make<Bytes>(parts_per_poll);
+  need.bytes(scratch_bytes);
+  need.bytes(scratch_bytes);
+  need.add(MemberTable::footprint(members, capacity.slab_bytes()));
+  need.add(PeerList::footprint(members));
+  need.add(Suspicions::footprint(members));
+  need.add(QuorumProbes::footprint());
+  need.add(HeartbeatTable::footprint(capacity.heartbeat_targets_max, members));
+  need.make_zeroed<Subject>(Urgency::news_max);
+  need.add(Dissemination::footprint(membership_limits(options)));
+  need.make<ProbeRelay>(capacity.relays_max);
+  need.add(HostedMembers::footprint(capacity.hosted_max, members));
+  need.make<std::uint32_t>(prober_places(capacity));
+  need.add(SerfMembers::footprint(members));
+  need.add(RecentIntents::footprint(recent_intents_max));
+  need.add(EventBuffer::footprint(event_limits(options)));
+  need.make<EventId>(EventGossipState::events_max);
+  need.make<RoundItem>(EventGossipState::events_max);
+  for (int kind = 0; kind < 2; ++kind) need.add(WantList::footprint());
+  need.make<std::uint32_t>(EventLists::tried_max);
+  need.make<EventTracing::Asked>(commands::delivery_reports_max);
+  need.add(QueryBuffer::footprint(query_limits(options)));
+  need.add(OpenQueries::footprint(open_query_limits(capacity)));
+  need.add(AnswerableQueries::footprint(answerable_limits(capacity)));
+  for (const std::size_t prefix : {0u, 1u, 0u}) {
+    need.add(Dissemination::footprint(serf_limits(options, prefix)));
+  }
+  need.add(Sessions::footprint(options));
+  need.add(LivenessConnections::footprint());
+  if (SyncState::possible(options)) need.add(SyncState::footprint(options));
+  if (options.serf.coordinates) need.add(CoordinateCache::footprint(options.coordinates_max()));
+  need.make<std::uint32_t>(members);  // merging.left
+  if (options.shards > 1) {
+    need.bytes(Sessions::local_state_bytes_max(options));
+  } else {
+    need.add(NodeView::footprint(1, capacity.hosted_max));
+    need.add(KnownAlives::footprint(members));
+  }
+  return need.total();
+}
+
+ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
+                       EventWriter event_writer, ShardPlacement place)
+    : options(settled(given)),
+      policy(policy_of(options)),
+      timers(options.capacity),
+      id(place.id),
+      shards(place.shards),
+      rng(seed_of(options, place.id)),
+      nonces(given.entropy, purpose_nonces, static_cast<std::uint32_t>(place.id)),
+      cookie_key(cookie_key_of(given)),
+      buckets(buckets_of(options, place.shards, rng)),
+      wheel(arena, timers.end, start),
+      pause_guard(start),
+      out(arena, stream_ops_max(options.capacity)),
+      view(view_of(arena, given, place.view, own_view)),
+      queues(std::move(place.queues)),
+      report(arena,
+             report_limits(options.capacity, static_cast<std::uint32_t>(place.id), place.shards),
+             std::move(event_writer)),
+      keyring(given.keyring),
+      cipher(keyring),
+      envelope_decoder(options.envelope_limits,
+                       arena.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits))),
+      parts(arena.make<Bytes>(parts_per_poll)),
+      packet_scratch(arena.bytes(scratch_bytes)),
+      user_scratch(arena.bytes(scratch_bytes)),
+      members(arena, options.capacity.members_max, options.capacity.slab_bytes(),
+              place_key(given, purpose_places, place.id)),
+      peers(arena, options.capacity.members_max),
+      suspicions(arena, options.capacity.members_max),
+      quorum_probes(arena),
+      heartbeats(arena, options.capacity.heartbeat_targets_max, options.capacity.members_max,
+                 options.seed),
+      urgency{.news = arena.make_zeroed<Subject>(Urgency::news_max)},
+      hosted(arena, options.capacity.hosted_max, options.capacity.members_max),
+      broadcasts(arena, membership_limits(given)),
+      gossiping{.allowance = TokenBucket(gossip_rate(options.swim), start)},
+      admission(allow_list_of(options)),
+      probing{.prober_of = arena.make<std::uint32_t>(prober_places(options.capacity)),
+              .relays = arena.make<ProbeRelay>(options.capacity.relays_max)},
+      serf(arena, options.capacity.members_max, options.serf.flap_timeout),
+      recent_intents(arena, recent_intents_max, place_key(given, purpose_places, place.id)),
+      events(arena, event_limits(options), place_key(given, purpose_places, place.id)),
+      event_gossip{.events = arena.make<EventId>(EventGossipState::events_max),
+                   .sayings = arena.make_zeroed<RoundItem>(EventGossipState::events_max)},
+      event_wants(arena),
+      member_wants(arena),
+      event_lists{.tried = arena.make<std::uint32_t>(EventLists::tried_max)},
+      event_tracing{.asked =
+                        arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)},
+      queries(arena, query_limits(options)),
+      open_queries(arena, open_query_limits(options.capacity),
+                   place_key(given, purpose_places, place.id)),
+      answerable(arena, answerable_limits(options.capacity)),
+      intent_queue(arena, serf_limits(given, 0)),
+      event_queue(arena, serf_limits(given, 1)),
+      query_queue(arena, serf_limits(given, 0)),
+      sessions(arena, options, policy, cipher),
+      merging{.left = arena.make<std::uint32_t>(options.capacity.members_max)},
+      liveness_connections(arena) {
+  if (place.shards > 1) image.part_buffer = arena.bytes(Sessions::local_state_bytes_max(options));
+  // A node without keys takes none later, as in Serf.
+  if (cipher.enabled()) cipher.reserve(Keyring::keys_max);
+  if (options.serf.coordinates && place.id == ShardId{0}) {
+    coordinates.emplace(arena, options, place_key(given, purpose_coordinates));
+  }
+  if (SyncState::possible(options)) {
+    sync.emplace(arena, given, start);
+    // Pairs with the acquire loads in NodeView.
+    view->shard(id).digest.store(&sync->digest, std::memory_order_release);
+  }
+  report.want_traces(options.traces);
+  // Each clock starts at 1 and goes past what an earlier run has seen.
+  member_clock.increment();
+  // That was true, however far from 1 it is.
+  const SerfOptions& restored = options.serf;
+  const auto restore = [](auto& clock, LamportTime seen) {
+    if (seen == LamportTime{}) return;
+    clock.join_clock(seen);
+    clock.witness(seen);
+  };
+  restore(member_clock, restored.member_clock);
+  restore(events, restored.event_clock);
+  restore(queries, restored.query_clock);
+  events.raise_minimum(restored.event_minimum);
+  queries.raise_minimum(restored.query_minimum);
+}
+
+std::string_view ShardState::speaker_name() {
+  const Hosted* speaker = hosted.speaker();
+  return speaker == nullptr ? std::string_view(options.name) : hosted.name(*speaker);
+}
+
+bool ShardState::any_alive_itself() const {
+  return (alone() ? hosted.staying() : view->hosted_staying()) > 0;
+}
+
+bool ShardState::all_left() const {
+  return (alone() ? hosted.present() : view->hosted_present()) == 0;
+}
+
+Duration ShardState::probe_spacing() const {
+  const Duration spacing = options.swim.probe_interval / std::max<std::int64_t>(1, hosted.size());
+  if (alone()) return spacing;
+  // Each shard probes its own members: its share of the ticks is its share of the members.
+  if (live_others == 0) return options.swim.probe_interval;
+  const auto all = std::max(view->live_others(), live_others);
+  return Duration(
+      static_cast<Duration::rep>(static_cast<double>(spacing.count()) * all / live_others));
+}
+
+LamportTime ShardState::member_time() {
+  if (!alone()) member_clock.join_clock(view->member_time());
+  return member_clock.time();
+}
+
+void ShardState::publish() {
+  if (alone()) return;
+  ShardView& mine = view->shard(id);
+  mine.nodes.store(peers.size(), std::memory_order_relaxed);
+  mine.live_others.store(live_others, std::memory_order_relaxed);
+  mine.live_starling_peers.store(live_starling_peers, std::memory_order_relaxed);
+  mine.gossip_targets.store(live_others + gossiping.dead_targets, std::memory_order_relaxed);
+  mine.serf_total.store(serf.counts().total, std::memory_order_relaxed);
+  mine.member_time.store(to_number(member_clock.time()), std::memory_order_relaxed);
+  mine.events.store(events.digest(), std::memory_order_relaxed);
+  publish_hosted();
+  if (!report.behind()) mine.commands_done.store(commands.taken, std::memory_order_relaxed);
+}
+
+void ShardState::publish_hosted() {
+  if (alone()) return;
+  view->shard(id).hosted_staying.store(hosted.staying(), std::memory_order_relaxed);
+  view->shard(id).hosted_present.store(hosted.present(), std::memory_order_relaxed);
+}
+
+SequenceNumber ShardState::next_sequence() {
+  // The top 8 bits name the shard that waits for the answer, the next two are for quorum_probes and
+  // for those that we watch.
+  sequence = (sequence + 1) & (HeartbeatTable::sequence_bit - 1);
+  if (sequence == 0) sequence = 1;
+  return SequenceNumber{static_cast<std::uint32_t>(id) << 24 | sequence};
+}
+
+Nonce ShardState::next_nonce() {
+  Nonce nonce{};
+  if (cipher.enabled()) nonces.fill(nonce);
+  return nonce;
+}
+
+}  // namespace starling

@@ -1,0 +1,344 @@
+#include "core/rounds/event_gossip.h"
+
+#include <algorithm>
+
+#include "core/exchange/event_fetch.h"
+#include "core/node/broadcast.h"
+#include "core/node/cookie.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/swim/rules.h"
+#include "core/swim/versions.h"
+
+namespace starling {
+
+namespace {
+
+std::uint32_t starling_peers(const ShardState& shard) {
+  return shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
+}
+std::uint32_t others(const ShardState& shard) {
+  return shard.alone() ? shard.live_others : shard.view->live_others();
+}
+
+Duration round_interval(const ShardState& shard) {
+  return std::max<Duration>(shard.options.swim.gossip_interval / 2, std::chrono::milliseconds(1));
+}
+
+struct GossipPart {
+  StopRule rule;
+  std::uint8_t hops = 0;
+};
+GossipPart read_gossip_part(Bytes parts) {
+  const Bytes part = find_event_part(parts, EventPart::gossip);
+  if (part.size() != gossip_part_bytes) return {};
+  const auto number = [&](std::size_t at) { return std::to_integer<std::uint8_t>(part[at]); };
+  return {clamped({.kind = StopKind{number(0)}, .limit = number(1), .fanout = number(2)}),
+          number(3)};
+}
+
+// ---- whom -------------------------------------------------------------------------------------
+
+bool place_among(const ShardState& shard, std::span<const Slot> slots, const Endpoint& place) {
+  return std::ranges::any_of(slots,
+                             [&](Slot slot) { return shard.members.endpoint(slot) == place; });
+}
+
+// Living members of our kind, distinct addresses first.
+std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
+  if (shard.live_starling_peers == 0) return 0;
+  std::array<Slot, stop_fanout_max> drawn;
+  const auto stranger = [&](Slot slot) {
+    return shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
+           !speaks_extensions(shard.members.versions(slot));
+  };
+  std::size_t found =
+      shard.peers.sample(shard.rng, std::span(drawn).first(chosen.size()), stranger);
+  std::uint32_t count = 0;
+  for (const Slot slot : std::span(drawn).first(found)) {
+    if (place_among(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
+    chosen[count++] = slot;
+  }
+  if (count == found) return count;
+  // Some share an address: others are drawn for them, once.
+  const std::span<const Slot> before = chosen.first(count);
+  found =
+      shard.peers.sample(shard.rng, std::span(drawn).first(chosen.size() - count), [&](Slot slot) {
+        return stranger(slot) || place_among(shard, before, shard.members.endpoint(slot));
+      });
+  for (const Slot slot : std::span(drawn).first(found)) {
+    if (place_among(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
+    chosen[count++] = slot;
+  }
+  return count;
+}
+
+// ---- one packet -------------------------------------------------------------------------------
+
+// Sends the body, in node.packet_scratch, with the cookies that are for this member.
+void send_body(ShardState& shard, Slot to, std::size_t bytes) {
+  // Another may live in the row since it was drawn.
+  if (!shard.members.occupied(to) || !speaks_extensions(shard.members.versions(to))) return;
+  const Endpoint at = shard.members.endpoint(to);
+  const MutableBytes body = shard.packet_scratch.first(bytes);
+  give_cookies(shard, body, at.address);
+  // Ids cannot be compressed, and a garbled one costs a question: no checksum beside UDP's.
+  if (body.front() == std::byte{extension_message_type}) return send_uncompressed(shard, at, body);
+  send_datagram(shard, at, body, shard.members.versions(to).protocol_max >= 5);
+}
+
+// ---- shard 0's rounds ------------------------------------------------------------------
+
+// One target of the round under way: which shard owns it, and its number there.
+struct Target {
+  ShardId shard;
+  std::uint32_t index;
+};
+Target target_of(const EventGossipState& event_gossip, std::uint32_t number) {
+  std::size_t shard_id = 0;
+  while (number >= event_gossip.share[shard_id]) number -= event_gossip.share[shard_id++];
+  return {ShardId{static_cast<std::uint8_t>(shard_id)}, number};
+}
+
+// What one target is told, in as few packets as hold it.
+class Telling {
+ public:
+  Telling(ShardState& shard, Target target)
+      : shard_(shard), target_(target), builder_(shard.packet_scratch) {}
+
+  void id(EventId id) {
+    const std::size_t bytes = extension_header_bytes + (ids_count_ + 1) * event_id_bytes;
+    if (ids_count_ == ids_.size() || bytes > tx_buffer_size(shard_)) finish_ids();
+    ids_[ids_count_++] = shard_.events.shortest(id);
+    ++shard_.counters.event_ids_out;
+  }
+  void sum() {
+    std::array<std::byte, 16> buffer;
+    Writer out(buffer);
+    encode(SyncCookie{}, EventChecksum{.sum = shard_.events.digest()}, out);
+    add(out.written());
+  }
+  // The event itself while the packet has room for it; of many its id, for which others ask.
+  void event(const EventBuffer::Held& event) {
+    const Bytes message = event_message(shard_, event);
+    if (!fits(message.size())) return id(event.id);
+    ++shard_.counters.user_events_out;
+    ++shard_.counters.serf_messages_out;
+    shard_.counters.serf_message_bytes_out += message.size() - 1;
+    add(message);
+  }
+  void finish() {
+    finish_ids();
+    send();
+  }
+
+ private:
+  void finish_ids() {
+    if (ids_count_ == 0) return;
+    EventIds::Buffer ids_buffer;
+    const EventIds ids{std::span(ids_).first(std::exchange(ids_count_, 0)), ids_buffer};
+    std::array<std::byte, extension_header_bytes + sizeof ids_buffer> buffer;
+    Writer out(buffer);
+    encode(SyncCookie{}, EventIHave{ids}, out);
+    add(out.written());
+  }
+  bool fits(std::size_t bytes) const {
+    if (builder_.parts() == 0) return true;
+    return builder_.parts() < compound_parts_max &&
+           builder_.size() + bytes + 2 * compound_part_overhead_bytes <= tx_buffer_size(shard_);
+  }
+  void add(Bytes message) {
+    if (!fits(message.size())) send();
+    builder_.add(message);
+  }
+  void send() {
+    if (builder_.parts() == 0) return;
+    const Bytes body = builder_.finish();
+    const EventGossipState& event_gossip = shard_.event_gossip;
+    if (target_.shard == shard_.id) {
+      send_body(shard_, event_gossip.chosen[target_.index], body.size());
+    } else {
+      post(shard_, target_.shard,
+           shard_messages::Extension{
+               .round = event_gossip.round,
+               .member = static_cast<std::uint8_t>(target_.index),
+               .members = event_gossip.share[static_cast<std::size_t>(target_.shard)],
+               .body = body});
+    }
+    builder_ = CompoundBuilder(shard_.packet_scratch);
+  }
+
+  ShardState& shard_;
+  Target target_;
+  CompoundBuilder builder_;
+  std::array<EventId, announced_ids_max> ids_;
+  std::size_t ids_count_ = 0;
+};
+
+// What the last round has led to, as far as the rule wants to know.
+void settle(const EventGossipState& event_gossip, DeliveryRecord& delivery) {
+  GossipProgress& progress = delivery.progress;
+  if (progress.rounds == 0) return;
+  if (delivery.rule.kind == StopKind::digest) {
+    // An answer that was lost counts neither way.
+    if (event_gossip.sums_different > 0) {
+      progress.idle = 0;
+    } else if (event_gossip.sums_equal >= event_gossip.sums_sent) {
+      count_up(progress.idle);
+    }
+  } else if (delivery.asked) {
+    progress.idle = 0;
+  } else {
+    count_up(progress.idle);
+  }
+  delivery.asked = false;
+}
+
+void begin_round(ShardState& shard) {
+  EventGossipState& event_gossip = shard.event_gossip;
+  const std::uint32_t members = starling_peers(shard) + 1;
+  std::uint32_t left = 0;
+  event_gossip.sayings_count = 0;
+  event_gossip.told = event_gossip.peers = 0;
+  std::uint32_t sums_peers = 0;
+  for (const EventId id : event_gossip.events.first(event_gossip.events_count)) {
+    const auto event = shard.events.find(id);
+    if (!event) continue;
+    DeliveryRecord& delivery = *event->delivery;
+    // More arrives than this shard gets through: others say it meanwhile, but for what we have
+    // sent.
+    if (shard.is_overloaded() && delivery.progress.hop != 0) {
+      event_gossip.events[left++] = id;
+      continue;
+    }
+    settle(event_gossip, delivery);
+    const Step step = next_step(delivery.rule, delivery.progress, members,
+                                static_cast<std::uint32_t>(shard.rng.next()));
+    if (step.over) continue;
+    event_gossip.events[left++] = id;
+    count_up(delivery.progress.rounds);
+    count_up(delivery.progress.sent, step.peers);
+    if (step.say == GossipAction::nothing) continue;
+    if (step.say == GossipAction::checksum)
+      sums_peers = std::max<std::uint32_t>(sums_peers, step.peers);
+    event_gossip.sayings[event_gossip.sayings_count++] = {id, step.say, step.peers};
+    event_gossip.peers = std::max<std::uint32_t>(event_gossip.peers, step.peers);
+  }
+  event_gossip.events_count = left;
+  event_gossip.sums_equal = event_gossip.sums_different = 0;
+  if (event_gossip.peers == 0) return;
+
+  ++event_gossip.round;
+  event_gossip.share = {};
+  const auto own = static_cast<std::size_t>(shard.id);
+  if (shard.alone()) {
+    event_gossip.share[own] = static_cast<std::uint8_t>(event_gossip.peers);
+  } else {
+    event_gossip.share =
+        shard.view->deal(&ShardView::live_starling_peers, shard.rng, event_gossip.peers);
+  }
+  event_gossip.share[own] = static_cast<std::uint8_t>(
+      sample_starling_peers(shard, std::span(event_gossip.chosen).first(event_gossip.share[own])));
+  event_gossip.peers = 0;
+  for (const std::uint8_t share : event_gossip.share) event_gossip.peers += share;
+  event_gossip.first = event_gossip.peers == 0 ? 0 : shard.rng.below(event_gossip.peers);
+  event_gossip.sums_sent = std::min(event_gossip.peers, sums_peers);
+}
+
+void tell(ShardState& shard, std::uint32_t number) {
+  const EventGossipState& event_gossip = shard.event_gossip;
+  // Some rules tell fewer than others: not always the members of the same shard.
+  Telling telling(shard,
+                  target_of(event_gossip, (number + event_gossip.first) % event_gossip.peers));
+  bool summed = false;
+  for (const RoundItem& item : event_gossip.sayings.first(event_gossip.sayings_count)) {
+    if (number >= item.peers) continue;
+    if (item.say == GossipAction::id) telling.id(item.id);
+    if (item.say == GossipAction::checksum && !std::exchange(summed, true)) telling.sum();
+    if (item.say != GossipAction::event) continue;
+    if (const auto event = shard.events.find(item.id)) telling.event(*event);
+  }
+  telling.finish();
+}
+
+}  // namespace
+
+Bytes gossip_part(StopRule rule, GossipPartBuffer& buffer) {
+  rule = clamped(rule);
+  if (rule == StopRule{}) return {};
+  const std::array<std::byte, gossip_part_bytes> content{
+      std::byte{static_cast<std::uint8_t>(rule.kind)}, std::byte{rule.limit},
+      std::byte{rule.fanout}, std::byte{1}};
+  Writer out(buffer);
+  put_event_part(EventPart::gossip, content, out);
+  return out.written();
+}
+
+void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes message,
+                  bool ours) {
+  const auto held =
+      shard.events.find(EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts));
+  if (!held || !shard.sync) return broadcast_event(shard, message, Readers::everybody);
+  const GossipPart part = read_gossip_part(event.parts);
+  held->delivery->rule = part.rule;
+  held->delivery->progress.hop = ours ? std::uint8_t{0} : std::max<std::uint8_t>(part.hops, 1);
+  if (part.rule.kind == StopKind::count) {
+    return broadcast_event(shard, message, Readers::everybody);
+  }
+  // Alone, it waits for whoever comes.
+  if (others(shard) == 0 || others(shard) > starling_peers(shard))
+    broadcast_event(shard, message, Readers::strangers);
+  if (!fits_datagram(shard, *held)) return;
+
+  EventGossipState& event_gossip = shard.event_gossip;
+  if (event_gossip.events_count == event_gossip.events.size()) {
+    // Whoever misses the one talked about longest hears of it by the probes.
+    std::ranges::copy(event_gossip.events.subspan(1), event_gossip.events.begin());
+    --event_gossip.events_count;
+    ++shard.counters.event_gossip_truncated;
+  }
+  event_gossip.events[event_gossip.events_count++] = held->id;
+  // A timer would fire with the next tick; at each hop that is up to a millisecond.
+  if (event_gossip.next_round <= now) {
+    event_gossip.at_once = true;
+    return;
+  }
+  const TimerId due = timer(FixedTimer::event_gossip);
+  if (!shard.wheel.armed(due)) shard.wheel.arm(due, event_gossip.next_round);
+}
+
+void event_gossip_tick(ShardState& shard, Instant now) {
+  if (std::exchange(shard.event_gossip.at_once, false)) event_gossip_due(shard, now);
+}
+
+void event_gossip_due(ShardState& shard, Instant now) {
+  EventGossipState& event_gossip = shard.event_gossip;
+  const TimerId due = timer(FixedTimer::event_gossip);
+  if (event_gossip.told == event_gossip.peers) {
+    event_gossip.next_round = now + round_interval(shard);
+    begin_round(shard);
+  }
+  const std::uint64_t bytes_before = shard.counters.bytes_out;
+  while (event_gossip.told < event_gossip.peers && shard.out.packets_left() > 0)
+    tell(shard, event_gossip.told++);
+  spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
+  if (event_gossip.told < event_gossip.peers) {
+    shard.wheel.arm(due, now);
+  } else if (event_gossip.events_count > 0) {
+    shard.wheel.arm(due, std::max(now, event_gossip.next_round));
+  }
+}
+
+void forward_extension(ShardState& shard, ShardId from, const shard_messages::Extension& mail) {
+  EventRound& round = shard.event_round;
+  if (round.shard != from || round.number != mail.round) {
+    round = {.shard = from, .number = mail.round};
+    const std::size_t members = std::min<std::size_t>(mail.members, round.chosen.size());
+    round.count = sample_starling_peers(shard, std::span(round.chosen).first(members));
+  }
+  if (mail.member >= round.count || mail.body.size() > shard.packet_scratch.size()) return;
+  std::ranges::copy(mail.body, shard.packet_scratch.begin());
+  send_body(shard, round.chosen[mail.member], mail.body.size());
+}
+
+}  // namespace starling

@@ -1,0 +1,419 @@
+#include "core/rounds/heartbeat.h"
+
+#include <algorithm>
+#include <bit>
+#include <numeric>
+
+#include "core/members/dead.h"
+#include "core/node/overload.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/node/urgent_queue.h"
+#include "core/rounds/host_failure.h"
+#include "core/rounds/quorum_probe.h"
+#include "core/swim/rules.h"
+
+namespace starling {
+
+namespace {
+
+// Beyond that the shortest times are stretched.
+constexpr double pings_per_second_max = 20'000;
+double pings_a_second(Duration within) {
+  return 4e9 / static_cast<double>(within.count());
+}
+// Who was called dead is not told more often than this, and more rarely the longer ago it was.
+constexpr Duration tell_least = std::chrono::milliseconds(100);
+constexpr int tell_share = 32;
+constexpr std::uint8_t acks_while_dead_max = 8;
+// Who never answered may not be there at all: anybody can say that a member lives somewhere. Nor
+// may his watchers, who have heard him. So after two pings a jury is called, and then at most once
+// a minute.
+constexpr Duration first_answer_interval = std::chrono::seconds(1);
+constexpr Duration first_answer_soon = std::chrono::milliseconds(250);
+constexpr Duration serf_quorum_interval = std::chrono::minutes(1);
+constexpr Duration serf_quorum_step = std::chrono::milliseconds(100);
+constexpr std::uint8_t pings_to_a_stranger = 2, serf_quorum_steps = 5;
+// A timer may fire so much later than it was asked to, because the wheel counts in milliseconds.
+constexpr Duration wheel_step = std::chrono::milliseconds(1);
+// Who has not answered so many of the last 32 pings may be half there: then answers are counted.
+constexpr int missed_of_the_weak = 16;
+// Of two members neither can ask anybody. Where so many pings have been lost before this silence,
+// it must last so many times as long.
+constexpr int missed_of_the_doubtful = 4;
+constexpr std::uint32_t patience_of_two = 8;
+// Silences shorter than so many steps are not told of.
+constexpr int steps_of_note = 2;
+
+// How the time between the first ping that nobody answers and the verdict is spent.
+struct Steps {
+  Duration length{};
+  std::uint32_t alone = 0;         // pings of our own
+  std::uint32_t quorum_probe = 0;  // then others are asked
+  bool enough() const { return alone > 0; }
+};
+Steps steps_of(const HeartbeatTarget& row) {
+  constexpr std::int64_t most = 8, least = 4, from_quorum_probe = 5;
+  const Duration within = row.time.within;
+  const Duration length = std::max({within / 16, 2 * row.round_trip, wheel_step});
+  const std::int64_t count = std::min<std::int64_t>(most, within / 2 / length);
+  if (count < least) return {.length = length};
+  const std::int64_t alone = std::max<std::int64_t>(1, count - from_quorum_probe);
+  return {.length = within / 2 / count,
+          .alone = static_cast<std::uint32_t>(alone),
+          .quorum_probe = static_cast<std::uint32_t>(count - alone)};
+}
+
+int missed_before(const HeartbeatTarget& row) {
+  return std::popcount(row.missed >> std::min<std::uint32_t>(row.sent, 31));
+}
+
+void look(ShardState& shard, HeartbeatTarget& row, Instant due) {
+  row.due = due;
+  shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.place_of(row)), due);
+}
+
+// The next of our own moments, a quarter of the member's time apart. Its watchers each have others,
+// by their names; and of those that we watch eight have the same, so that we wake up once for them.
+void look_soon(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  const Duration period = row.time.within / 4;
+  const std::uint64_t group = shard.heartbeats.place_of(row) / 8 * 0x9e37'79b9'7f4a'7c15;
+  const std::uint64_t moment = to_number(shard.hosted.at(0).hash) + group;
+  const Duration phase(
+      static_cast<Duration::rep>(moment % static_cast<std::uint64_t>(period.count())));
+  const Duration since = now.time_since_epoch() - phase;
+  look(shard, row, Instant{phase + (since / period + 1) * period});
+}
+
+bool still_there(const ShardState& shard, const HeartbeatTarget& row) {
+  return shard.members.occupied(row.slot) && shard.members.hash(row.slot) == row.hash;
+}
+
+Ping ping_of(const ShardState& shard, const HeartbeatTarget& row) {
+  return {.sequence = SequenceNumber{static_cast<std::uint32_t>(shard.id) << 24 |
+                                     shard.heartbeats.sequence(row)},
+          .node = shard.members.name(row.slot),
+          .source = {},
+          .digest_summary = digest_summary_brief};
+}
+
+void ask(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  if (row.sent == 0) row.unheard = now;
+  if (row.sent < 255) ++row.sent;
+  shard.heartbeats.draw_number(shard.rng, row);
+  row.missed = row.missed << 1 | 1;
+  row.asked = now;
+  repeat_ping(shard, row);
+}
+
+// Who answers and does not refute has done so already, and all copies were lost. To it the old
+// accusation is settled. One of a later incarnation makes it speak again, a member of Serf's, too.
+void write_accusation(ShardState& shard, const HeartbeatTarget& row, Writer& out) {
+  const Incarnation known = shard.members.incarnation(row.slot);
+  const std::string_view name = shard.members.name(row.slot);
+  const Incarnation later{to_number(known) + (2u << row.acks_while_dead)};
+  if (row.acks_while_dead == 0 || later < known) {
+    return encode(Dead{.incarnation = known, .node = name, .from = shard.speaker_name()}, out);
+  }
+  encode(Suspect{.incarnation = later, .node = name, .from = shard.speaker_name()}, out);
+}
+
+// A ping and the statement that it is dead, for the member to refute.
+void tell_the_failed(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  row.sent = 0;
+  row.judged = false;
+  if (!row.time || row.time.dry_run || row.heard == Instant{}) return;
+  std::array<std::byte, 2048> ping_buffer, dead_buffer;
+  Writer ping(ping_buffer), dead(dead_buffer);
+  // Not a brief one: its ack is to bring the refutation, which may go no other way.
+  Ping question = ping_of(shard, row);
+  question.digest_summary = {};
+  encode(question, ping);
+  write_accusation(shard, row, dead);
+  CompoundBuilder builder(shard.packet_scratch);
+  if (ping.ok() && dead.ok() && builder.add(dead.written()) && builder.add(ping.written())) {
+    send_datagram(shard, shard.members.endpoint(row.slot), builder.finish(), false);
+  }
+  const Duration dead_for = now - shard.members.state_changed(row.slot);
+  look(shard, row, now + std::max({row.time.within, tell_least, dead_for / tell_share}));
+}
+
+// Others can be asked, and what they say will be heard in time.
+bool may_judge(const ShardState& shard) {
+  return !shard.is_overloaded() && news_drain(shard);
+}
+
+// `step` is for look_for_others_at.
+void call_dead(ShardState& shard, Instant now, HeartbeatTarget& row, Duration step) {
+  look(shard, row, now + std::max(row.time.within, tell_least));
+  const shard_messages::HostSuspected fell{.at = shard.members.endpoint(row.slot),
+                                           .since = std::max(row.unheard, row.heard),
+                                           .step = step};
+  look_for_others_at(shard, now, fell);
+  if (!shard.alone()) post_all(shard, fell);
+  apply_dead(shard, now,
+             {.incarnation = shard.members.incarnation(row.slot),
+              .node = shard.members.name(row.slot),
+              .from = shard.speaker_name()},
+             0);
+}
+
+void declare(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  row.verdict = now;
+  if (row.time.dry_run) {
+    ++shard.counters.heartbeat_failures_dry_run;
+    return look(shard, row, now + row.time.within / 4);
+  }
+  ++shard.counters.heartbeat_failures;
+  shard.report.trace(now, TraceKind::silence_failed,
+                     {.name = shard.members.name(row.slot), .number = row.there}, shard.counters);
+  call_dead(shard, now, row, steps_of(row).length);
+}
+
+void answered(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  const Duration silence = now - row.unheard;
+  if (row.sent > steps_of_note) {
+    const bool would_have_failed = row.verdict != Instant{};
+    shard.report.trace(now,
+                       would_have_failed ? TraceKind::dry_run_failure : TraceKind::silence_ended,
+                       {.name = shard.members.name(row.slot),
+                        .number = static_cast<std::uint64_t>(silence.count())},
+                       shard.counters);
+  }
+  if (row.sent > 1) row.longest = std::max(row.longest, silence);
+  row.verdict = {};
+  row.sent = 0;
+  row.failed_attempts = 0;
+  row.cut = false;
+  row.judged = false;  // a jury that sits notices
+  row.heard = now;
+  look_soon(shard, now, row);
+}
+
+void note_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Duration trip) {
+  // Faster ones count at once, slower ones little by little: it may have stood still for a moment.
+  const bool first = row.heard == Instant{};
+  row.round_trip =
+      first || trip < row.round_trip ? trip : row.round_trip + (trip - row.round_trip) / 8;
+  // One slow answer is nothing to warn of.
+  const bool far = !first && !steps_of(row).enough();
+  if (far && !row.far) {
+    shard.report.trace(now, TraceKind::too_far,
+                       {.name = shard.members.name(row.slot),
+                        .number = static_cast<std::uint64_t>(row.round_trip.count())},
+                       shard.counters);
+  }
+  row.far = far;
+}
+
+// So long must times be for us to get through: whoever wants to be missed later is not touched.
+Duration least_time(const ShardState& shard) {
+  std::array<std::uint32_t, 64> shorter_than{};  // rows by the power of two above their time
+  double pings = 0;
+  for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
+    const HeartbeatTarget& row = shard.heartbeats.at(place);
+    if (!row.used || row.heard == Instant{}) continue;
+    const DetectTime time = detect_time(shard, row.slot);
+    if (!time) continue;
+    ++shorter_than[static_cast<std::size_t>(
+        std::bit_width(static_cast<std::uint64_t>(time.within.count())))];
+    pings += pings_a_second(time.within);
+  }
+  const double most = pings_per_second_max / shard.shards;
+  if (pings <= most) return {};
+  // What each group sends at most, from the slowest on.
+  std::uint32_t rows = std::accumulate(shorter_than.begin(), shorter_than.end(), 0u);
+  double slower = 0;
+  for (std::size_t power = shorter_than.size() - 1; power-- > 0;) {
+    const Duration time(Duration::rep{1} << power);
+    slower += shorter_than[power + 1] * pings_a_second(time);
+    rows -= shorter_than[power + 1];
+    if (slower + rows * pings_a_second(time) > most) return 2 * time;
+  }
+  return {};
+}
+
+void ask_the_unheard(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  const bool asked_lately =
+      row.missed_at != Instant{} && now - row.missed_at < serf_quorum_interval;
+  if (row.sent >= pings_to_a_stranger && !asked_lately && may_judge(shard)) {
+    row.missed_at = now;
+    row.judged = start_quorum_probe(
+        shard, now,
+        {.accused = row.slot,
+         .charge = QuorumReason::silence,
+         .step_length = std::max(row.time.within / 2 / serf_quorum_steps, serf_quorum_step),
+         .steps = serf_quorum_steps});
+    row.weighed = false;
+    if (row.judged) return;
+  }
+  ask(shard, now, row);
+  const bool soon = row.sent <= pings_to_a_stranger && !asked_lately;
+  look(shard, row, now + (soon ? first_answer_soon : first_answer_interval));
+}
+
+void take_time(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  const TimerId due = shard.heartbeat_timer(shard.heartbeats.place_of(row));
+  const Duration before = row.time.within;
+  row.time = detect_time(shard, row.slot);
+  if (!row.time) {
+    row.judged = false;
+    return shard.wheel.cancel(due);
+  }
+  row.time.within = std::max(row.time.within, shard.following.least_time);
+  const bool sooner = row.time.within < before;
+  if (!row.judged && (sooner || !shard.wheel.armed(due))) look_soon(shard, now, row);
+}
+
+auto endpoints_of(const ShardState& shard) {
+  return [&shard](Slot slot) -> const Endpoint& { return shard.members.endpoint(slot); };
+}
+
+}  // namespace
+
+void observe_successors(ShardState& shard, Instant now) {
+  const auto lives = [&](const HeartbeatTarget& row) {
+    return is_exposed(shard.members.state(row.slot));
+  };
+  shard.heartbeats.choose_speakers(lives, endpoints_of(shard));
+  shard.following.least_time = least_time(shard);
+  for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
+    HeartbeatTarget& row = shard.heartbeats.at(place);
+    if (row.used) take_time(shard, now, row);
+  }
+}
+
+void observe_new_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  // Since the reading rows may have gone.
+  const auto lives = [&](const HeartbeatTarget& other) {
+    return still_there(shard, other) && is_exposed(shard.members.state(other.slot));
+  };
+  shard.heartbeats.count_at_address(row, lives, endpoints_of(shard));
+  take_time(shard, now, row);
+}
+
+void stop_heartbeats(ShardState& shard, const HeartbeatTarget& row) {
+  shard.wheel.cancel(shard.heartbeat_timer(shard.heartbeats.place_of(row)));
+}
+
+void look_now(ShardState& shard, Instant now, Slot slot) {
+  HeartbeatTarget* const row = shard.heartbeats.find(slot);
+  if (row != nullptr && row->time && !row->judged && row->sent == 0) look(shard, *row, now);
+}
+
+void repeat_ping(ShardState& shard, const HeartbeatTarget& row) {
+  ++shard.counters.heartbeats_sent;
+  std::array<std::byte, 2048> buffer;
+  Writer out(buffer);
+  encode(ping_of(shard, row), out);
+  if (out.ok()) send_datagram(shard, shard.members.endpoint(row.slot), out.written(), false);
+}
+
+void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row) {
+  row.judged = false;  // a jury that sits notices
+  row.verdict = now;
+  ++shard.counters.process_exits_detected;
+  shard.report.trace(now, TraceKind::process_ended, {.name = shard.members.name(row.slot)},
+                     shard.counters);
+  call_dead(shard, now, row, Duration::zero());
+}
+
+void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place) {
+  HeartbeatTarget& row = shard.heartbeats.at(place);
+  if (!row.used || !row.time || row.judged || !still_there(shard, row)) return;
+  const MemberState state = shard.members.state(row.slot);
+  if (state == MemberState::dead) return tell_the_failed(shard, now, row);
+  if (!is_exposed(state)) return;
+  if (row.heard == Instant{}) return ask_the_unheard(shard, now, row);
+  const Steps steps = steps_of(row);
+  if (row.verdict != Instant{}) {
+    // On trial it is asked until it answers. One that has come back is watched as before.
+    if (row.time.dry_run) {
+      ask(shard, now, row);
+      return look(shard, row, now + row.time.within / 4);
+    }
+    row.verdict = {};
+    row.sent = 0;
+    bring_back_others_at(shard, now, row.slot);
+  }
+  // Whoever oversleeps begins again: what was not heard while we were away is no evidence.
+  if (now - row.due > steps.length + wheel_step) row.sent = 0;
+  const bool others = (shard.alone() ? shard.live_others : shard.view->live_others()) > 1;
+  const bool weak = others && std::popcount(row.missed) >= missed_of_the_weak;
+  const bool doubtful = !others && missed_before(row) >= missed_of_the_doubtful;
+  const std::uint32_t alone = doubtful ? patience_of_two * steps.alone : steps.alone;
+  if (steps.enough() && row.sent >= alone) {
+    // Where our own pings prove nothing, the jury's questions span half of its time.
+    const Duration step =
+        row.cut && !weak ? row.time.within / 2 / (steps.quorum_probe - 1) : steps.length;
+    if (!may_judge(shard)) {
+      row.sent = 0;
+    } else if (start_quorum_probe(shard, now,
+                                  {.accused = row.slot,
+                                   .charge = weak ? QuorumReason::weakness : QuorumReason::silence,
+                                   .step_length = step,
+                                   .steps = static_cast<std::uint8_t>(steps.quorum_probe)})) {
+      row.judged = true;
+      row.weighed = weak;
+      return;
+    }
+  }
+  ask(shard, now, row);
+  look(shard, row, now + steps.length);
+}
+
+void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
+  std::uint32_t age = 0;
+  HeartbeatTarget* const row = shard.heartbeats.asked_by(sequence, age);
+  if (row == nullptr || !row->time || !still_there(shard, *row)) {
+    ++shard.counters.acks_unmatched;
+    return;
+  }
+  ++shard.counters.acks_received;
+  row->missed &= ~(1u << age);
+  if (row->heard != Instant{}) row->heard = now;
+  if (shard.members.state(row->slot) == MemberState::dead &&
+      row->acks_while_dead < acks_while_dead_max) {
+    // The refutation may stand behind the ack.
+    if (++row->acks_while_dead == 1) look(shard, *row, now + row->time.within / 4);
+  }
+  if (row->judged && row->weighed) return;
+  if (row->sent == 0 || !is_exposed(shard.members.state(row->slot))) return;
+  // While nobody answers the pings are a step apart.
+  const Duration apart = row->heard == Instant{} ? first_answer_interval : steps_of(*row).length;
+  if (age < row->sent) note_round_trip(shard, now, *row, now - row->asked + age * apart);
+  answered(shard, now, *row);
+}
+
+void silence_judged(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
+                    const QuorumTally& seen) {
+  HeartbeatTarget* const row = shard.heartbeats.find(slot);
+  if (row == nullptr || !row->judged) return;
+  row->judged = false;
+  row->voters = static_cast<std::uint8_t>(seen.voters);
+  row->there = static_cast<std::uint8_t>(seen.there);
+  if (finding == QuorumResult::gone || finding == QuorumResult::lossy)
+    return declare(shard, now, *row);
+  // Our way to it is broken, or we are cut off. Others look after it as well; each further jury
+  // waits longer.
+  if (row->failed_attempts < 4) ++row->failed_attempts;
+  const int quorum_probes = row->failed_attempts;
+  row->cut = finding == QuorumResult::alive;
+  const Duration within = row->time.within;
+  row->sent = 0;
+  if (finding == QuorumResult::alive) {
+    return look(shard, *row,
+                now + (quorum_probes == 1 ? within / 4 : within * (1 << (quorum_probes - 2))));
+  }
+  look(shard, *row, quorum_probes == 1 ? now : now + within * (1 << (quorum_probes - 1)));
+}
+
+void silence_unjudged(ShardState& shard, Instant now, Slot slot) {
+  HeartbeatTarget* const row = shard.heartbeats.find(slot);
+  if (row == nullptr || !row->judged) return;
+  row->judged = false;
+  row->sent = 0;
+  look(shard, *row, now);
+}
+
+}  // namespace starling

@@ -1,0 +1,283 @@
+#include "core/rounds/liveness_dial.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <optional>
+
+#include "core/node/overload.h"
+#include "core/node/route.h"
+#include "core/rounds/heartbeat.h"
+#include "core/swim/rules.h"
+
+namespace starling {
+
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::minutes;
+using std::chrono::seconds;
+using Stage = OutboundLiveness::Stage;
+
+// A cluster that starts must not dial all at once.
+constexpr Duration first_dial_within = seconds(1);
+constexpr Duration dial_patience = seconds(3);
+// One that lasted for so long was no process on its way out.
+constexpr Duration stays_after = milliseconds(50);
+constexpr std::array<Duration, 4> again_after{Duration::zero(), milliseconds(1), milliseconds(4),
+                                              milliseconds(16)};
+// Then, or after a refusal:
+constexpr Duration after_restart = seconds(1);
+constexpr Duration after_silence = minutes(1);
+constexpr Duration after_refusal = minutes(10);
+
+// Who is refused a stream asks so often, so far apart, before it judges.
+constexpr std::uint8_t pings_before_verdict = 2;
+constexpr Duration between_pings = milliseconds(2);
+constexpr Duration overslept_after = milliseconds(20);
+
+// ---- the shard that watches
+// ----------------------------------------------------------------------
+
+// One for all that live at an address.
+bool needs_liveness(const ShardState& shard, const HeartbeatTarget& row) {
+  return row.used && row.speaks && row.time && !row.time.dry_run &&
+         shard.members.occupied(row.slot) && shard.members.hash(row.slot) == row.hash &&
+         is_exposed(shard.members.state(row.slot)) &&
+         speaks_extensions(shard.members.versions(row.slot));
+}
+
+// Must be quick however long the list is: a shard that is late because of it begins its verdict
+// again.
+HeartbeatTarget* watched_member(ShardState& shard, NameHash member) {
+  const std::optional<Slot> slot = shard.members.find(member);
+  HeartbeatTarget* const row = slot ? shard.heartbeats.find(*slot) : nullptr;
+  return row != nullptr && row->hash == member ? row : nullptr;
+}
+
+void look_into(ShardState& shard, Instant now, Refusal& refusal) {
+  HeartbeatTarget* const row = watched_member(shard, refusal.member);
+  const bool answered = row != nullptr && row->heard > refusal.since;
+  // Of one that never answered a ping silence says nothing.
+  if (row == nullptr || answered || row->heard == Instant{} || !needs_liveness(shard, *row)) {
+    refusal = {};
+    return;
+  }
+  // Whoever oversleeps begins again.
+  if (now - refusal.due > overslept_after || !keeps_up(shard, now)) refusal.asked = 0;
+  if (refusal.asked == pings_before_verdict) {
+    refusal = {};
+    return process_ended(shard, now, *row);
+  }
+  ++refusal.asked;
+  refusal.due = now + std::max(between_pings, row->round_trip);
+  repeat_ping(shard, *row);
+}
+
+// ---- shard 0 -----------------------------------------------------------------------------
+
+void arm_liveness(ShardState& shard) {
+  Instant next = Instant::max();
+  for (const OutboundLiveness& each : shard.liveness_connections.own) {
+    if (each.stage == Stage::rests || each.stage == Stage::dials) next = std::min(next, each.due);
+  }
+  const TimerId id = timer(FixedTimer::liveness_connections);
+  next == Instant::max() ? shard.wheel.cancel(id) : shard.wheel.arm(id, next);
+}
+
+void dial_liveness(ShardState& shard, Instant now, OutboundLiveness& liveness) {
+  liveness.stage = Stage::dials;
+  liveness.stream = shard.sessions.next_dial_id();
+  liveness.due = now + dial_patience;
+  ++shard.counters.streams_dialled;
+  shard.out.stream(
+      {.kind = StreamOp::Kind::connect, .stream = liveness.stream, .to = liveness.at, .bytes = {}});
+}
+
+void hang_up(ShardState& shard, const OutboundLiveness& liveness) {
+  if (liveness.stage != Stage::dials && liveness.stage != Stage::holds) return;
+  shard.out.stream(
+      {.kind = StreamOp::Kind::close, .stream = liveness.stream, .to = {}, .bytes = {}});
+}
+
+// The process that is there then is another one, for all we know.
+void rest(OutboundLiveness& liveness, Instant until) {
+  liveness.stage = Stage::rests;
+  liveness.due = until;
+  liveness.held = false;
+  liveness.failed_attempts = 0;
+}
+
+void notify_observer(ShardState& shard, Instant now, const OutboundLiveness& liveness,
+                     bool refused) {
+  const shard_messages::LivenessClosed mail{.member = liveness.member, .refused = refused};
+  if (liveness.observer == shard.id) return liveness_closed(shard, now, mail);
+  post(shard, liveness.observer, mail);
+}
+
+void refused(ShardState& shard, Instant now, OutboundLiveness& liveness) {
+  if (!liveness.held) return rest(liveness, now + after_refusal);
+  notify_observer(shard, now, liveness, true);
+  rest(liveness, now + after_restart);
+}
+
+// The stream has ended, or nobody has answered.
+void over(ShardState& shard, Instant now, OutboundLiveness& liveness) {
+  const bool held = liveness.stage == Stage::holds;
+  if (held && now - liveness.held_since >= stays_after) liveness.failed_attempts = 0;
+  notify_observer(shard, now, liveness, false);
+  if (liveness.failed_attempts == again_after.size()) {
+    return rest(liveness, now + (held ? after_refusal : after_silence));
+  }
+  const Duration wait = again_after[liveness.failed_attempts++];
+  if (wait == Duration::zero()) return dial_liveness(shard, now, liveness);
+  liveness.stage = Stage::rests;
+  liveness.due = now + wait;
+}
+
+void accepted(ShardState& shard, Instant now, OutboundLiveness& liveness) {
+  liveness.stage = Stage::holds;
+  liveness.held = true;
+  liveness.held_since = now;
+  std::array<std::byte, 1 + liveness_hello_bytes> buffer;
+  Writer out(buffer);
+  encode(LivenessHello{.meant = to_number(liveness.member),
+                       .from = to_number(shard.hosted.at(0).hash)},
+         out);
+  const auto place = static_cast<std::size_t>(&liveness - shard.liveness_connections.own.data());
+  const MutableBytes greeting = shard.liveness_connections.greetings[place];
+  const Nonce nonce = shard.next_nonce();
+  // Too short to be compressed.
+  const std::size_t bytes = shard.envelope_encoder.stream(out.written(), true, 0, shard.policy,
+                                                          shard.cipher, nonce, {}, greeting);
+  CHECK(bytes > 0);
+  ++shard.counters.stream_messages_out;
+  shard.counters.stream_bytes_out += bytes;
+  shard.out.stream(
+      {.kind = StreamOp::Kind::keep, .stream = liveness.stream, .to = {}, .bytes = {}});
+  shard.out.stream({.kind = StreamOp::Kind::write,
+                    .stream = liveness.stream,
+                    .to = liveness.at,
+                    .bytes = greeting.first(bytes)});
+}
+
+// The tether to this member, or a place for it; nullptr: there is none.
+OutboundLiveness* place_for(ShardState& shard, ShardId observer, const LivenessTarget& wish) {
+  OutboundLiveness* free = nullptr;
+  for (OutboundLiveness& each : shard.liveness_connections.own) {
+    if (each.stage == Stage::unused) {
+      if (free == nullptr) free = &each;
+    } else if (each.observer == observer && each.member == wish.member && each.at == wish.at) {
+      return &each;
+    }
+  }
+  return free;
+}
+
+}  // namespace
+
+void choose_liveness_targets(ShardState& shard, Instant now) {
+  if (!shard.options.swim.streams) return;
+  std::array<LivenessTarget, LivenessConnections::own_max> wishes;
+  std::size_t count = 0;
+  for (std::uint32_t place = shard.heartbeats.next_speaker(0);
+       place < shard.heartbeats.end() && count < wishes.size();
+       place = shard.heartbeats.next_speaker(place + 1)) {
+    const HeartbeatTarget& row = shard.heartbeats.at(place);
+    if (!needs_liveness(shard, row)) continue;
+    wishes[count++] = {.member = row.hash, .at = shard.members.endpoint(row.slot)};
+  }
+  if (count == 0 && !shard.liveness_connections.wished) return;
+  shard.liveness_connections.wished = count > 0;
+  const Bytes all = std::as_bytes(std::span(wishes).first(count));
+  if (shard.id == shard_zero) return request_liveness(shard, now, shard.id, all);
+  post(shard, shard_zero, shard_messages::LivenessRequest{.wishes = all});
+}
+
+void liveness_closed(ShardState& shard, Instant now, const shard_messages::LivenessClosed& mail) {
+  const HeartbeatTarget* const row = watched_member(shard, mail.member);
+  if (row == nullptr || !needs_liveness(shard, *row)) return;
+  if (!mail.refused) return look_now(shard, now, row->slot);
+  const auto free = std::ranges::find(shard.liveness_connections.refusals, false, &Refusal::used);
+  if (free == shard.liveness_connections.refusals.end()) return;
+  *free = {.used = true, .member = mail.member, .since = now, .due = now};
+  // In this turn still, but not here: while streams are heard there are no blanks.
+  shard.wheel.arm(timer(FixedTimer::refusals), Instant{});
+}
+
+void refusals_due(ShardState& shard, Instant now) {
+  Instant next = Instant::max();
+  for (Refusal& each : shard.liveness_connections.refusals) {
+    if (each.used && each.due <= now) look_into(shard, now, each);
+    if (each.used) next = std::min(next, each.due);
+  }
+  if (next != Instant::max()) shard.wheel.arm(timer(FixedTimer::refusals), next);
+}
+
+void request_liveness(ShardState& shard, Instant now, ShardId observer, Bytes wishes) {
+  for (OutboundLiveness& each : shard.liveness_connections.own)
+    each.wanted = each.observer != observer;
+  for (; wishes.size() >= sizeof(LivenessTarget); wishes = wishes.subspan(sizeof(LivenessTarget))) {
+    LivenessTarget wish;
+    std::memcpy(&wish, wishes.data(), sizeof wish);
+    OutboundLiveness* const liveness = place_for(shard, observer, wish);
+    if (liveness == nullptr) continue;  // one of the others may have its place
+    if (liveness->stage == Stage::unused) {
+      const auto spread = static_cast<std::uint64_t>(first_dial_within.count());
+      *liveness = {.stage = Stage::rests,
+                   .observer = observer,
+                   .member = wish.member,
+                   .at = wish.at,
+                   .due = now + Duration(static_cast<Duration::rep>(shard.rng.below(spread)))};
+    }
+    liveness->wanted = true;
+  }
+  for (OutboundLiveness& each : shard.liveness_connections.own) {
+    if (each.stage == Stage::unused || each.wanted) continue;
+    hang_up(shard, each);
+    each = {};
+  }
+  arm_liveness(shard);
+}
+
+void liveness_due(ShardState& shard, Instant now) {
+  for (OutboundLiveness& each : shard.liveness_connections.own) {
+    if (each.due > now) continue;
+    if (each.stage == Stage::rests) {
+      dial_liveness(shard, now, each);
+    } else if (each.stage == Stage::dials) {
+      hang_up(shard, each);
+      over(shard, now, each);
+    }
+  }
+  arm_liveness(shard);
+}
+
+bool apply_liveness_event(ShardState& shard, Instant now, const StreamEvent& event) {
+  if (is_accepted(event.stream)) return false;
+  const auto liveness =
+      std::ranges::find_if(shard.liveness_connections.own, [&](const OutboundLiveness& each) {
+        return each.stream == event.stream &&
+               (each.stage == Stage::dials || each.stage == Stage::holds);
+      });
+  if (liveness == shard.liveness_connections.own.end()) return false;
+  switch (event.kind) {
+    case StreamEvent::Kind::connected:
+      accepted(shard, now, *liveness);
+      break;
+    case StreamEvent::Kind::closed:
+    case StreamEvent::Kind::failed:
+      liveness->stage == Stage::dials&& event.error_number == ECONNREFUSED
+          ? refused(shard, now, *liveness)
+          : over(shard, now, *liveness);
+      break;
+    case StreamEvent::Kind::accepted:
+    case StreamEvent::Kind::readable:  // why it is closed then
+    case StreamEvent::Kind::written:
+      return true;
+  }
+  arm_liveness(shard);
+  return true;
+}
+
+}  // namespace starling

@@ -1,0 +1,92 @@
+#include "core/rounds/suspicion_timeout.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/exchange/reconnect.h"
+#include "core/members/dead.h"
+#include "core/members/suspect.h"
+#include "core/node/overload.h"
+#include "core/rounds/quorum_probe.h"
+
+namespace starling {
+
+namespace {
+
+// So many quorum_probes without a finding: then we are cut off, and to us the others are gone.
+constexpr std::uint8_t inconclusive_probes_max = 2;
+
+void declare(ShardState& shard, Instant now, Slot slot, QuorumResult finding) {
+  ++shard.counters.suspicions_timed_out;
+  shard.counters.suspicions_unconfirmed +=
+      shard.suspicions.confirmations(slot) < shard.suspicions.confirmations_needed(slot);
+  shard.report.trace(
+      now, TraceKind::suspect_timed_out,
+      {.name = shard.members.name(slot), .number = shard.suspicions.confirmations(slot)},
+      shard.counters);
+  const Dead dead{.incarnation = shard.members.incarnation(slot),
+                  .node = shard.members.name(slot),
+                  .from = shard.speaker_name()};
+  if (finding == QuorumResult::gone) return apply_dead(shard, now, dead, 0);
+  apply_dead_quietly(shard, now, dead);
+}
+
+}  // namespace
+
+void hear_again(ShardState& shard, Instant now, Slot slot) {
+  shard.suspicions.dry_run(slot).sits = false;
+  shard.wheel.arm(shard.suspicion_timer(slot), now + quorum_probe_duration(shard));
+}
+
+void suspicion_due(ShardState& shard, Instant now, Slot slot) {
+  if (!shard.suspicions.running(slot) || shard.members.state(slot) != MemberState::suspect) return;
+  Trial& dry_run = shard.suspicions.dry_run(slot);
+  if (dry_run.sits) return;
+  if (!keeps_up(shard, now)) return hear_again(shard, now, slot);
+  const bool accused_here = std::ranges::any_of(
+      shard.suspicions.accusers(slot), [&](NameHash accuser) { return shard.hosted.has(accuser); });
+  if (!accused_here && !std::exchange(dry_run.waited, true)) {
+    const Duration patience = quorum_probe_duration(shard) + shard.options.swim.probe_interval;
+    return shard.wheel.arm(shard.suspicion_timer(slot), now + patience);
+  }
+  if (start_quorum_probe(shard, now, quorum_probe_for_suspicion(shard, slot))) {
+    dry_run.sits = true;
+    return;
+  }
+  // More are suspected than quorum_probes can sit. Everybody is asked once and may refute; then
+  // SWIM alone decides if all quorum_probes find that the accused are gone, as after the loss of a
+  // rack or a third of the cluster. Otherwise each waits its turn: it may well be us.
+  if (dry_run.asked && shard.quorum_probes.agree())
+    return declare(shard, now, slot, QuorumResult::gone);
+  if (!std::exchange(dry_run.asked, true)) ask_the_accused(shard, slot);
+  hear_again(shard, now, slot);
+}
+
+void quorum_result(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
+                   const QuorumTally& seen) {
+  shard.report.trace(
+      now, TraceKind::quorum_result,
+      {.name = shard.members.name(slot), .number = seen.there, .text = to_text(finding)},
+      shard.counters);
+  Trial& dry_run = shard.suspicions.dry_run(slot);
+  dry_run.sits = false;
+  if (finding == QuorumResult::alive) {
+    ++shard.counters.quorum_probes_alive;
+    const bool lived_before = dry_run.lives;
+    const NameHash accuser = shard.suspicions.accusers(slot).front();
+    shard.suspicions.forget(slot);
+    start_suspicion(shard, now, slot, accuser);
+    shard.suspicions.dry_run(slot).lives = true;
+    // It answers, and was told of the accusation, but does not refute: it did so long ago, and that
+    // has missed us. Its own table says so.
+    if (lived_before) dial_again(shard, now, shard.members.endpoint(slot));
+    return;
+  }
+  if (finding == QuorumResult::unclear) {
+    ++shard.counters.quorum_probes_inconclusive;
+    if (++dry_run.unclear < inconclusive_probes_max) return hear_again(shard, now, slot);
+  }
+  declare(shard, now, slot, finding);
+}
+
+}  // namespace starling

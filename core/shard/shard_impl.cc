@@ -1,0 +1,311 @@
+#include "core/shard/shard_impl.h"
+
+#include "core/exchange/digest_sync.h"
+#include "core/exchange/event_fetch.h"
+#include "core/exchange/event_repair.h"
+#include "core/exchange/event_trace.h"
+#include "core/exchange/member_fetch.h"
+#include "core/exchange/reconnect.h"
+#include "core/exchange/stream_sessions.h"
+#include "core/members/lamport_order.h"
+#include "core/node/broadcast.h"
+#include "core/node/coordinate_update.h"
+#include "core/node/overload.h"
+#include "core/node/remove.h"
+#include "core/node/route.h"
+#include "core/node/shard_requests.h"
+#include "core/rounds/event_gossip.h"
+#include "core/rounds/flap_damping.h"
+#include "core/rounds/gossip.h"
+#include "core/rounds/heartbeat.h"
+#include "core/rounds/host_failure.h"
+#include "core/rounds/liveness_dial.h"
+#include "core/rounds/probe.h"
+#include "core/rounds/quorum_probe.h"
+#include "core/rounds/reap.h"
+#include "core/rounds/successors.h"
+#include "core/rounds/suspicion_timeout.h"
+#include "core/rounds/urgent.h"
+#include "core/shard/hosting.h"
+#include "core/shard/leave.h"
+#include "core/shard/packets_in.h"
+#include "core/shard/queries.h"
+#include "core/shard/rekey.h"
+#include "core/shard/shard_messages_in.h"
+#include "core/shard/stats.h"
+
+namespace starling {
+
+namespace {
+
+// Commands taken in one turn; the rest wait for the next.
+constexpr std::size_t commands_per_poll = 64;
+// Timers fired in one turn; some microseconds each, a suspicion that ends most of all.
+constexpr std::uint32_t timers_per_poll = 64;
+constexpr Duration timers_yield_for = std::chrono::milliseconds(1);
+
+// How soon to look again whether the owner has made room, or the other shards have heard all.
+constexpr Duration between_looks = std::chrono::milliseconds(10);
+
+// The blanks that one timer may fill, at most.
+std::size_t packets_of_timer(const ShardState& shard) {
+  return std::max(gossip_packets_max(shard), probe_packets_max(shard));
+}
+
+// What is queued from now on is as old as this turn.
+void set_queue_times(ShardState& shard, Instant now) {
+  for (Dissemination* queue :
+       {&shard.broadcasts, &shard.intent_queue, &shard.query_queue, &shard.event_queue}) {
+    queue->set_time(now);
+  }
+}
+
+}  // namespace
+
+std::size_t ShardImpl::footprint(const EngineOptions& options) {
+  return ShardState::footprint(options);
+}
+
+ShardImpl::ShardImpl(Arena& arena, const EngineOptions& options, Instant start_at,
+                     EventWriter events, RingReader commands, ShardPlacement place)
+    : shard_(arena, options, start_at, std::move(events), std::move(place)),
+      commands_(std::move(commands)) {
+  start(start_at);
+}
+
+void ShardImpl::start(Instant now) {
+  const SwimOptions& swim = shard_.options.swim;
+  const SerfOptions& serf = shard_.options.serf;
+  const EngineOptions& options = shard_.options;
+  set_queue_times(shard_, now);
+  start_coordinates(shard_);
+  host(shard_, now, {options.name, options.advertise, as_bytes(options.meta)});
+  for (const HostedMember& member : options.hosted) host(shard_, now, HostedView(member));
+
+  const auto arm = [&](FixedTimer id, Duration after) {
+    if (after.count() > 0) shard_.wheel.arm(timer(id), now + after);
+  };
+  gossip_tick_ = now;
+  shard_.probing.tick_due = now + swim.probe_interval;
+  arm(FixedTimer::probe_tick, swim.probe_interval);
+  if (swim.push_pull_interval.count() > 0 && shard_.id == shard_zero) {
+    // A random start keeps nodes that came up together from exchanging states together.
+    const auto spread = static_cast<std::uint64_t>(swim.push_pull_interval.count());
+    arm(FixedTimer::push_pull,
+        Duration(static_cast<std::int64_t>(shard_.rng.below(spread))) + swim.push_pull_interval);
+  }
+  arm(FixedTimer::reap, serf.reap_interval);
+  arm(FixedTimer::reconnect, serf.reconnect_interval);
+  arm(FixedTimer::queue_check, serf.queue_check_interval);
+  arm(FixedTimer::followers, std::min<Duration>(swim.probe_interval, std::chrono::seconds(1)));
+  shard_.publish();
+}
+
+PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
+                           const Budget& budget) {
+  note_turn(shard_, now);
+  shard_.pause_guard.begin(now);
+  // Asked before mail is taken, so that all they had for this shard is among it.
+  const Instant pause = shard_.pause_guard.since();
+  const bool others_heard =
+      pause == Instant::min() || shard_.alone() || shard_.view->heard_since(pause, shard_.id);
+  shard_.out.lend(tx);
+  shard_.out.drop_taken_ops();
+  shard_.report.flush(now, shard_.members, shard_.serf,
+                      [&](Slot slot) { release_row(shard_, slot); });
+  set_queue_times(shard_, now);
+
+  const Commands commands = take_commands(now, budget);
+  shard_.pace.full_polls = rx.size() >= burst_usual ? shard_.pace.full_polls + 1 : 0;
+  const bool more_shard_messages = apply_shard_messages(shard_, now, budget);
+  const std::size_t taken = apply_packets(shard_, now, rx, budget);
+  const bool all_read = rx.empty() && !more_shard_messages;
+  if (all_read && others_heard) shard_.pause_guard.caught_up();
+  shard_.out.begin_timers();
+  // The answer that a timer would miss may be among what the budget has left for the next turn.
+  const bool cut_short = budget.clock != nullptr && (taken < rx.size() || more_shard_messages) &&
+                         shard_.wheel.next_due() > now - timers_yield_for;
+  const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
+  const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
+  event_gossip_tick(shard_, now);
+  urgent_tick(shard_, now);
+  notify_lone_successors(shard_, now);
+  tell_events(shard_, now);
+  finish_broadcasts(shard_, now);
+  tell_stats(shard_, now);
+  arm_gossip(now);
+  shard_.publish();
+  if (rx.empty() && !shard_.alone()) {
+    // Pairs with the acquire load in NodeView::heard_since().
+    shard_.view->shard(shard_.id).heard.store(now.time_since_epoch().count(),
+                                              std::memory_order_release);
+  }
+
+  PollResult result;
+  result.rx_consumed = static_cast<std::uint32_t>(taken);
+  result.tx_count = static_cast<std::uint32_t>(shard_.out.filled());
+  shard_.out.lend({});  // they are the caller's again: stream events have no blanks
+  result.shards_to_wake = shard_.queues.take_written();
+  result.events_ready = shard_.report.take_sent() || commands.taken > 0;
+  const bool more = more_shard_messages || !all_fired || taken < rx.size() || commands.more;
+  result.next_due = more ? now : timers_wait ? now + between_looks : shard_.wheel.next_due();
+  // Nobody wakes the shard when the owner has drained its events.
+  if (commands.waiting || shard_.report.waits()) {
+    result.next_due = std::min(result.next_due, now + between_looks);
+  }
+  shard_.pause_guard.end(result.next_due);
+  shard_.pace.turn_due = result.next_due;
+  return result;
+}
+
+// One by one: the answer to each may be what makes the next wait.
+ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) {
+  Commands commands;
+  const auto take = [&](Bytes record) { route_command(shard_, now, record); };
+  while (!commands.more) {
+    if (!takes_commands(shard_)) {
+      commands.waiting = !commands_.empty();
+      break;
+    }
+    if (commands_.drain(1, take) == 0) break;
+    commands.more = ++commands.taken == commands_per_poll || budget.spent();
+  }
+  return commands;
+}
+
+bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
+  shard_.out.drop_taken_ops();
+  if (!shard_.out.takes_stream_events()) return false;
+  if (!apply_liveness_event(shard_, now, event)) apply_stream_event(shard_, now, event);
+  return true;
+}
+
+// A node at rest is not woken five times a second to find that it has nothing to say. One of
+// several shards is: with each tick it counts whom the others may gossip to.
+void ShardImpl::arm_gossip(Instant now) {
+  const Duration interval = shard_.options.swim.gossip_interval;
+  const TimerId tick = timer(FixedTimer::gossip);
+  if (interval <= Duration::zero()) return;
+  // Whoever hears an id has to ask, which takes time at each hop. So such news gets a round of its
+  // own at once, if there was none within the last interval. The ticks stay where they are: were
+  // they to follow the news, all nodes would gossip at the same instants, and news would go one hop
+  // in an interval.
+  const TimerId surplus = timer(FixedTimer::gossip_surplus);
+  if (shard_.announcements_queued && !shard_.is_overloaded() && !shard_.wheel.armed(surplus)) {
+    shard_.wheel.arm(surplus, std::max(now, gossip_news_ + interval));
+  }
+  if (shard_.wheel.armed(tick)) return;
+  if (shard_.alone() && !anything_to_gossip(shard_)) return;
+  shard_.wheel.arm(tick, gossip_tick_ + ((now - gossip_tick_) / interval + 1) * interval);
+}
+
+bool ShardImpl::fire_timers(Instant now, const Budget& budget) {
+  std::uint32_t left = timers_per_poll;
+  return shard_.wheel.advance(
+      now, [&](TimerId id) { return fire(now, id) && --left > 0 && !budget.spent(); });
+}
+
+bool ShardImpl::fire(Instant now, TimerId id) {
+  if (shard_.out.packets_left() < packets_of_timer(shard_)) {
+    shard_.wheel.arm(id, now);
+    return false;
+  }
+  const TimerRanges& ranges = shard_.timers;
+  const auto number = static_cast<std::uint32_t>(id);
+  if (number < ranges.waiters) {
+    fire_fixed(now, static_cast<FixedTimer>(number));
+  } else if (number < ranges.prunes) {
+    wait_due(shard_, now, number - ranges.waiters);
+  } else if (number < ranges.quorum_probes) {
+    prune_due(shard_, now, number - ranges.prunes);
+  } else if (number < ranges.sessions) {
+    quorum_probe_due(shard_, now, number - ranges.quorum_probes);
+  } else if (number < ranges.relays) {
+    session_due(shard_, now, number - ranges.sessions);
+  } else if (number < ranges.queries) {
+    relay_due(shard_, number - ranges.relays);
+  } else if (number < ranges.probes) {
+    query_due(shard_, now, number - ranges.queries);
+  } else if (number < ranges.leaves) {
+    probe_stage_due(shard_, now, shard_.hosted.at(number - ranges.probes));
+  } else if (number < ranges.watches) {
+    leave_due(shard_, now, shard_.hosted.at(number - ranges.leaves));
+  } else if (number < ranges.suspicions) {
+    heartbeat_due(shard_, now, number - ranges.watches);
+  } else {
+    suspicion_due(shard_, now, Slot{number - ranges.suspicions});
+  }
+  return true;
+}
+
+void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
+  switch (id) {
+    case FixedTimer::gossip:
+      gossip_tick_ = now;
+      shard_.announcements_queued = false;
+      return gossip_tick(shard_, now);
+    case FixedTimer::probe_tick:
+      return probe_ticks(shard_, now);
+    case FixedTimer::push_pull:
+      return shard_.sync ? sync_tick(shard_, now) : push_pull_tick(shard_, now);
+    case FixedTimer::sync:
+      return sync_due(shard_, now);
+    case FixedTimer::sync_ask:
+      return sync_ask_due(shard_, now);
+    case FixedTimer::reap:
+      return reap_tick(shard_, now);
+    case FixedTimer::reconnect:
+      return reconnect_tick(shard_, now);
+    case FixedTimer::queue_check:
+      return queue_check_tick(shard_, now);
+    case FixedTimer::gossip_surplus:
+      if (!shard_.announcements_queued ||
+          now < gossip_news_ + shard_.options.swim.gossip_interval) {
+        return gossip_surplus_tick(shard_, now);
+      }
+      shard_.announcements_queued = false;
+      gossip_news_ = now;
+      return gossip_tick(shard_, now);
+    case FixedTimer::requests:
+      return ask_again(shard_, now);
+    case FixedTimer::leave_more:
+      return leave_more(shard_, now);
+    case FixedTimer::event_repair:
+      return event_repair_due(shard_, now);
+    case FixedTimer::event_order:
+      return event_order_due(shard_, now);
+    case FixedTimer::event_gossip:
+      return event_gossip_due(shard_, now);
+    case FixedTimer::event_wants:
+      return ask_for_events(shard_, now);
+    case FixedTimer::member_wants:
+      return ask_about_members(shard_, now);
+    case FixedTimer::uncertain_events:
+      return shard_.events.make_certain();
+    case FixedTimer::event_trace:
+      return event_trace_due(shard_, now);
+    case FixedTimer::digest_rekey:
+      return rekey_digest_more(shard_, now);
+    case FixedTimer::cells:
+      return cells_due(shard_, now);
+    case FixedTimer::followers:
+      if (refresh_successors(shard_, now)) choose_liveness_targets(shard_, now);
+      return;
+    case FixedTimer::host_failures:
+      return host_failure_due(shard_, now);
+    case FixedTimer::flap_damping:
+      return flap_damping_due(shard_, now);
+    case FixedTimer::urgent_more:
+      return;  // the turn goes on with it by itself
+    case FixedTimer::urgent:
+      return urgent_due(shard_, now);
+    case FixedTimer::liveness_connections:
+      return liveness_due(shard_, now);
+    case FixedTimer::refusals:
+      return refusals_due(shard_, now);
+    case FixedTimer::count:
+      return;
+  }
+}
+
+}  // namespace starling

@@ -1,0 +1,148 @@
+#include "io/dpdk/transport.h"
+
+#include <rte_lcore.h>
+#include <rte_pause.h>
+
+#include <algorithm>
+
+#include "io/clock.h"
+
+namespace starling::io {
+
+namespace {
+
+using std::chrono::microseconds;
+
+// A ping's answer over a fast link comes within this; longer than a sleep and a wake cost together.
+constexpr Duration spin_max = microseconds(50);
+constexpr Duration nap_min = microseconds(50);
+// A thousand looks a second while idle; what a ping waits for at most.
+constexpr Duration nap_max = std::chrono::milliseconds(1);
+// Far enough, and no overflow.
+constexpr Duration wait_max = std::chrono::hours(1);
+
+}  // namespace
+
+std::expected<std::unique_ptr<DpdkTransport>, std::string> DpdkTransport::create(
+    const TransportOptions& options, const Devices& devices, std::unique_ptr<Transport> kernel) {
+  auto shared =
+      SharedDevice::open(devices.main, devices.tap, DpdkDatagrams::device_options(options));
+  if (!shared) return std::unexpected(std::move(shared.error()));
+  return create(options, std::move(*shared), std::move(kernel));
+}
+
+std::expected<std::unique_ptr<DpdkTransport>, std::string> DpdkTransport::create(
+    const TransportOptions& options, std::shared_ptr<SharedDevice> shared,
+    std::unique_ptr<Transport> kernel) {
+  std::unique_ptr<DpdkTransport> transport(new DpdkTransport(std::move(kernel)));
+  auto datagrams =
+      DpdkDatagrams::create(options, transport->bound(), std::move(shared), transport->counters_);
+  if (!datagrams) return std::unexpected(std::move(datagrams.error()));
+  transport->datagrams_ = std::move(*datagrams);
+  return transport;
+}
+
+DpdkTransport::DpdkTransport(std::unique_ptr<Transport> kernel)
+    : kernel_(std::move(kernel)), datagram_side_(*this), stream_side_(*this), nap_(nap_min) {}
+
+DpdkTransport::~DpdkTransport() = default;
+
+void DpdkTransport::start() {
+  if (started_) return;
+  started_ = true;
+  // A thread that DPDK does not know has no cache of packets. Full up is no harm.
+  if (rte_lcore_id() == LCORE_ID_ANY) registered_ = rte_thread_register() == 0;
+}
+
+void DpdkTransport::leave() {
+  kernel_->leave();
+  if (registered_) rte_thread_unregister();
+  registered_ = false;
+}
+
+void DpdkTransport::wait(Duration at_most) {
+  start();
+  at_most = std::min(at_most, wait_max);
+  if (datagrams_->gather()) {
+    busy_at_ = MonotonicClock::now();
+    nap_ = nap_min;
+    woken_.store(false, std::memory_order_relaxed);
+    return;
+  }
+  Instant now = MonotonicClock::now();
+  const Instant until = now + at_most;
+  while (true) {
+    // Pairs with the store in wake(): what was done before it is seen after the wait.
+    if (woken_.exchange(false, std::memory_order_acquire)) return;
+    if (now >= until) return;
+    bool disturbed = false;
+    if (now - busy_at_ < spin_max) {
+      rte_pause();
+      now = MonotonicClock::now();
+    } else {
+      const Duration nap = std::min(datagrams_->searching() ? nap_min : nap_, until - now);
+      kernel_->wait(nap);
+      const Instant woke = MonotonicClock::now();
+      disturbed = woke - now < nap;
+      nap_ = std::min(nap_ * 2, nap_max);
+      now = woke;
+    }
+    if (datagrams_->gather()) {
+      busy_at_ = now;
+      nap_ = nap_min;
+      return;
+    }
+    if (disturbed) {
+      woken_.store(false, std::memory_order_relaxed);
+      return;
+    }
+  }
+}
+
+void DpdkTransport::wake() {
+  // Pairs with the exchange in wait().
+  woken_.store(true, std::memory_order_release);
+  kernel_->wake();
+}
+
+void DpdkTransport::copy_stream_counts() {
+  const TransportCounters& kernel = kernel_->counters();
+  const auto copy = [](std::atomic<std::uint64_t>& to, const std::atomic<std::uint64_t>& from) {
+    to.store(from.load(std::memory_order_relaxed), std::memory_order_relaxed);
+  };
+  copy(counters_.streams_accepted, kernel.streams_accepted);
+  copy(counters_.streams_dialled, kernel.streams_dialled);
+  copy(counters_.accept_failed, kernel.accept_failed);
+}
+
+std::size_t DpdkTransport::DatagramSide::receive(std::span<RxPacket> burst) {
+  transport_->start();
+  return transport_->datagrams_->receive(burst);
+}
+
+void DpdkTransport::DatagramSide::release(std::span<const RxPacket> burst) {
+  transport_->datagrams_->release(burst);
+}
+
+std::size_t DpdkTransport::DatagramSide::borrow(std::span<TxPacket> tx_buffers) {
+  transport_->start();
+  return transport_->datagrams_->borrow(tx_buffers);
+}
+
+void DpdkTransport::DatagramSide::send(std::span<const TxPacket> filled) {
+  transport_->start();
+  transport_->datagrams_->send(filled);
+}
+
+void DpdkTransport::StreamSide::submit(std::span<const StreamOp> ops) {
+  transport_->kernel_->streams().submit(ops);
+  transport_->copy_stream_counts();
+}
+
+std::size_t DpdkTransport::StreamSide::deliver(Sink& sink) {
+  const std::size_t delivered = transport_->kernel_->streams().deliver(sink);
+  if (delivered > 0) transport_->copy_stream_counts();
+  return delivered;
+}
+
+}  // namespace starling::io

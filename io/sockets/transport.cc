@@ -1,0 +1,96 @@
+#include "io/sockets/transport.h"
+
+#include <sys/eventfd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "io/clock.h"
+#include "io/errno_text.h"
+
+namespace starling::io {
+
+std::expected<std::unique_ptr<SocketTransport>, std::string> SocketTransport::create(
+    const TransportOptions& options, BoundSockets sockets) {
+  std::unique_ptr<SocketTransport> transport(new SocketTransport);
+  transport->bound_ = sockets.bound;
+  transport->wake_ = File(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+  if (!transport->poller_.open() || !transport->wake_.open()) {
+    return std::unexpected("open epoll and eventfd: " + errno_text(errno));
+  }
+  auto datagrams = SocketDatagrams::create(options, std::move(sockets.datagrams), sockets.family,
+                                           transport->counters_);
+  if (!datagrams) return std::unexpected(std::move(datagrams.error()));
+  transport->datagrams_ = std::move(*datagrams);
+  auto streams = SocketStreams::create(options, std::move(sockets.listener), transport->poller_,
+                                       transport->counters_);
+  if (!streams) return std::unexpected(std::move(streams.error()));
+  transport->streams_ = std::move(*streams);
+  const bool watched = transport->poller_.add(transport->wake_.descriptor(),
+                                              {.kind = PollTag::Kind::wake}, EPOLLIN) &&
+                       transport->poller_.add(transport->datagrams_->descriptor(),
+                                              {.kind = PollTag::Kind::datagrams}, EPOLLIN);
+  if (!watched) return std::unexpected("watch the sockets by epoll: " + errno_text(errno));
+  return transport;
+}
+
+void SocketTransport::wait(Duration at_most) {
+  const bool now_or_never = woken_ || ready_count_ > 0 || streams_->due();
+  woken_ = false;
+  if (now_or_never || at_most <= Duration::zero()) return;
+  if (const Instant due = streams_->next_due(); due != Instant::max()) {
+    at_most = std::clamp(due - MonotonicClock::now(), Duration::zero(), at_most);
+  }
+  poll(at_most);
+  woken_ = false;
+  fresh_ = true;
+}
+
+void SocketTransport::wake() {
+  const std::uint64_t one = 1;
+  // Fails only when the counter is full, which wakes just as well.
+  [[maybe_unused]] const ssize_t written = ::write(wake_.descriptor(), &one, sizeof one);
+}
+
+void SocketTransport::poll(Duration at_most) {
+  int result = -1;
+  if (precise_timeouts_) {
+    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
+    timespec timeout{};
+    timeout.tv_sec = seconds.count();
+    timeout.tv_nsec = (at_most - seconds).count();
+    result = ::epoll_pwait2(poller_.descriptor(), ready_.data(), ready_max, &timeout, nullptr);
+    if (result < 0 && errno == ENOSYS) precise_timeouts_ = false;
+  }
+  if (!precise_timeouts_) {
+    const auto up = std::chrono::ceil<std::chrono::milliseconds>(at_most).count();
+    const auto timeout = static_cast<int>(std::min<std::int64_t>(up, 1'000'000));
+    result = ::epoll_wait(poller_.descriptor(), ready_.data(), ready_max, timeout);
+  }
+  ready_count_ = 0;
+  for (int i = 0; i < result; ++i) {
+    const PollTag tag = PollTag::from(ready_[static_cast<std::size_t>(i)].data.u64);
+    if (tag.kind == PollTag::Kind::wake) {
+      std::uint64_t wakes = 0;
+      woken_ = ::read(wake_.descriptor(), &wakes, sizeof wakes) > 0;
+    }
+    // Datagrams need no event: the shard asks for them in every turn.
+    if (tag.kind == PollTag::Kind::wake || tag.kind == PollTag::Kind::datagrams) continue;
+    ready_[static_cast<std::size_t>(ready_count_++)] = ready_[static_cast<std::size_t>(i)];
+  }
+}
+
+std::size_t SocketTransport::deliver(StreamTransport::Sink& sink) {
+  // A wait just before has asked already; a shard that never waits asks here.
+  if (ready_count_ == 0 && !fresh_) {
+    const bool woken = woken_;
+    poll(Duration::zero());
+    woken_ = woken_ || woken;
+  }
+  fresh_ = false;
+  const std::span<const epoll_event> ready(ready_.data(), static_cast<std::size_t>(ready_count_));
+  ready_count_ = 0;
+  return streams_->deliver(ready, sink);
+}
+
+}  // namespace starling::io

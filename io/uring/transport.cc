@@ -1,0 +1,190 @@
+#include "io/uring/transport.h"
+
+#include <fcntl.h>
+#include <sys/eventfd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "io/clock.h"
+#include "io/errno_text.h"
+
+namespace starling::io {
+
+namespace {
+
+// The ring waits for a socket by itself; a non-blocking one would make it give up at once.
+void set_blocking(const File& file) {
+  const int flags = ::fcntl(file.descriptor(), F_GETFL);
+  ::fcntl(file.descriptor(), F_SETFL, flags & ~O_NONBLOCK);
+}
+
+}  // namespace
+
+std::expected<std::unique_ptr<UringTransport>, std::string> UringTransport::create(
+    const TransportOptions& options, BoundSockets& sockets) {
+  if (auto problem = Ring::problem()) return std::unexpected(std::move(*problem));
+  std::unique_ptr<UringTransport> transport(new UringTransport);
+  auto ring = Ring::create();
+  if (!ring) return std::unexpected(std::move(ring.error()));
+  transport->ring_ = std::move(*ring);
+  // Blocking: the ring reads it. A write blocks only after 2^64 - 2 unread wakes.
+  transport->wake_ = File(::eventfd(0, EFD_CLOEXEC));
+  if (!transport->wake_.open()) return std::unexpected("open eventfd: " + errno_text(errno));
+
+  auto datagrams =
+      UringDatagrams::create(options, *transport->ring_, sockets.family, transport->counters_);
+  if (!datagrams) return std::unexpected(std::move(datagrams.error()));
+  transport->datagrams_ = std::move(*datagrams);
+  auto streams = UringStreams::create(options, *transport->ring_, sockets.listener.descriptor(),
+                                      transport->counters_);
+  if (!streams) return std::unexpected(std::move(streams.error()));
+  transport->streams_ = std::move(*streams);
+  const int descriptor = sockets.datagrams.descriptor();
+  const int result = io_uring_register_files(transport->ring_->get(), &descriptor, 1);
+  if (result < 0) return std::unexpected("register the socket: " + errno_text(-result));
+
+  transport->sockets_ = std::move(sockets);
+  set_blocking(transport->sockets_.datagrams);
+  if (transport->sockets_.listener.open()) set_blocking(transport->sockets_.listener);
+  return transport;
+}
+
+UringTransport::~UringTransport() {
+  if (ring_ != nullptr && ring_->owned_by_this_thread()) leave();
+  ring_.reset();
+}
+
+std::string UringTransport::size_text() const {
+  return "ring of " + std::to_string(ring_->submissions_max()) + " and " +
+         std::to_string(ring_->completions_max()) + ", " + std::to_string(datagrams_->buffers()) +
+         " receive buffers";
+}
+
+void UringTransport::start() {
+  if (ring_->started()) return;
+  ring_->start();
+  arm_wake();
+  datagrams_->arm();
+  streams_->arm_accepts();
+  ring_->submit();
+}
+
+void UringTransport::arm_wake() {
+  io_uring_sqe* const sqe = ring_->prepare({.kind = RingTag::Kind::wake});
+  io_uring_prep_read(sqe, wake_.descriptor(), &wakes_, sizeof wakes_, 0);
+}
+
+void UringTransport::leave() {
+  if (left_ || !ring_->started()) return;
+  CHECK(ring_->owned_by_this_thread());
+  left_ = true;
+  // What the ring holds would keep the addresses for a while after the ring has gone.
+  ring_->cancel_all();
+  ring_->take([](RingTag tag, int result, unsigned) {
+    // A peer that the shard never heard of; it sees us go.
+    if (tag.kind == RingTag::Kind::accept && result >= 0) File(result).close();
+  });
+  io_uring_unregister_files(ring_->get());
+  streams_.reset();
+  sockets_.datagrams.close();
+  sockets_.listener.close();
+}
+
+void UringTransport::gather() {
+  start();
+  ring_->refresh();
+  take_completions();
+}
+
+void UringTransport::take_completions() {
+  // A write that a completion makes possible reads the shard's bytes, so it is submitted before the
+  // shard is called again; its own completion may make another one possible. Bounded: each round
+  // fills a socket's buffer, and what is left over comes with the next turn's poll.
+  constexpr int rounds_max = 8;
+  for (int round = 0; round < rounds_max; ++round) {
+    ring_->take([&](RingTag tag, int result, unsigned flags) {
+      switch (tag.kind) {
+        case RingTag::Kind::ignored:
+          break;
+        case RingTag::Kind::wake:
+          woken_ = true;
+          arm_wake();
+          break;
+        case RingTag::Kind::receive:
+          datagrams_->on_received(result, flags);
+          break;
+        case RingTag::Kind::send:
+          datagrams_->on_send_failed();
+          break;
+        case RingTag::Kind::send_run:
+          datagrams_->on_run_failed(tag, result);
+          break;
+        case RingTag::Kind::accept:
+        case RingTag::Kind::connect:
+        case RingTag::Kind::read:
+        case RingTag::Kind::write:
+        case RingTag::Kind::writable:
+          streams_->on_completion(tag, result, flags);
+          break;
+      }
+    });
+    if (datagrams_->wants_arming()) datagrams_->arm();
+    if (!streams_->take_urgent()) return;
+    ring_->submit();
+  }
+}
+
+void UringTransport::wait(Duration at_most) {
+  gather();
+  const bool now_or_never = woken_ || datagrams_->received() || streams_->due();
+  woken_ = false;
+  if (now_or_never || at_most <= Duration::zero()) return;
+  if (const Instant due = streams_->next_due(); due != Instant::max()) {
+    at_most = std::clamp(due - MonotonicClock::now(), Duration::zero(), at_most);
+  }
+  ring_->wait(at_most);
+  take_completions();
+  woken_ = false;
+}
+
+void UringTransport::wake() {
+  const std::uint64_t one = 1;
+  [[maybe_unused]] const ssize_t written = ::write(wake_.descriptor(), &one, sizeof one);
+}
+
+std::size_t UringTransport::DatagramSide::receive(std::span<RxPacket> burst) {
+  transport_->gather();
+  return transport_->datagrams_->receive(burst);
+}
+
+void UringTransport::DatagramSide::release(std::span<const RxPacket> burst) {
+  transport_->datagrams_->release(burst);
+}
+
+std::size_t UringTransport::DatagramSide::borrow(std::span<TxPacket> tx_buffers) {
+  return transport_->datagrams_->borrow(tx_buffers);
+}
+
+void UringTransport::DatagramSide::send(std::span<const TxPacket> filled) {
+  transport_->start();
+  transport_->datagrams_->send(filled);
+  transport_->take_completions();
+  if (transport_->datagrams_->finish_send(filled)) transport_->take_completions();
+  transport_->datagrams_->count_sent();
+}
+
+void UringTransport::StreamSide::submit(std::span<const StreamOp> ops) {
+  transport_->start();
+  transport_->streams_->submit(ops);
+  // The bytes of a write belong to the shard: the kernel takes what it can now.
+  transport_->ring_->submit();
+  transport_->take_completions();
+}
+
+std::size_t UringTransport::StreamSide::deliver(Sink& sink) {
+  transport_->gather();
+  return transport_->streams_->deliver(sink);
+}
+
+}  // namespace starling::io

@@ -1,0 +1,492 @@
+#include "order/holdback_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "wire/base/check.h"
+
+namespace starling::order {
+
+namespace {
+
+constexpr std::size_t recent_max = 16'384;
+// Microseconds. Clocks that are kept right by and by move less between two calls.
+constexpr std::uint64_t clock_steps_min = 1'000'000;
+
+Stamp stamp_of(Bytes raw) {
+  const auto stamp = decode_stamp(raw);
+  CHECK(stamp);  // it was decoded when it came
+  return *stamp;
+}
+
+std::vector<std::byte> copy_of(Bytes bytes) {
+  return {bytes.begin(), bytes.end()};
+}
+
+}  // namespace
+
+// ---- topics and chains --------------------------------------------------------------------------
+
+HoldbackQueue::Topic& HoldbackQueue::topic_of(std::string_view name) {
+  const auto found = topics_.find(name);
+  if (found != topics_.end()) return found->second;
+  Topic& topic = topics_[std::string(name)];
+  topic.name = name;
+  topic.number = topics_made_++;
+  topic_numbers_[topic.number] = &topic;
+  return topic;
+}
+
+HoldbackQueue::Chain& HoldbackQueue::chain_for(const Stamp& stamp) {
+  const ChainId id = chain_of(stamp);
+  const auto found = chains_.find(id);
+  if (found != chains_.end()) return found->second;
+  if (chains_.size() >= limits_.chains_max) forget_chains();
+  Topic& topic = topic_of(stamp.topic);
+  ++topic.chains;
+  Chain& chain = chains_[id];
+  chain.id = id;
+  chain.order = stamp.order;
+  chain.topic = &topic;
+  if (stamp.order != Order::total) chain.sender = stamp.sender;
+  return chain;
+}
+
+// Those that were quiet for longest, an eighth at once: each look costs a pass over all.
+void HoldbackQueue::forget_chains() {
+  std::vector<std::pair<std::uint64_t, ChainId>> quiet;
+  for (const auto& [id, chain] : chains_) {
+    if (chain.held.empty()) quiet.emplace_back(chain.used, id);
+  }
+  const std::size_t count = std::min(quiet.size(), std::max<std::size_t>(chains_.size() / 8, 1));
+  const auto end = quiet.begin() + static_cast<std::ptrdiff_t>(count);
+  std::ranges::nth_element(quiet, end);
+  for (const auto& [used, id] : std::span(quiet).first(count)) {
+    const Chain& chain = chains_.at(id);
+    if (believes(chain.done)) forgotten_ = std::max(forgotten_, chain.done);
+    Topic& topic = *chain.topic;
+    topic.frontier.erase(id);
+    waiting_for_.erase(id);
+    if (chain.order == Order::total) missing_.erase(topic.name);
+    chains_.erase(id);
+    --topic.chains;
+    forget_if_unused(topic);
+  }
+}
+
+void HoldbackQueue::forget_if_unused(Topic& topic) {
+  if (topic.chains > 0 || !topic.by_time.empty()) return;
+  topic_numbers_.erase(topic.number);
+  topics_.erase(topics_.find(topic.name));
+}
+
+// ---- what an event waits for --------------------------------------------------------------------
+
+// A clock that is set meanwhile says nothing about when we joined.
+void HoldbackQueue::set_clock(Instant now, Hlc clock) {
+  const std::uint64_t since_last =
+      static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::microseconds>(now - now_).count());
+  const std::uint64_t expected = to_number(clock_) + since_last;
+  const std::uint64_t here = to_number(clock);
+  const bool was_set = here > expected + clock_steps_min || here + clock_steps_min < expected;
+  if (since_ && clock_ != Hlc{} && was_set) since_ = Hlc{to_number(*since_) + here - expected};
+  clock_ = clock;
+  now_ = now;
+}
+
+// An event comes soon after it was marked. So its mark says what the other clock shows, or showed
+// a moment ago; of several the one that was fastest is best.
+void HoldbackQueue::compare_clocks(Chain& chain, Hlc mark) const {
+  if (!since_ || chain.done != Hlc{}) return;
+  const std::uint64_t since = to_number(*since_), there = to_number(mark), here = to_number(clock_);
+  const std::uint64_t joined = there >= here ? since + std::min(there - here, head_lead_max)
+                                             : since - std::min(since, here - there);
+  chain.joined = std::max(chain.joined, Hlc{joined});
+}
+
+bool HoldbackQueue::surely_before_us(const Chain& chain, Hlc mark) const {
+  return since_ && to_number(mark) + hlc_lead_max < to_number(chain.joined);
+}
+bool HoldbackQueue::maybe_before_us(const Chain& chain, Hlc mark) const {
+  return !since_ || to_number(mark) < to_number(std::max(*since_, chain.joined)) + hlc_lead_max;
+}
+
+HoldbackQueue::Wait HoldbackQueue::wait_of(const Chain& chain, const Stamp& stamp) const {
+  Wait wait;
+  const auto lacks = [&](Hlc done, Hlc mark) {
+    if (mark <= done) return false;
+    if (done == Hlc{} && (mark <= forgotten_ || surely_before_us(chain, mark))) return false;
+    wait.any = true;
+    wait.surely_sent |= done != Hlc{} || !maybe_before_us(chain, mark);
+    return true;
+  };
+  lacks(chain.done, stamp.before);
+  for (const Dependency& dependency : stamp.dependencies()) {
+    if (wait.surely_sent) break;
+    if (dependency.chain == chain.id) continue;
+    const auto other = chains_.find(dependency.chain);
+    const bool first = !wait.any;
+    const Hlc done = other == chains_.end() ? Hlc{} : other->second.done;
+    if (lacks(done, dependency.mark) && first) wait.other = dependency.chain;
+  }
+  return wait;
+}
+
+void HoldbackQueue::hold(Instant now, Chain& chain, const OrderedEvent& event, const Wait& wait) {
+  Held held{.raw_stamp = copy_of(event.raw_stamp),
+            .name = std::string(event.name),
+            .payload = copy_of(event.payload),
+            .time = event.time,
+            .told = event.told,
+            .due = now + limits_.settle_time};
+  if (wait.surely_sent) {
+    held.due = chain.order == Order::total ? Instant::max() : now + limits_.gap_time;
+  }
+  held_bytes_ += held.bytes();
+  dues_.insert({held.due, chain.id, event.stamp.mark});
+  if (wait.other) wait_for(*wait.other, chain);
+  chain.held.emplace(event.stamp.mark, std::move(held));
+}
+
+void HoldbackQueue::wait_for(ChainId other, Chain& chain) {
+  stop_waiting(chain);
+  waiting_for_[other].insert(chain.id);
+  chain.waits_for = other;
+}
+
+void HoldbackQueue::stop_waiting(Chain& chain) {
+  if (!chain.waits_for) return;
+  const auto others = waiting_for_.find(*std::exchange(chain.waits_for, std::nullopt));
+  if (others == waiting_for_.end()) return;
+  others->second.erase(chain.id);
+  if (others->second.empty()) waiting_for_.erase(others);
+}
+
+void HoldbackQueue::release(Chain& chain, std::map<Hlc, Held>::iterator at) {
+  if (at == chain.held.begin()) stop_waiting(chain);
+  held_bytes_ -= at->second.bytes();
+  dues_.erase({at->second.due, chain.id, at->first});
+  chain.held.erase(at);
+}
+
+// ---- delivery -----------------------------------------------------------------------------------
+
+void HoldbackQueue::take(Instant now, Hlc clock, const OrderedEvent& event) {
+  set_clock(now, clock);
+  const Stamp& stamp = event.stamp;
+  Chain& chain = chain_for(stamp);
+  chain.used = ++events_;
+  if (stamp.order == Order::time) return take_by_time(now, clock, chain, event);
+  compare_clocks(chain, stamp.mark);
+  // The sequencer would tell of everything that it keeps. A new member wants what is sent from now
+  // on.
+  if (stamp.order == Order::total && chain.seen == Hlc{} && !maybe_before_us(chain, stamp.before)) {
+    chain.done = std::min(stamp.before, std::max({*since_, chain.joined, forgotten_}));
+  }
+  chain.seen = std::max(chain.seen, stamp.mark);
+  if (chain.held.contains(stamp.mark)) return;
+  // Somebody has called lost what was not there yet.
+  if (chain.lost_after && !believes(chain.done) && stamp.mark > *chain.lost_after &&
+      stamp.mark <= chain.done) {
+    chain.done = *std::exchange(chain.lost_after, std::nullopt);
+  }
+  if (stamp.mark <= chain.done) {
+    // It was sent after we joined, and comes too late.
+    if (stamp.mark <= chain.silent && !delivered_before(stamp)) {
+      tell_gap(chain, stamp.before, Hlc{to_number(stamp.mark) + 1});
+    }
+    return;
+  }
+  const Wait wait = wait_of(chain, stamp);
+  if (wait.any) {
+    hold(now, chain, event, wait);
+    note_missing(chain);
+    return make_space();
+  }
+  deliver(chain, event);
+  note_missing(chain);
+  const auto others = waiting_for_.find(chain.id);
+  if (!chain.held.empty() || others != waiting_for_.end()) advance(chain.id);
+}
+
+// False when nothing was delivered.
+bool HoldbackQueue::deliver_ready(Chain& chain) {
+  bool delivered = false;
+  while (!chain.held.empty()) {
+    const auto at = chain.held.begin();
+    const Held& held = at->second;
+    if (at->first > chain.done) {
+      const Stamp stamp = stamp_of(held.raw_stamp);
+      const Wait wait = wait_of(chain, stamp);
+      if (wait.any && !held.forced) {
+        if (wait.other) wait_for(*wait.other, chain);
+        return delivered;
+      }
+      if (wait.surely_sent) {
+        tell_gap(chain, chain.done, stamp.mark);
+      } else if (wait.any) {
+        chain.silent = stamp.before;
+      }
+      deliver(chain, {.raw_stamp = held.raw_stamp,
+                      .stamp = stamp,
+                      .time = held.time,
+                      .name = held.name,
+                      .payload = held.payload,
+                      .told = held.told});
+      delivered = true;
+    }
+    release(chain, at);
+  }
+  return delivered;
+}
+
+// Something was delivered of this chain, or may be now; then of those that waited for it.
+void HoldbackQueue::advance(ChainId first) {
+  std::vector<ChainId> work{first};
+  bool moved = true;  // the first
+  while (!work.empty()) {
+    const ChainId id = work.back();
+    work.pop_back();
+    const auto chain = chains_.find(id);
+    if (chain == chains_.end()) continue;
+    moved = deliver_ready(chain->second) || moved;
+    note_missing(chain->second);
+    if (!std::exchange(moved, false)) continue;
+    if (const auto others = waiting_for_.extract(id)) {
+      work.insert(work.end(), others.mapped().begin(), others.mapped().end());
+    }
+  }
+}
+
+void HoldbackQueue::tell_gap(const Chain& chain, Hlc after, Hlc before) {
+  ++chain.topic->gaps;
+  reader_.on_gap({.order = chain.order,
+                  .topic = chain.topic->name,
+                  .sender = chain.sender,
+                  .after = after,
+                  .before = before});
+}
+
+void HoldbackQueue::deliver(Chain& chain, const OrderedEvent& event) {
+  Topic& topic = *chain.topic;
+  const Stamp& stamp = event.stamp;
+  chain.done = std::max(chain.done, stamp.mark);
+  chain.lost_after.reset();
+  if (believes(stamp.mark)) topic.greatest = std::max(topic.greatest, stamp.mark);
+  if (stamp.order == Order::causal) {
+    for (const Dependency& named : stamp.dependencies()) {
+      if (!believes(stamp.mark)) break;  // we cannot name it, so it stands for nothing
+      const auto known = topic.frontier.find(named.chain);
+      if (known != topic.frontier.end() && known->second <= named.mark) topic.frontier.erase(known);
+    }
+    topic.frontier[chain.id] = stamp.mark;
+  }
+  if (delivered_before(stamp)) return;
+  topic.last = stamp.mark;
+  ++topic.delivered;
+  reader_.on_event(event);
+}
+
+bool HoldbackQueue::delivered(std::string_view topic, std::string_view sender,
+                              Hlc submitted) const {
+  return recent_.contains(identity_of(topic, sender, submitted));
+}
+
+bool HoldbackQueue::delivered_before(const Stamp& stamp) {
+  const std::uint64_t identity = identity_of(stamp.topic, stamp.sender, submitted_mark(stamp));
+  if (!recent_.insert(identity).second) return true;
+  const Recent now{.identity = identity,
+                   .chain = stamp.order == Order::time ? chain_of(stamp) : ChainId{},
+                   .mark = stamp.mark};
+  if (recent_ring_.size() < recent_max) {
+    recent_ring_.push_back(now);
+    return false;
+  }
+  const Recent oldest = std::exchange(recent_ring_[recent_next_], now);
+  recent_next_ = (recent_next_ + 1) % recent_max;
+  recent_.erase(oldest.identity);
+  if (oldest.chain == ChainId{}) return false;
+  const auto chain = chains_.find(oldest.chain);
+  if (chain != chains_.end()) chain->second.old = std::max(chain->second.old, oldest.mark);
+  return false;
+}
+
+// ---- waiting ends -------------------------------------------------------------------------------
+
+// Up to this mark, and with what these events name of other chains, as far as it is here: whatever
+// is named has the smaller mark, so it goes first.
+void HoldbackQueue::go_on(ChainId first, Hlc up_to) {
+  std::set<std::pair<Hlc, ChainId>> all;
+  std::vector<Dependency> work{{first, up_to}};
+  std::unordered_map<ChainId, Hlc> walked;  // so far, of each chain
+  while (!work.empty()) {
+    const Dependency part = work.back();
+    work.pop_back();
+    const auto chain = chains_.find(part.chain);
+    if (chain == chains_.end()) continue;
+    const auto& held = chain->second.held;
+    Hlc& begun = walked[part.chain];
+    for (auto at = held.upper_bound(begun); at != held.end() && at->first <= part.mark; ++at) {
+      all.insert({at->first, part.chain});
+      const Stamp stamp = stamp_of(at->second.raw_stamp);
+      work.insert(work.end(), stamp.dependencies().begin(), stamp.dependencies().end());
+    }
+    begun = std::max(begun, part.mark);
+  }
+  for (const auto& [mark, id] : all) {
+    Chain& chain = chains_.at(id);
+    const auto held = chain.held.find(mark);
+    if (held == chain.held.end()) continue;
+    held->second.forced = true;
+    advance(id);
+  }
+}
+
+// The first events of a topic in total order have come. What was sent before them since we joined,
+// the sequencer has; if that is nothing, here the topic begins for this member.
+void HoldbackQueue::begin_topic(Chain& chain) {
+  const auto& [mark, held] = *chain.held.begin();
+  const Hlc begin = std::max(chain.joined, forgotten_);
+  if (chain.joined == Hlc{} || stamp_of(held.raw_stamp).before <= begin) {
+    return go_on(chain.id, mark);
+  }
+  chain.done = begin;
+  note_missing(chain);
+}
+
+void HoldbackQueue::turn(Instant now, Hlc clock) {
+  set_clock(now, clock);
+  while (!dues_.empty() && dues_.begin()->at <= now) {
+    const Due due = *dues_.begin();
+    Chain& chain = chains_.at(due.chain);
+    if (chain.order != Order::total) {
+      go_on(due.chain, due.mark);
+    } else if (chain.done == Hlc{}) {
+      begin_topic(chain);
+    } else {
+      // What is missing between its first events the sequencer has.
+      dues_.erase(dues_.begin());
+      dues_.insert({chain.held.at(due.mark).due = Instant::max(), due.chain, due.mark});
+      note_missing(chain);
+    }
+  }
+  while (!time_dues_.empty() && time_dues_.begin()->at <= now) {
+    const TimeDue due = *time_dues_.begin();
+    tell_by_time(*topic_numbers_.at(due.topic), due.place);
+  }
+}
+
+void HoldbackQueue::make_space() {
+  while (held_bytes_ > limits_.held_bytes_max) {
+    if (!dues_.empty() && dues_.rbegin()->at == Instant::max()) {
+      // Total order: the newest of some chain. It is asked for when its turn comes.
+      Chain& chain = chains_.at(dues_.rbegin()->chain);
+      release(chain, std::prev(chain.held.end()));
+    } else if (!dues_.empty()) {
+      const Due first = *dues_.begin();
+      go_on(first.chain, first.mark);
+    } else {
+      const TimeDue first = *time_dues_.begin();
+      tell_by_time(*topic_numbers_.at(first.topic), first.place);
+    }
+  }
+}
+
+// ---- order by time ------------------------------------------------------------------------------
+
+void HoldbackQueue::take_by_time(Instant now, Hlc clock, Chain& chain, const OrderedEvent& event) {
+  Topic& topic = *chain.topic;
+  // It comes again, or so late that its sender's next ones are forgotten.
+  if (event.stamp.mark <= chain.old) return;
+  const std::pair<Hlc, std::string> place{event.stamp.mark, event.stamp.sender};
+  if (place == topic.told || topic.by_time.contains(place)) return;
+  if (place < topic.told) {
+    OrderedEvent late = event;
+    late.late = true;
+    return deliver(chain, late);
+  }
+  // A clock that is ahead of ours holds nothing up for longer than the delay.
+  const std::uint64_t age =
+      to_number(clock) - std::min(to_number(clock), to_number(event.stamp.mark));
+  const Duration gone = std::chrono::microseconds(
+      static_cast<std::int64_t>(std::min<std::uint64_t>(age, hlc_lead_max * 1'000)));
+  Held held{.raw_stamp = copy_of(event.raw_stamp),
+            .name = std::string(event.name),
+            .payload = copy_of(event.payload),
+            .time = event.time,
+            .told = event.told,
+            .due = now + std::max<Duration>(limits_.time_delay - gone, Duration::zero())};
+  held_bytes_ += held.bytes();
+  time_dues_.insert({held.due, topic.number, place});
+  topic.by_time.emplace(place, std::move(held));
+  make_space();
+}
+
+void HoldbackQueue::tell_by_time(Topic& topic, const std::pair<Hlc, std::string>& up_to) {
+  while (!topic.by_time.empty() && topic.by_time.begin()->first <= up_to) {
+    const auto node = topic.by_time.extract(topic.by_time.begin());
+    const Held& held = node.mapped();
+    held_bytes_ -= held.bytes();
+    time_dues_.erase({held.due, topic.number, node.key()});
+    if (believes(node.key().first)) topic.told = node.key();
+    // Its chain may be forgotten by now.
+    Chain passing{.order = Order::time, .topic = &topic};
+    deliver(passing, {.raw_stamp = held.raw_stamp,
+                      .stamp = stamp_of(held.raw_stamp),
+                      .time = held.time,
+                      .name = held.name,
+                      .payload = held.payload,
+                      .told = held.told});
+  }
+  forget_if_unused(topic);
+}
+
+// ---- what others want to know -------------------------------------------------------------------
+
+// What is older than anybody waits may still be missing behind a partition, so it is named as well.
+// But it must not keep an event from being sent: the newest of it fill up a short list.
+std::vector<Dependency> HoldbackQueue::frontier(std::string_view topic, Hlc clock) const {
+  constexpr std::size_t names_with_old_max = 16;
+  const auto found = topics_.find(topic);
+  if (found == topics_.end()) return {};
+  std::vector<Dependency> all, old;
+  const auto waits = static_cast<std::uint64_t>(limits_.gap_time / std::chrono::microseconds(1));
+  for (const auto& [chain, mark] : found->second.frontier) {
+    (to_number(mark) + waits >= to_number(clock) ? all : old).push_back({chain, mark});
+  }
+  std::ranges::sort(old, std::greater(), &Dependency::mark);
+  for (std::size_t i = 0; i < old.size() && all.size() < names_with_old_max; ++i) {
+    all.push_back(old[i]);
+  }
+  std::ranges::sort(all, {}, &Dependency::chain);  // as a stamp has them
+  return all;
+}
+
+Hlc HoldbackQueue::greatest(std::string_view topic) const {
+  const auto found = topics_.find(topic);
+  return found == topics_.end() ? Hlc{} : found->second.greatest;
+}
+
+std::vector<HoldbackQueue::TopicState> HoldbackQueue::topics() const {
+  std::map<std::string_view, TopicState> states;
+  for (const auto& [name, topic] : topics_) {
+    states[name] = {.topic = name,
+                    .last = topic.last,
+                    .delivered = topic.delivered,
+                    .gaps = topic.gaps,
+                    .held = topic.by_time.size()};
+  }
+  for (const auto& [id, chain] : chains_) {
+    if (chain.held.empty()) continue;
+    TopicState& state = states[chain.topic->name];
+    state.held += chain.held.size();
+    const Stamp first = stamp_of(chain.held.begin()->second.raw_stamp);
+    const std::string who = chain.order == Order::total ? "the sequencer" : chain.sender;
+    state.waits_for = "events of " + who + " before " + std::to_string(to_number(first.mark));
+  }
+  std::vector<TopicState> all;
+  for (auto& [name, state] : states) all.push_back(std::move(state));
+  return all;
+}
+
+}  // namespace starling::order

@@ -1,0 +1,139 @@
+// The inbox in total order, where a sequencer keeps what is missing here.
+#include <algorithm>
+#include <utility>
+
+#include "order/hlc.h"
+#include "order/holdback_queue.h"
+#include "order/messages.h"
+
+namespace starling::order {
+
+const HoldbackQueue::Chain* HoldbackQueue::total_chain(std::string_view topic) const {
+  const auto chain = chains_.find(chain_of({.order = Order::total, .topic = topic}));
+  return chain == chains_.end() ? nullptr : &chain->second;
+}
+HoldbackQueue::Chain* HoldbackQueue::total_chain(std::string_view topic) {
+  return const_cast<Chain*>(std::as_const(*this).total_chain(topic));
+}
+
+std::vector<HoldbackQueue::Missing> HoldbackQueue::missing() const {
+  std::vector<Missing> all;
+  for (const std::string& topic : missing_) {
+    if (const Chain* const chain = total_chain(topic)) {
+      all.push_back({.topic = topic, .after = chain->done});
+    }
+  }
+  if (heard_of_.empty()) return all;
+  for (const auto& [topic, mark] : heard_of_) {
+    if (total_chain(topic) == nullptr) all.push_back({.topic = topic, .after = mark_of_the_clock});
+  }
+  std::ranges::sort(all, {}, &Missing::topic);
+  return all;
+}
+
+void HoldbackQueue::note_missing(const Chain& chain) {
+  if (chain.order != Order::total) return;
+  if (chain.seen > chain.done && chain.done != Hlc{}) {
+    missing_.insert(chain.topic->name);
+  } else {
+    missing_.erase(chain.topic->name);
+  }
+}
+
+void HoldbackQueue::skip(std::string_view topic) {
+  heard_of_.erase(std::string(topic));
+  const Chain* const chain = total_chain(topic);
+  if (chain != nullptr && !chain->held.empty()) go_on(chain->id, chain->held.begin()->first);
+}
+
+void HoldbackQueue::lost(std::string_view topic, Hlc until) {
+  Chain* const chain = total_chain(topic);
+  while (chain != nullptr && chain->done < until) {
+    if (!chain->held.empty() && chain->held.begin()->first <= until) {
+      go_on(chain->id, chain->held.begin()->first);
+      continue;
+    }
+    tell_gap(*chain, chain->done, Hlc{to_number(until) + 1});
+    if (!chain->lost_after) chain->lost_after = chain->done;
+    chain->done = until;
+    advance(chain->id);
+  }
+}
+
+void HoldbackQueue::ends(std::string_view topic, Hlc last) {
+  Chain* const chain = total_chain(topic);
+  if (chain == nullptr) return;
+  chain->seen = chain->held.empty() ? last : std::max(last, chain->held.rbegin()->first);
+  note_missing(*chain);
+}
+
+void HoldbackQueue::doubt(std::string_view topic) {
+  Chain* const chain = total_chain(topic);
+  if (chain == nullptr) return;
+  chain->seen = std::max(chain->seen, Hlc{to_number(chain->done) + 1});
+  note_missing(*chain);
+}
+
+// Nothing of it is proven, so it says only whether to ask, not from where.
+void HoldbackQueue::heard_of(std::string_view topic, Hlc mark) {
+  constexpr std::size_t heard_of_max = 256;
+  if (has(topic, mark)) return;
+  if (total_chain(topic) != nullptr) return doubt(topic);
+  if (!since_ || mark <= forgotten_) return;
+  // Nobody may order them. Of those that are real we hear again.
+  if (heard_of_.size() >= heard_of_max) heard_of_.clear();
+  heard_of_.insert_or_assign(std::string(topic), mark);
+}
+
+// An answer that was delayed makes the topic begin earlier, which loses nothing.
+void HoldbackQueue::begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last) {
+  const auto heard = heard_of_.find(topic);
+  if (heard == heard_of_.end()) return;
+  // Not beyond what was marked: the sequencer's clock may be set back. One that was replaced does
+  // not know the last events.
+  const Hlc marked = std::max(last, heard->second);
+  heard_of_.erase(heard);
+  if (last == Hlc{} || total_chain(topic) != nullptr) return;
+  set_clock(now, clock);
+  const std::uint64_t age = to_number(clock) - std::min(to_number(clock), to_number(*since_));
+  const Hlc joined{to_number(there) - std::min(to_number(there), age)};
+  const Hlc begin = std::max({std::min(joined, marked), forgotten_, Hlc{1}});
+  resume(topic, begin);
+  if (begin != last) total_chain(topic)->begun = begin;
+}
+
+bool HoldbackQueue::has(std::string_view topic, Hlc mark) const {
+  const Chain* const chain = total_chain(topic);
+  return chain != nullptr && (mark <= chain->done || chain->held.contains(mark));
+}
+
+void HoldbackQueue::resume(std::string_view topic, Hlc delivered) {
+  Chain& chain = chain_for({.order = Order::total, .topic = topic});
+  chain.done = std::max(chain.done, delivered);
+  chain.seen = std::max(chain.seen, Hlc{to_number(chain.done) + 1});
+  note_missing(chain);
+}
+
+std::vector<std::pair<std::string, Hlc>> HoldbackQueue::positions() const {
+  std::vector<std::pair<std::string, Hlc>> all;
+  for (const auto& [name, topic] : topics_) {
+    const Chain* const chain = total_chain(name);
+    if (chain == nullptr || chain->done == Hlc{}) continue;
+    const bool doubtful = chain->lost_after && !believes(chain->done);
+    all.emplace_back(name, doubtful ? *chain->lost_after : chain->done);
+  }
+  return all;
+}
+
+std::vector<std::pair<std::string, Hlc>> HoldbackQueue::heads() const {
+  std::vector<std::pair<std::string, Hlc>> all;
+  for (const auto& [name, topic] : topics_) {
+    const Chain* const chain = total_chain(name);
+    if (chain == nullptr) continue;
+    const Hlc last = chain->held.empty() ? chain->done : chain->held.rbegin()->first;
+    if (last != chain->begun) all.emplace_back(name, std::max(last, chain->done));
+  }
+  return all;
+}
+
+}  // namespace starling::order

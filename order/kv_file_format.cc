@@ -1,0 +1,70 @@
+#include "order/kv_file_format.h"
+
+#include "order/kv_messages.h"
+#include "wire/base/check.h"
+#include "wire/crc.h"
+
+namespace starling::order {
+
+namespace {
+
+constexpr std::string_view map_file_magic = "STARMAP1";
+constexpr std::size_t map_file_head_bytes = map_file_magic.size() + sizeof(std::uint64_t);
+constexpr std::size_t map_file_crc_bytes = sizeof(std::uint32_t);
+constexpr KeyRange all_numbers{KeyNumber{0}, KeyNumber{~std::uint64_t{0}}};
+
+std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
+  return std::unexpected("damaged at byte " + std::to_string(at) + ": " + std::string(why));
+}
+
+}  // namespace
+
+std::string write_map_file(const LwwMap& map, Hlc now) {
+  std::string content;
+  const auto append = [&content](auto write) {
+    std::array<std::byte, direct_message_bytes_max> buffer;  // an entry fits into a note
+    Writer out(buffer);
+    write(out);
+    CHECK(out.ok());
+    content += as_text(out.written());
+  };
+  append([now](Writer& out) {
+    out.put(as_bytes(map_file_magic));
+    out.u64(to_number(now));
+  });
+  map.visit(all_numbers, [&append](const KeyVersion&, const MapEntry& entry) {
+    append([&entry](Writer& out) { put_map_entry(entry, out); });
+  });
+  append([crc = crc32_ieee(as_bytes(content))](Writer& out) { out.u32(crc); });
+  return content;
+}
+
+std::expected<MapFile, std::string> MapFile::read(std::string content) {
+  const Bytes all = as_bytes(content);
+  if (!content.starts_with(map_file_magic)) return damaged(0, "not a file of a map");
+  if (all.size() < map_file_head_bytes + map_file_crc_bytes) return damaged(all.size(), "it ends");
+  const std::size_t end = all.size() - map_file_crc_bytes;
+  // Entries first: they say where the damage is.
+  Reader in(all.first(end), "map file");
+  in.skip(map_file_magic.size());
+  const Hlc written{in.u64()};
+  while (in.ok() && in.left() > 0) take_map_entry(in);
+  if (!in.ok()) {
+    const WireError& error = in.error();
+    return damaged(error.offset,
+                   std::string(error.field) + ": " + std::string(to_text(error.fault)));
+  }
+  if (Reader(all.subspan(end)).u32() != crc32_ieee(all.first(end))) {
+    return damaged(end, "the checksum does not match");
+  }
+  MapFile file(std::move(content));
+  file.written_ = written;
+  return file;
+}
+
+Bytes MapFile::entries() const {
+  return as_bytes(content_).subspan(map_file_head_bytes,
+                                    content_.size() - map_file_head_bytes - map_file_crc_bytes);
+}
+
+}  // namespace starling::order

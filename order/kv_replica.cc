@@ -1,0 +1,333 @@
+#include "order/kv_replica.h"
+
+#include <cmath>
+
+namespace starling::order {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr Duration map_burst = milliseconds(50);
+constexpr Duration forget_deleted_interval = std::chrono::minutes(1);
+// While there is much to learn, or nobody has answered yet.
+constexpr Duration quick_ask_interval = milliseconds(100);
+// Maps may differ for long: one is full, or a clock says that something was deleted long ago. After
+// so many questions that brought nothing each pause is longer by one interval, up to as many.
+constexpr std::uint32_t failed_requests_free = 8;
+constexpr std::uint32_t pause_intervals_max = 16;
+// Where nobody uses the map it costs next to nothing: an empty one asks as seldom.
+constexpr std::uint32_t pause_intervals_empty = 30;
+// More are left to the questions.
+constexpr std::size_t news_max = 16'384;
+
+using KvMessageBytes = std::array<std::byte, direct_message_bytes_max>;
+
+}  // namespace
+
+// Notes of one kind for one member, each as full as it can be.
+class KvReplica::Answer {
+ public:
+  Answer(KvReplica& sync, const ReplyTo& to, Instant now, DirectMessageKind kind, bool flag = false)
+      : sync_(sync), to_(to), now_(now), kind_(kind), flag_(flag) {
+    begin();
+  }
+  // `put` appends to a Writer, the same each time.
+  template <std::invocable<Writer&> Put>
+  void add(Put put) {
+    const std::size_t before = out_.size();
+    put(out_);
+    if (out_.ok()) return;
+    out_.rewind(before);
+    flush();
+    put(out_);
+    CHECK(out_.ok());
+  }
+  void add(const MapEntry& entry) {
+    if (is_open_) add([&entry](Writer& out) { put_map_entry(entry, out); });
+  }
+  void flush() {
+    if (out_.size() > head_bytes_ && is_open_) is_open_ = sync_.answer(to_, out_.written(), now_);
+    begin();
+  }
+  std::size_t space() const { return out_.space(); }
+  // False: no more may be sent now, so there is no use in adding.
+  bool is_open() const { return is_open_; }
+
+ private:
+  void begin() {
+    out_.rewind(0);
+    begin_kv_message(kind_, flag_, out_);
+    head_bytes_ = out_.size();
+  }
+
+  KvReplica& sync_;
+  const ReplyTo& to_;
+  const Instant now_;
+  const DirectMessageKind kind_;
+  const bool flag_;
+  KvMessageBytes bytes_;
+  Writer out_{bytes_};
+  std::size_t head_bytes_ = 0;
+  bool is_open_ = true;
+};
+
+KvReplica::KvReplica(LwwMap& map, DirectSender& post, const Options& options, OnChange on_change,
+                     Instant start)
+    : map_(map),
+      post_(post),
+      options_(options),
+      on_change_(std::move(on_change)),
+      rng_(options.seed),
+      budget_({.bytes_per_second = options.bytes_per_second, .burst = map_burst}, start),
+      forget_at_(start + forget_deleted_interval),
+      ask_at_(start) {
+  CHECK(options.bytes_per_second >= bytes_per_second_min);
+}
+
+void KvReplica::set_members(std::size_t members, Instant now) {
+  if (members_ <= 1 && members > 1) {
+    others_ = {};
+    failed_requests_ = 0;
+    ask_at_ = now;
+  }
+  members_ = members;
+  // Nobody is left to be told. Who comes back is asked, and asks.
+  if (members_ <= 1) news_.clear();
+}
+
+std::expected<MapEntry, std::string> KvReplica::write(const LwwMap::Write& write, Time time) {
+  auto entry = map_.write(write, time.clock);
+  if (!entry) return entry;
+  pass_on(*entry, time.now);
+  on_change_(*entry);
+  return entry;
+}
+
+void KvReplica::take(const ReplyTo& from, Bytes note, Time time) {
+  const auto decoded = decode_kv_message(note);
+  if (!decoded) {
+    ++counters_.direct_messages_malformed;
+    return;
+  }
+  std::visit([&](const auto& kind) { apply(from, kind, time); }, *decoded);
+}
+
+Instant KvReplica::turn(Time time) {
+  if (time.now >= forget_at_) {
+    map_.forget_deleted(time.clock);
+    forget_at_ = time.now + forget_deleted_interval;
+  }
+  if (!news_.empty() && time.now >= tell_at_) tell(time.now);
+  if (members_ > 1 && time.now >= ask_at_) ask(time.now);
+  return next_turn();
+}
+
+Instant KvReplica::next_turn() const {
+  Instant next = forget_at_;
+  if (!news_.empty()) next = std::min(next, tell_at_);
+  if (members_ > 1) next = std::min(next, ask_at_);
+  return next;
+}
+
+// ---- news ---------------------------------------------------------------------------------------
+
+// Each member that learns of something tells so many: nineteen times in twenty all learn of it
+// then, however many they are.
+std::size_t KvReplica::copies() const {
+  const double growing = std::ceil(std::log(static_cast<double>(members_)));
+  return std::min(members_, static_cast<std::size_t>(growing) + 3);
+}
+
+void KvReplica::pass_on(const MapEntry& entry, Instant now) {
+  if (members_ <= 1) return;
+  ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // it was empty, perhaps
+  if (news_.size() == news_max) news_.pop_front();
+  news_.push_back({.key = std::string(entry.key), .mark = entry.mark});
+}
+
+// What comes alone goes at once, what comes soon after it waits for more.
+void KvReplica::tell(Instant now) {
+  tell_at_ = now + options_.gather;
+  while (!news_.empty()) {
+    KvMessageBytes bytes;
+    Writer out(bytes);
+    begin_kv_message(DirectMessageKind::map_entries, true, out);
+    const std::size_t head_bytes = out.size();
+    std::size_t told = 0;
+    for (; told < news_.size(); ++told) {
+      const auto entry = map_.find(news_[told].key);
+      // What has changed since stands further behind, or is no news of ours.
+      if (!entry || entry->mark != news_[told].mark) continue;
+      const std::size_t before = out.size();
+      put_map_entry(*entry, out);
+      if (out.ok()) continue;
+      out.rewind(before);
+      break;
+    }
+    if (out.size() > head_bytes) {
+      const std::size_t bytes_out = copies() * out.size();
+      if (budget_.allowance(now) < bytes_out) return;
+      budget_.spend(bytes_out);
+      for (std::size_t i = 0; i < copies(); ++i) post_.send_to_anybody(out.written());
+      counters_.direct_messages_sent += copies();
+      counters_.bytes_out += bytes_out;
+    }
+    news_.erase(news_.begin(), news_.begin() + static_cast<std::ptrdiff_t>(told));
+  }
+}
+
+// ---- questions ----------------------------------------------------------------------------------
+
+void KvReplica::ask(Instant now) {
+  const Duration pause = pause_after_question();
+  ask_at_ = now + std::chrono::duration_cast<Duration>(pause * (0.75 + rng_.uniform() / 2));
+  differs_ = learnt_ = false;
+  KvMessageBytes bytes;
+  Writer out(bytes);
+  put_map_sums({.asks = true, .total = map_.total(), .parts = {}}, out);
+  budget_.spend(out.size());
+  post_.send_to_anybody(out.written());
+  ++counters_.direct_messages_sent;
+  counters_.bytes_out += out.size();
+}
+
+// As the last question went.
+Duration KvReplica::pause_after_question() {
+  const bool is_new = others_.answers < answers_wanted;
+  failed_requests_ = is_new || (differs_ && !learnt_) ? failed_requests_ + 1 : 0;
+  if (is_new ? failed_requests_ <= failed_requests_free : differs_ && learnt_) {
+    return quick_ask_interval;
+  }
+  if (is_new) return options_.ask_interval;
+  if (!differs_ && map_.total() == 0) return options_.ask_interval * pause_intervals_empty;
+  return options_.ask_interval *
+         std::min(1 + failed_requests_ / failed_requests_free, pause_intervals_max);
+}
+
+bool KvReplica::answer(const ReplyTo& to, Bytes note, Instant now) {
+  if (budget_.allowance(now) < note.size()) return false;
+  budget_.spend(note.size());
+  post_.answer(to, note);
+  ++counters_.direct_messages_sent;
+  counters_.bytes_out += note.size();
+  return true;
+}
+
+void KvReplica::send_sums(const ReplyTo& to, const MapSums& sums, Instant now) {
+  KvMessageBytes bytes;
+  Writer out(bytes);
+  put_map_sums(sums, out);
+  answer(to, out.written(), now);
+}
+
+void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
+  // An answer as long as the question, so strangers may have it.
+  if (sums.asks) return send_sums(from, {.total = map_.total(), .parts = {}}, time.now);
+  if (!from.proven) return;
+  if (sums.parts) return show_difference(from, *sums.parts, time.now);
+  ++others_.answers;
+  others_.have_entries = others_.have_entries || sums.total != 0;
+  if (sums.total == map_.total()) return;
+  differs_ = true;
+  send_sums(from, {.total = map_.total(), .parts = map_.parts()}, time.now);
+}
+
+void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Instant now) {
+  Answer entries(*this, to, now, DirectMessageKind::map_entries);
+  Answer marks_out(*this, to, now, DirectMessageKind::key_versions, !map_.has_space());
+  std::vector<KeyVersion> marks;
+  // From anywhere on: should the rate not allow all, other parts have their turn next time.
+  const std::size_t first = rng_.below(map_parts);
+  for (std::size_t i = 0; i < map_parts && marks_out.is_open(); ++i) {
+    const std::size_t part = (first + i) % map_parts;
+    if (part == 0) marks_out.flush();  // in a note ranges ascend
+    if (theirs[part] == map_.parts()[part]) continue;
+    KeyRange keys = range_of_part(part);
+    if (theirs[part] == 0) {
+      // It has nothing there, as somebody who joins: no need to ask what it lacks.
+      map_.visit(keys, [&](const KeyVersion&, const MapEntry& entry) { entries.add(entry); });
+      continue;
+    }
+    const KeyNumber end = keys.to;
+    marks.clear();
+    map_.visit(keys, [&marks](const KeyVersion& mark, const MapEntry&) { marks.push_back(mark); });
+    std::span<const KeyVersion> left = marks;
+    while (true) {
+      auto fit = key_versions_in(marks_out.space());
+      if (!fit || (*fit == 0 && !left.empty())) {
+        marks_out.flush();
+        fit = key_versions_in(marks_out.space());
+      }
+      const auto some = left.first(std::min(left.size(), fit.value()));
+      left = left.subspan(some.size());
+      // Of keys with one number all stand in one range, or only the first ones.
+      while (!left.empty() && left.front().number == some.back().number) left = left.subspan(1);
+      keys.to = left.empty() ? end : some.back().number;
+      marks_out.add([&](Writer& out) { put_map_range(keys, some, out); });
+      if (left.empty()) break;
+      keys.from = KeyNumber{to_number(keys.to) + 1};
+    }
+  }
+  marks_out.flush();
+  entries.flush();
+}
+
+void KvReplica::apply(const ReplyTo& from, const KeyVersions& marks, Time time) {
+  if (!from.proven) return;
+  Answer entries(*this, from, time.now, DirectMessageKind::map_entries);
+  Answer wanted(*this, from, time.now, DirectMessageKind::map_wanted);
+  const auto want = [&](const KeyVersion& mark) {
+    wanted.add([&](Writer& out) { put_map_wanted(mark.number, out); });
+  };
+  const bool has_space = map_.has_space();
+  marks.for_each([&](const MapRange& theirs) {
+    std::size_t next = 0;
+    const auto want_unknown = [&](auto is_before) {
+      for (; next < theirs.size() && is_before(theirs[next]); ++next) {
+        if (has_space) want(theirs[next]);
+      }
+    };
+    map_.visit(theirs.keys, [&](const KeyVersion& ours, const MapEntry& entry) {
+      want_unknown([&](const KeyVersion& their) { return their.number < ours.number; });
+      if (next == theirs.size() || theirs[next].number != ours.number) {
+        if (!marks.full) entries.add(entry);
+        return;
+      }
+      const KeyVersion their = theirs[next++];
+      if (their == ours) return;
+      if (ours.mark >= their.mark) entries.add(entry);
+      if (their.mark >= ours.mark) want(their);
+    });
+    want_unknown([](const KeyVersion&) { return true; });
+  });
+  wanted.flush();
+  entries.flush();
+}
+
+void KvReplica::apply(const ReplyTo& from, const MapWanted& wanted, Time time) {
+  if (!from.proven) return;
+  Answer entries(*this, from, time.now, DirectMessageKind::map_entries);
+  for (std::size_t i = 0; i < wanted.size() && entries.is_open(); ++i) {
+    map_.visit({wanted[i], wanted[i]},
+               [&](const KeyVersion&, const MapEntry& entry) { entries.add(entry); });
+  }
+  entries.flush();
+}
+
+void KvReplica::apply(const ReplyTo&, const MapEntries& entries, Time time) {
+  entries.for_each([&](const MapEntry& entry) {
+    const LwwMap::Merged merged = map_.merge(entry, time.clock);
+    if (merged == LwwMap::Merged::refused) ++counters_.entries_refused;
+    if (merged != LwwMap::Merged::news) return;
+    ++counters_.entries_in;
+    if (entries.news) {
+      pass_on(entry, time.now);
+    } else {
+      learnt_ = true;
+    }
+    on_change_(entry);
+  });
+}
+
+}  // namespace starling::order

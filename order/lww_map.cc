@@ -1,0 +1,194 @@
+#include "order/lww_map.h"
+
+#include <charconv>
+#include <limits>
+#include <tuple>
+
+namespace starling::order {
+
+namespace {
+
+constexpr int part_bits = 6;
+static_assert(std::size_t{1} << part_bits == map_parts);
+
+std::size_t part_of(KeyNumber number) {
+  return static_cast<std::size_t>(to_number(number) >> (64 - part_bits));
+}
+
+std::size_t text_bytes(const MapEntry& entry) {
+  return entry.key.size() + entry.value.size() + entry.writer.size();
+}
+
+// Of all of the entry: two that differ in anything add up to something else.
+std::uint64_t print_of(const MapEntry& entry) {
+  const std::uint64_t mark = to_number(entry.mark) << 1 | (entry.deleted ? 1 : 0);
+  const std::uint64_t names =
+      hash_bytes(as_bytes(entry.writer), hash_bytes(as_bytes(entry.key), mark));
+  return hash_bytes(as_bytes(entry.value), names);
+}
+
+// Remembering it any longer would serve nobody.
+bool is_forgotten(const MapEntry& entry, Hlc now) {
+  return entry.deleted && to_number(entry.mark) + map_deleted_us < to_number(now);
+}
+
+std::string quoted(std::string_view key) {
+  return "'" + std::string(key) + "'";
+}
+
+// Why nobody can write this, whatever the map holds; empty when somebody can.
+std::string validate(const LwwMap::Write& write) {
+  const auto too_long = [](std::string_view what, std::size_t bytes, std::size_t bytes_max) {
+    return std::string(what) + " at most " + std::to_string(bytes_max) + " bytes, not " +
+           std::to_string(bytes);
+  };
+  if (write.key.empty()) return "a key has at least one byte";
+  if (write.key.size() > map_key_bytes_max) {
+    return too_long("a key has", write.key.size(), map_key_bytes_max);
+  }
+  if (write.value.size() > map_value_bytes_max) {
+    return too_long("a value has", write.value.size(), map_value_bytes_max);
+  }
+  const std::size_t bytes = write.key.size() + write.value.size() + write.writer.size();
+  if (bytes > map_entry_bytes_max) {
+    return too_long("key, value and the name of this member have together", bytes,
+                    map_entry_bytes_max);
+  }
+  return {};
+}
+
+}  // namespace
+
+bool wins(const MapEntry& a, const MapEntry& b) {
+  return std::tie(a.mark, a.writer, a.deleted, a.value) >
+         std::tie(b.mark, b.writer, b.deleted, b.value);
+}
+
+KeyNumber number_of(std::string_view key) {
+  return KeyNumber{hash_bytes(as_bytes(key), 0)};
+}
+
+KeyRange range_of_part(std::size_t part) {
+  const std::uint64_t from = static_cast<std::uint64_t>(part) << (64 - part_bits);
+  return {KeyNumber{from}, KeyNumber{from + (~std::uint64_t{0} >> part_bits)}};
+}
+
+std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) {
+  if (std::string problem = validate(write); !problem.empty()) {
+    return std::unexpected(std::move(problem));
+  }
+  const auto old = entries_.find(write.key);
+  const bool is_known = old != entries_.end();
+  if (write.deletes && (!is_known || old->second.deleted)) {
+    return std::unexpected("there is no key " + quoted(write.key));
+  }
+  const std::uint64_t known = is_known ? to_number(old->second.mark) : 0;
+  // Others would forget it at once, and whoever has missed it would bring the key back.
+  if (write.deletes && known > to_number(now) + map_deleted_us) {
+    return std::unexpected("this machine's clock is more than a day behind that of who wrote " +
+                           quoted(write.key) + ": delete it elsewhere");
+  }
+  const MapEntry entry{.key = write.key,
+                       .value = write.deletes ? std::string_view() : write.value,
+                       .writer = write.writer,
+                       .mark = Hlc{std::max(to_number(now), known + 1)},
+                       .deleted = write.deletes};
+  if (entry.mark > key_versions_max) {
+    return std::unexpected("no mark is greater than that of " + quoted(write.key));
+  }
+  // Whoever makes the map smaller may always do so.
+  if (!is_known && keys() >= limits_.keys_max) {
+    return std::unexpected("the map is full: it has " + std::to_string(keys()) + " keys, " +
+                           std::to_string(deleted_) +
+                           " of them deleted and remembered for a day, and may have " +
+                           std::to_string(limits_.keys_max));
+  }
+  const std::size_t before = is_known ? text_bytes(view(*old)) : 0;
+  const std::size_t after = bytes_ - before + text_bytes(entry);
+  if (after > limits_.bytes_max && text_bytes(entry) > before) {
+    return std::unexpected("the map is full: it would have " + std::to_string(after) +
+                           " bytes, and may have " + std::to_string(limits_.bytes_max));
+  }
+  return put(old, entry);
+}
+
+LwwMap::Merged LwwMap::merge(const MapEntry& entry, Hlc now) {
+  const auto old = entries_.find(entry.key);
+  const bool is_known = old != entries_.end();
+  if (is_known ? !wins(entry, view(*old)) : is_forgotten(entry, now)) return Merged::known;
+  if (!is_known && keys() >= 2 * limits_.keys_max) return Merged::refused;
+  const std::size_t before = is_known ? text_bytes(view(*old)) : 0;
+  const std::size_t after = bytes_ - before + text_bytes(entry);
+  if (after > 2 * limits_.bytes_max && text_bytes(entry) > before) return Merged::refused;
+  put(old, entry);
+  return Merged::news;
+}
+
+std::optional<MapEntry> LwwMap::find(std::string_view key) const {
+  const auto found = entries_.find(key);
+  if (found == entries_.end()) return std::nullopt;
+  return view(*found);
+}
+
+LwwMap::Sum LwwMap::sum(std::string_view prefix) const {
+  __extension__ using Wide = __int128;  // no number of keys overflows it
+  constexpr Wide least = std::numeric_limits<std::int64_t>::min();
+  constexpr Wide greatest = std::numeric_limits<std::int64_t>::max();
+  Sum sum;
+  Wide total = 0;
+  list(prefix, [&](const MapEntry& entry) {
+    const char* const end = entry.value.data() + entry.value.size();
+    std::int64_t number = 0;
+    const auto read = std::from_chars(entry.value.data(), end, number);
+    const bool is_number = read.ec == std::errc() && read.ptr == end;
+    ++(is_number ? sum.numbers : sum.others);
+    if (is_number) total += number;
+  });
+  sum.total = static_cast<std::int64_t>(std::clamp(total, least, greatest));
+  return sum;
+}
+
+void LwwMap::forget_deleted(Hlc now) {
+  for (auto at = by_number_.begin(); at != by_number_.end();) {
+    if (!is_forgotten(view(*at->second), now)) {
+      ++at;
+      continue;
+    }
+    count_out(at->first, *at->second);
+    entries_.erase(at->second);
+    at = by_number_.erase(at);
+  }
+}
+
+MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
+  const KeyNumber number = number_of(entry.key);
+  if (old == entries_.end()) {
+    old = entries_.emplace(entry.key, Stored{}).first;
+    by_number_.emplace(number, old);
+  } else {
+    count_out(number, *old);
+  }
+  old->second = {.value = std::string(entry.value),
+                 .writer = std::string(entry.writer),
+                 .mark = entry.mark,
+                 .deleted = entry.deleted,
+                 .print = print_of(entry)};
+  count_in(number, *old);
+  return view(*old);
+}
+
+void LwwMap::count_in(KeyNumber number, const Entries::value_type& stored) {
+  parts_[part_of(number)] += stored.second.print;
+  total_ += stored.second.print;
+  bytes_ += text_bytes(view(stored));
+  deleted_ += stored.second.deleted ? 1 : 0;
+}
+
+void LwwMap::count_out(KeyNumber number, const Entries::value_type& stored) {
+  parts_[part_of(number)] -= stored.second.print;
+  total_ -= stored.second.print;
+  bytes_ -= text_bytes(view(stored));
+  deleted_ -= stored.second.deleted ? 1 : 0;
+}
+
+}  // namespace starling::order

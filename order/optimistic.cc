@@ -1,0 +1,149 @@
+#include "order/optimistic.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "order/hlc.h"
+
+namespace starling::order {
+
+namespace {
+
+// What an event takes besides its texts, about.
+constexpr std::size_t event_overhead = 256;
+
+std::size_t size_of(std::string_view topic, std::string_view sender) {
+  return event_overhead + topic.size() + sender.size();
+}
+
+}  // namespace
+
+OptimisticDelivery::OptimisticDelivery(Options options, DirectSender& post, Delegate& owner,
+                                       Instant now)
+    : options_(std::move(options)),
+      post_(post),
+      owner_(owner),
+      budget_({.bytes_per_second = options_.bytes_per_second, .burst = std::chrono::seconds(1)},
+              now) {}
+
+void OptimisticDelivery::tell(Instant now, std::string_view topic, const SubmittedEvent& event) {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_optimistic({.topic = topic, .sender = options_.self}, out);
+  if (!put(event, out)) return;
+  if (!show(now, topic, options_.self, event)) return;
+  // Who is told is drawn at random, and in a small cluster it may be the same member each time.
+  for (int i = 0; i < 2; ++i) spread(now, out.written());
+}
+
+void OptimisticDelivery::withdraw(Instant now, std::string_view topic, Hlc mark) {
+  const auto at = all_.find({std::string(topic), options_.self, mark});
+  if (at == all_.end() || !at->second.open) return;
+  annul(at->first, at->second);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_optimistic({.withdrawn = true, .topic = topic, .sender = options_.self}, out);
+  if (put(SubmittedEvent{.mark = mark}, out)) spread(now, out.written());
+}
+
+void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& note, Bytes raw) {
+  const auto patience =
+      static_cast<std::uint64_t>(options_.patience / std::chrono::microseconds(1));
+  bool news = false;
+  for (const SubmittedEvent& event : note.events) {
+    if (note.withdrawn) {
+      const auto at = all_.find({std::string(note.topic), std::string(note.sender), event.mark});
+      if (at == all_.end() || !at->second.open) continue;
+      annul(at->first, at->second);
+      news = true;
+      continue;
+    }
+    // A recorded note is no news, nor is what a wrong clock made.
+    const bool timely = to_number(event.mark) <= to_number(clock) + hlc_lead_max &&
+                        to_number(event.mark) + patience >= to_number(clock);
+    news |= timely && show(now, note.topic, note.sender, event);
+  }
+  if (news) spread(now, raw);
+}
+
+// False: it is known, or there is no room.
+bool OptimisticDelivery::show(Instant now, std::string_view topic, std::string_view sender,
+                              const SubmittedEvent& event) {
+  const std::size_t bytes = size_of(topic, sender) + event.name.size() + event.payload.size();
+  if (bytes_ + bytes > options_.bytes_max) return false;
+  if (owner_.is_delivered(topic, sender, event.mark)) return false;
+  const Instant until = now + options_.patience;
+  const auto [at, fresh] =
+      all_.try_emplace({std::string(topic), std::string(sender), event.mark},
+                       Shown{.until = until,
+                             .name = std::string(event.name),
+                             .payload = {event.payload.begin(), event.payload.end()}});
+  if (!fresh) return false;
+  bytes_ += bytes;
+  next_due_ = std::min(next_due_, until);
+  owner_.on_tentative({.topic = topic,
+                       .sender = sender,
+                       .mark = event.mark,
+                       .name = event.name,
+                       .payload = event.payload});
+  return true;
+}
+
+bool OptimisticDelivery::settle(std::string_view topic, std::string_view sender, Hlc mark,
+                                bool ordered) {
+  if (all_.empty()) return false;
+  const Key last{topic, sender, mark};
+  for (auto at = all_.lower_bound({std::get<0>(last), std::get<1>(last), Hlc{}});
+       ordered && at != all_.end() && at->first < last; ++at) {
+    if (at->second.open) annul(at->first, at->second);
+  }
+  const auto at = all_.find(last);
+  if (at == all_.end()) return false;
+  const bool shown = at->second.open;
+  bytes_ -= size_of(topic, sender) + at->second.name.size() + at->second.payload.size();
+  all_.erase(at);  // its owner knows that it was delivered
+  return shown;
+}
+
+void OptimisticDelivery::annul(const Key& key, Shown& shown) {
+  const auto& [topic, sender, mark] = key;
+  // What a member of Serf's has passed on may have been delivered without its place.
+  if (!owner_.is_delivered(topic, sender, mark)) {
+    owner_.on_void({.topic = topic,
+                    .sender = sender,
+                    .mark = mark,
+                    .name = shown.name,
+                    .payload = shown.payload});
+  }
+  shown.open = false;
+  bytes_ -= shown.name.size() + shown.payload.size();
+  shown.name = {};
+  shown.payload = {};
+}
+
+void OptimisticDelivery::spread(Instant now, Bytes note) {
+  const std::size_t bytes = options_.copies * note.size();
+  if (budget_.allowance(now) < bytes) return;
+  budget_.spend(bytes);
+  for (std::uint32_t i = 0; i < options_.copies; ++i) post_.send_to_anybody(note);
+}
+
+void OptimisticDelivery::turn(Instant now) {
+  if (now < next_due_) return;
+  next_due_ = Instant::max();
+  for (auto at = all_.begin(); at != all_.end();) {
+    const auto& [topic, sender, mark] = at->first;
+    if (at->second.until > now) {
+      next_due_ = std::min(next_due_, at->second.until);
+      ++at;
+      continue;
+    }
+    if (at->second.open) annul(at->first, at->second);
+    bytes_ -= size_of(topic, sender);
+    at = all_.erase(at);
+  }
+  // Each look is at all of them.
+  if (next_due_ != Instant::max()) next_due_ = std::max(next_due_, now + std::chrono::seconds(1));
+}
+
+}  // namespace starling::order

@@ -1,0 +1,73 @@
+#include "order/stamper.h"
+
+#include <utility>
+
+#include "wire/base/check.h"
+
+namespace starling::order {
+
+Stamper::Chain& Stamper::chain_for(Order order, std::string_view topic) {
+  const std::pair key(order, std::string(topic));
+  const auto found = chains_.find(key);
+  if (found != chains_.end()) return found->second;
+  if (chains_.size() >= chains_max) {
+    chains_.erase(
+        std::ranges::min_element(chains_, {}, [](const auto& entry) { return entry.second.last; }));
+  }
+  return chains_[key];
+}
+
+Hlc Stamper::mark(std::string_view topic, Hlc clock, const HoldbackQueue& holdback) {
+  clock_.witness(holdback.greatest(topic), clock);
+  return clock_.next(clock);
+}
+
+std::expected<Stamp, std::string> Stamper::stamp(Order order, std::string_view topic, Hlc clock,
+                                                 const HoldbackQueue& holdback) {
+  CHECK(order != Order::none && order != Order::total);
+  if (topic.size() > topic_bytes_max) {
+    return std::unexpected("a topic has at most " + std::to_string(topic_bytes_max) + " bytes");
+  }
+  Stamp stamp{.order = order, .topic = topic, .sender = sender_};
+  stamp.mark = mark(topic, clock, holdback);
+  Chain& chain = chain_for(order, topic);
+  stamp.before = chain.last;
+  stamp.first = chain.last == Hlc{} ? stamp.mark : chain.first;
+  if (order == Order::causal) {
+    const ChainId own = chain_of(stamp);
+    for (const Dependency& seen : holdback.frontier(topic, clock)) {
+      // Only lesser marks can be named. A greater one is of a clock that is far ahead of ours.
+      if (seen.chain == own || seen.mark >= stamp.mark) continue;
+      if (stamp.named_count == dependencies_max) {
+        return std::unexpected(
+            "too many senders are busy in this topic for causal order; total order has no such "
+            "limit");
+      }
+      stamp.named[stamp.named_count++] = seen;
+    }
+  }
+  chain = {.first = stamp.first, .last = stamp.mark, .before = stamp.before};
+  return stamp;
+}
+
+Stamp Stamper::unordered(std::string_view topic, Hlc mark) {
+  Chain& chain = chain_for(Order::total, topic);
+  if (chain.last >= mark) chain = {};
+  Stamp stamp{.order = Order::fifo, .topic = topic, .sender = sender_, .mark = mark};
+  stamp.before = chain.last;
+  stamp.first = chain.last == Hlc{} ? mark : chain.first;
+  chain = {.first = stamp.first, .last = mark, .before = stamp.before};
+  return stamp;
+}
+
+void Stamper::take_back(Order order, std::string_view topic, Hlc mark) {
+  const auto found = chains_.find(std::pair(order, std::string(topic)));
+  if (found == chains_.end() || found->second.last != mark) return;
+  if (found->second.before == Hlc{}) {
+    chains_.erase(found);
+  } else {
+    found->second.last = std::exchange(found->second.before, Hlc{});
+  }
+}
+
+}  // namespace starling::order

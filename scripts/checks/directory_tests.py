@@ -1,0 +1,107 @@
+#!/usr/bin/env python3
+"""Builds and runs the unit tests of one directory, or of one source; called by `scripts/test DIRECTORY [FILTER]`.
+
+    scripts/checks/directory_tests.py BUILD DIRECTORY [FILTER]
+
+BUILD is a configured build directory. What belongs to DIRECTORY is read from it: the test programs that meson knows, and the
+sources of each. A program of several directories runs only the tests whose source lies in DIRECTORY.
+"""
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+def sources_of(target):
+    """The sources of a program as paths from the root of the tree; of several compiled as one, each."""
+    for group in target["target_sources"]:
+        for source in group.get("sources", []) + group.get("generated_sources", []):
+            path = pathlib.Path(source)
+            parts = [path]
+            if "-unity" in path.name and path.is_file():
+                parts = [pathlib.Path(part) for part in re.findall(r"#include\s*[<\"]([^>\"]+)", path.read_text())]
+            for part in parts:
+                part = pathlib.Path(os.path.normpath(part))
+                if part.is_relative_to(ROOT):
+                    yield part.relative_to(ROOT).as_posix()
+
+
+def read_programs(build):
+    """(name of the target for ninja, command, sources under tests/) of each test that has some."""
+    targets = {target["id"]: target for target in json.loads((build / "meson-info/intro-targets.json").read_text())}
+    by_file = {os.path.normpath(target["filename"][0]): target for target in targets.values() if target["type"] == "executable"}
+    programs = []
+    for test in json.loads((build / "meson-info/intro-tests.json").read_text()):
+        target = by_file.get(os.path.normpath(test["cmd"][0]))
+        own = [name for name in sources_of(target) if name.startswith("tests/")] if target else []
+        if own:
+            programs.append((os.path.relpath(target["filename"][0], build), test["cmd"], own))
+    return programs
+
+
+def inside(source, directory):
+    """Whether a source of a test belongs to a directory or noun: core/swim, agent, core/swim/rules."""
+    return source.startswith(f"tests/{directory}/") or source in (f"tests/{directory}_test.cc", f"tests/{directory}_fuzz.cc")
+
+
+def chosen_tests(command, directory, pattern, build):
+    """GoogleTest's names of the tests of this directory that the pattern takes."""
+    with tempfile.NamedTemporaryFile(suffix=".json") as listed:
+        subprocess.run([*command, "--gtest_list_tests", f"--gtest_output=json:{listed.name}", f"--gtest_filter={pattern}"],
+                       check=True, stdout=subprocess.DEVNULL, cwd=build)
+        suites = json.load(listed)["testsuites"]
+    for suite in suites:
+        for test in suite["testsuite"]:
+            source = os.path.normpath(build / test["file"])
+            if inside(os.path.relpath(source, ROOT), directory):
+                yield f"{suite['name']}.{test['name']}"
+
+
+def main():
+    build = pathlib.Path(sys.argv[1]).resolve()
+    directory = re.sub(r"^(\./)?(tests/)?|/+$", "", sys.argv[2])
+    directory = re.sub(r"(_test|_fuzz)?\.(cc|h)$", "", directory)
+    pattern = sys.argv[3] if len(sys.argv) > 3 else "*"
+    programs = read_programs(build)
+    wanted = [(target, command) for target, command, sources in programs if any(inside(name, directory) for name in sources)]
+    if not wanted:
+        there = sorted({os.path.dirname(name)[len("tests/"):] for _, _, sources in programs for name in sources})
+        print(f"test: no tests in '{directory}'. There are: {' '.join(there)}, and lint and interop", file=sys.stderr)
+        return 2
+
+    # Only what failed is worth reading of a build.
+    built = subprocess.run([ROOT / "scripts/build", *dict.fromkeys(target for target, _ in wanted)], text=True,
+                           env=os.environ | {"BUILD_DIR": str(build)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if built.returncode != 0:
+        print("\n".join(line for line in built.stdout.splitlines() if not line.startswith("[")))
+        return 1
+
+    failed = ran = 0
+    for target, command in wanted:
+        if target.endswith("_fuzz"):
+            ran += 1
+            failed += subprocess.run(command, cwd=build).returncode != 0
+            continue
+        names = list(chosen_tests(command, directory, pattern, build))
+        if not names:
+            continue
+        ran += len(names)
+        # Names in a file of flags: an argument of the command line has a bound.
+        with tempfile.NamedTemporaryFile("w", suffix=".flags") as flags:
+            flags.write(f"--gtest_filter={':'.join(names)}\n")
+            flags.flush()
+            brief = [] if pattern != "*" else ["--gtest_brief=1"]
+            failed += subprocess.run([*command, f"--gtest_flagfile={flags.name}", *brief], cwd=build).returncode != 0
+    if ran == 0:
+        print(f"test: no test in '{directory}' is called '{pattern}'", file=sys.stderr)
+        return 2
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,195 @@
+#include "sim/causal_order_workload.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "order/holdback_queue.h"
+#include "order/stamper.h"
+#include "sim/application_sender.h"
+
+namespace starling::sim {
+
+namespace {
+
+constexpr int ordered_events = 40;
+constexpr Duration holdback_interval = std::chrono::milliseconds(500);
+
+}  // namespace
+
+struct CausalOrderWorkload::Sent {
+  std::string name;
+  NodeId sender{};
+  std::uint32_t life = 0;
+  Order order{};
+  Hlc mark{};
+  Instant at{};
+  std::set<std::size_t> seen;  // that its sender had been told, in causal order
+};
+
+class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
+ public:
+  Delegate(CausalOrderWorkload& talk, NodeId at)
+      : node(at),
+        life(talk.world_.life(at)),
+        started(talk.world_.now()),
+        holdback({}, *this),
+        stamper(name_of(at), static_cast<std::uint16_t>(life)),
+        talk_(talk) {
+    holdback.joined(clock_of(started));
+  }
+
+  void on_event(const order::OrderedEvent& event) override {
+    const auto found = std::ranges::find(talk_.sent_, event.name, &Sent::name);
+    if (found == talk_.sent_.end() || found->mark != event.stamp.mark) {
+      return fault(Rule::foreign_event, "the stamp of " + std::string(event.name));
+    }
+    Hlc& last = last_of_[{found->sender, found->life, found->order}];
+    if (found->mark <= last) fault(Rule::out_of_order, found->name + " after a later one");
+    last = found->mark;
+    for (const std::size_t earlier : found->seen) {
+      // A gap is told of the chain that has waited, whosever event was missing.
+      if (!misses(earlier) || talk_.sent_[earlier].mark < last_gap_end_) continue;
+      fault(Rule::out_of_order, found->name + " before " + talk_.sent_[earlier].name);
+    }
+    told.insert(static_cast<std::size_t>(found - talk_.sent_.begin()));
+    talk_.world_.report().add(Count::ordered_events);
+  }
+  void on_gap(const order::Gap& gap) override {
+    gaps_.push_back({std::string(gap.sender), gap.after, gap.before});
+    last_gap_end_ = std::max(last_gap_end_, gap.before);
+  }
+
+  // Whether it is owed this event, and has heard nothing of it.
+  bool misses(std::size_t number) const {
+    const Sent& sent = talk_.sent_[number];
+    const auto covers = [&](const Announced& gap) {
+      return (gap.sender.empty() || gap.sender == name_of(sent.sender)) && gap.after < sent.mark &&
+             sent.mark <= gap.before;
+    };
+    return sent.at >= started + holdback_settling && !told.contains(number) &&
+           !told_plainly.contains(sent.name) && std::ranges::none_of(gaps_, covers);
+  }
+  void fault(Rule rule, std::string text) {
+    talk_.world_.checkers().violations().add(rule, talk_.world_.now(), node, std::move(text));
+  }
+
+  const NodeId node;
+  const std::uint32_t life;
+  const Instant started;
+  order::HoldbackQueue holdback;
+  order::Stamper stamper;
+  std::set<std::size_t> told;
+  std::set<std::string> told_plainly;  // a push/pull of Serf's has lost their stamps
+
+ private:
+  struct Announced {
+    std::string sender;
+    Hlc after{}, before{};
+  };
+  CausalOrderWorkload& talk_;
+  std::map<std::tuple<NodeId, std::uint32_t, Order>, Hlc> last_of_;
+  std::vector<Announced> gaps_;
+  Hlc last_gap_end_{};
+};
+
+CausalOrderWorkload::CausalOrderWorkload(World& world, Random random)
+    : world_(world), random_(random), owners_(world.options().nodes) {
+  world_.add_listener([this](Instant, NodeId node, const Event& event) {
+    if (const auto* const user = event.as<events::User>()) on_event(node, *user);
+  });
+  turn();
+}
+
+CausalOrderWorkload::~CausalOrderWorkload() = default;
+
+CausalOrderWorkload::Delegate* CausalOrderWorkload::owner_of(NodeId node) {
+  if (!world_.running(node) || is_serf_peer(world_.options(), node)) return nullptr;
+  std::unique_ptr<Delegate>& owner = owners_[index_of(node)];
+  if (!owner || owner->life != world_.life(node)) owner = std::make_unique<Delegate>(*this, node);
+  return owner.get();
+}
+
+void CausalOrderWorkload::talk_for(Duration length) {
+  for (int i = 0; i < ordered_events; ++i) {
+    const NodeId node{static_cast<std::uint16_t>(random_.below(owners_.size()))};
+    world_.at_instant(world_.now() + random_.between(Duration::zero(), length),
+                      [this, node] { publish(node); });
+  }
+}
+
+void CausalOrderWorkload::publish(NodeId node) {
+  Delegate* const owner = owner_of(node);
+  if (owner == nullptr || world_.paused(node) || world_.leaving(node)) return;
+  const Order order = random_.chance(0.5) ? Order::fifo : Order::causal;
+  const auto stamp = owner->stamper.stamp(order, "web", clock_of(world_.now()), owner->holdback);
+  CHECK(stamp.has_value());
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
+  encode_stamp(*stamp, out);
+  Sent sent{.name = "ordered-" + std::to_string(sent_.size()),
+            .sender = node,
+            .life = owner->life,
+            .order = order,
+            .mark = stamp->mark,
+            .at = world_.now(),
+            .seen = {}};
+  if (!world_.send_user_event(node, sent.name, "", {}, out.written())) {
+    return owner->stamper.take_back(order, "web", stamp->mark);
+  }
+  for (const std::size_t seen : owner->told) {
+    if (order == Order::causal && sent_[seen].order == order) sent.seen.insert(seen);
+  }
+  sent_.push_back(std::move(sent));
+}
+
+void CausalOrderWorkload::on_event(NodeId node, const events::User& event) {
+  Delegate* const owner = owner_of(node);
+  if (owner == nullptr) return;
+  if (event.stamp.empty()) {
+    owner->told_plainly.emplace(event.name);
+    return;
+  }
+  const auto stamp = decode_stamp(event.stamp);
+  if (!stamp) return owner->fault(Rule::foreign_event, "the stamp of " + std::string(event.name));
+  if (stamp->order == Order::total) return;
+  owner->holdback.take(world_.now(), clock_of(world_.now()),
+                       {.raw_stamp = event.stamp,
+                        .stamp = *stamp,
+                        .time = event.time,
+                        .name = event.name,
+                        .payload = event.payload,
+                        .told = event.repeated});
+}
+
+void CausalOrderWorkload::turn() {
+  for (const NodeId node : world_.all_nodes()) {
+    Delegate* const owner = owner_of(node);
+    if (owner == nullptr || world_.paused(node)) continue;
+    owner->holdback.turn(world_.now(), clock_of(world_.now()));
+  }
+  world_.at_instant(world_.now() + holdback_interval, [this] { turn(); });
+}
+
+void CausalOrderWorkload::expect_all() {
+  const auto missed = [&](const Delegate* owner, std::size_t number) {
+    const Sent& sent = sent_[number];
+    return owner != nullptr && world_.life(sent.sender) == sent.life && owner->misses(number);
+  };
+  const auto first_missed = [&]() -> std::optional<std::pair<Delegate*, std::size_t>> {
+    for (const NodeId node : world_.all_nodes()) {
+      for (std::size_t number = 0; number < sent_.size(); ++number) {
+        if (missed(owner_of(node), number)) return std::pair(owner_of(node), number);
+      }
+    }
+    return std::nullopt;
+  };
+  const Instant end = world_.now() + 2 * order::HoldbackLimits{}.gap_time;
+  while (first_missed() && world_.now() < end) world_.run_until(world_.now() + holdback_interval);
+  if (const auto lost = first_missed()) {
+    const Sent& sent = sent_[lost->second];
+    lost->first->fault(Rule::event_lost, sent.name + " of " + name_of(sent.sender));
+  }
+}
+
+}  // namespace starling::sim

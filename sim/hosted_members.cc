@@ -1,0 +1,93 @@
+#include "sim/hosted_members.h"
+
+#include <algorithm>
+
+#include "sim/world.h"
+
+namespace starling::sim {
+
+namespace {
+constexpr Duration ask_again_after = std::chrono::seconds(1);
+}  // namespace
+
+SimHostedMembers::SimHostedMembers(World& world, std::size_t nodes, std::size_t count)
+    : world_(world), nodes_(nodes), hosted_members_(count) {
+  for (std::size_t i = 0; i < count; ++i) {
+    hosted_members_[i].home = NodeId{static_cast<std::uint16_t>(i % nodes)};
+  }
+}
+
+std::optional<NodeId> SimHostedMembers::host_of(NodeId hosted_member) const {
+  const SimHostedMember& of = hosted_members_[index_of(hosted_member) - nodes_];
+  return of.taken_in ? std::optional(of.home) : std::nullopt;
+}
+
+std::size_t SimHostedMembers::at(NodeId node) const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(hosted_members_, [&](const SimHostedMember& hosted_member) {
+        return hosted_member.taken_in && hosted_member.home == node;
+      }));
+}
+
+bool SimHostedMembers::waits(NodeId hosted_member) const {
+  const SimHostedMember& of = hosted_members_[index_of(hosted_member) - nodes_];
+  return !of.taken_in && world_.running(of.home) && !world_.leaving(of.home);
+}
+
+void SimHostedMembers::move(NodeId hosted_member, NodeId node) {
+  SimHostedMember& moved = of(hosted_member);
+  if (moved.home == node) return;
+  if (world_.running(moved.home)) {
+    const std::string name = name_of(hosted_member);
+    // The owner's ring is full: it stays.
+    if (!world_.command(moved.home, commands::Abandon{.name = name})) return;
+  }
+  moved = {.home = node};
+  ask(index_of(hosted_member) - nodes_);
+}
+
+void SimHostedMembers::on_start(NodeId node) {
+  for (std::size_t i = 0; i < hosted_members_.size(); ++i) {
+    if (hosted_members_[i].home == node) ask(i);
+  }
+}
+
+void SimHostedMembers::on_stop(NodeId node) {
+  for (SimHostedMember& hosted_member : hosted_members_) {
+    if (hosted_member.home == node) hosted_member = {.home = node};
+  }
+}
+
+void SimHostedMembers::ask(std::size_t number) {
+  SimHostedMember& hosted_member = hosted_members_[number];
+  hosted_member.request_id = 0;
+  if (hosted_member.taken_in || !world_.running(hosted_member.home) ||
+      world_.leaving(hosted_member.home))
+    return;
+  const NodeId who = member(number);
+  const std::string name = name_of(who), meta = "\xff\x81\xa4role\xa5guest";
+  const Endpoint endpoint = world_.links().endpoint(hosted_member.home);
+  // The engine reports it before it answers.
+  world_.checkers().on_hosted(who, hosted_member.home, endpoint, meta);
+  const commands::Host host{.advertise = endpoint, .name = name, .meta = as_bytes(meta)};
+  if (!world_.command(hosted_member.home, host)) return ask_later(number);
+  hosted_member.request_id = world_.last_token();
+}
+
+void SimHostedMembers::ask_later(std::size_t number) {
+  world_.at_instant(world_.now() + ask_again_after, [this, number] {
+    if (hosted_members_[number].request_id == 0) ask(number);
+  });
+}
+
+void SimHostedMembers::on_done(NodeId node, std::uint64_t request_id, CommandResult result) {
+  for (std::size_t i = 0; i < hosted_members_.size(); ++i) {
+    if (hosted_members_[i].request_id != request_id || hosted_members_[i].home != node) continue;
+    hosted_members_[i].request_id = 0;
+    hosted_members_[i].taken_in = result == CommandResult::ok;
+    if (!hosted_members_[i].taken_in) return ask_later(i);
+    world_.report().add(Count::hosted_members_admitted);
+  }
+}
+
+}  // namespace starling::sim

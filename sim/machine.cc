@@ -1,0 +1,175 @@
+#include "sim/machine.h"
+
+#include <algorithm>
+#include <array>
+
+#include "core/node/node_view.h"
+
+namespace starling::sim {
+
+namespace {
+constexpr std::size_t socket_datagrams_max = 256;  // what a kernel keeps for a process that sleeps
+// What waits to be sent; more is lost.
+constexpr std::size_t unsent_max = 16'384;
+constexpr std::size_t burst_max = 32;
+constexpr std::size_t events_drained_max = 1u << 20;
+}  // namespace
+
+Machine::Machine(NodeId id, std::size_t tx_buffer_bytes, HostOutlet& outlet, double short_polls)
+    : id_(id),
+      outlet_(outlet),
+      short_polls_(short_polls),
+      buffers_(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)),
+      tx_buffers_(Shard::tx_buffers_preferred) {
+  received_.reserve(burst_max);
+  // Once: a shard sets address and length of each blank that it takes, and leaves the rest alone.
+  for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
+    tx_buffers_[i] = {.to = {}, .buffer = buffers_[i], .bytes = 0, .user_data = i};
+  }
+}
+
+void Machine::start(const EngineOptions& options, Instant now) {
+  CHECK(!running());
+  process_ = std::make_unique<Process>(options, now);
+  paused_ = 0;
+  application_slow_ = false;
+  seats_ = std::vector<Seat>(options.shards);
+  for (Seat& seat : seats_) {
+    seat.dirty = true;
+    seat.due = now;
+  }
+}
+
+void Machine::stop() {
+  process_.reset();
+  seats_.clear();
+  unsent_.clear();
+  paused_ = stalled_ = 0;
+}
+
+bool Machine::pause() {
+  return running() && paused_++ == 0;
+}
+
+bool Machine::resume() {
+  if (!running() || paused_ == 0) return false;
+  for (Seat& seat : seats_) seat.dirty = true;
+  return --paused_ == 0;
+}
+
+void Machine::set_application_slow(bool slow) {
+  application_slow_ = slow;
+  for (Seat& seat : seats_) seat.dirty = true;
+}
+
+void Machine::stall() {
+  if (running()) ++stalled_;
+}
+
+void Machine::go_on() {
+  if (stalled_ == 0 || --stalled_ > 0) return;
+  for (const auto& [to, bytes] : std::exchange(unsent_, {})) outlet_.on_packet(id_, to, bytes);
+}
+
+bool Machine::send(const Command& command) {
+  if (!running() || !process_->engine().commands().send(command)) return false;
+  seats_.front().dirty = true;
+  return true;
+}
+
+Machine::Seat& Machine::seat_for(const Datagram& datagram) {
+  // Any function of the sender that spreads neighbours.
+  const std::size_t mixed = (index_of(datagram.from) + 1) * 0x9e37'79b9u >> 7;
+  return seats_[mixed % seats_.size()];
+}
+
+void Machine::put(Datagram&& datagram, Network& network) {
+  if (!running() || seat_for(datagram).holdback.size() >= socket_datagrams_max) {
+    network.recycle(std::move(datagram.bytes));
+    return;
+  }
+  seat_for(datagram).holdback.push_back(std::move(datagram));
+}
+
+void Machine::on_stream(Instant now, const StreamEvent& event) {
+  if (!running()) return;
+  Shard& shard = process_->engine().shard();
+  shard.on_stream(now, event);
+  outlet_.on_stream_ops(id_, shard.take_stream_ops());
+  seats_.front().dirty = true;
+}
+
+Instant Machine::next_due() const {
+  if (!running() || paused()) return Instant::max();
+  Instant due = Instant::max();
+  for (const Seat& seat : seats_) {
+    if (has_input(seat)) return Instant::min();
+    due = std::min(due, seat.due);
+  }
+  return due;
+}
+
+std::uint32_t Machine::poll(Instant now, Random& random, Network& network,
+                            std::uint32_t polls_max) {
+  std::uint32_t polls = 0;
+  do {
+    poll_once(now, random, network);
+    ++polls;
+  } while (polls <= polls_max && ready(now));
+  return polls;
+}
+
+// Every shard that has something to do turns once, in an order drawn from the seed.
+void Machine::poll_once(Instant now, Random& random, Network& network) {
+  std::array<std::size_t, shards_max> order;
+  std::size_t count = 0;
+  for (std::size_t shard = 0; shard < seats_.size(); ++shard) {
+    if (has_input(seats_[shard]) || seats_[shard].due <= now) order[count++] = shard;
+  }
+  if (count > 1) random.shuffle(std::span(order).first(count));
+  for (const std::size_t shard : std::span(order).first(count)) {
+    poll_shard(shard, now, random, network);
+  }
+}
+
+void Machine::poll_shard(std::size_t number, Instant now, Random& random, Network& network) {
+  Engine& engine = process_->engine();
+  Shard& shard = engine.shards()[number];
+  Seat& seat = seats_[number];
+  seat.dirty = false;
+  received_.clear();
+  for (const Datagram& each : seat.holdback) {
+    if (stalled() || received_.size() == burst_max) break;
+    received_.push_back({each.source, each.bytes, each.order});
+  }
+  const bool scarce = random.chance(short_polls_);
+  const std::size_t few = 1 + random.below(8);
+  const std::size_t tx_buffers = scarce ? few : tx_buffers_.size();
+  const PollResult turn = shard.poll(now, received_, std::span(tx_buffers_).first(tx_buffers));
+  CHECK(turn.rx_consumed <= received_.size() && turn.tx_count <= tx_buffers);
+  for (const TxPacket& packet : std::span(tx_buffers_).first(turn.tx_count)) {
+    CHECK(packet.bytes <= packet.buffer.size());
+    const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
+    if (!stalled()) {
+      outlet_.on_packet(id_, packet.to, bytes);
+    } else if (unsent_.size() < unsent_max) {
+      unsent_.emplace_back(packet.to, std::vector(bytes.begin(), bytes.end()));
+    }
+  }
+  outlet_.on_stream_ops(id_, shard.take_stream_ops());
+  for (std::uint32_t i = 0; i < turn.rx_consumed; ++i) {
+    network.recycle(std::move(seat.holdback.front().bytes));
+    seat.holdback.pop_front();
+  }
+  seat.due = turn.next_due;
+  // As real shards are woken: by who has written to them, or they do not lie down.
+  seat.dirty |= shard.has_shard_messages();
+  for (std::size_t i = 0; i < seats_.size(); ++i)
+    seats_[i].dirty |= (turn.shards_to_wake >> i & 1) != 0;
+  unread_ = stalled() ? 0 : seat.holdback.size();
+  if (application_slow_) return;
+  engine.events().drain(events_drained_max,
+                        [&](const Event& event) { outlet_.on_event(id_, event); });
+}
+
+}  // namespace starling::sim

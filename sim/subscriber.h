@@ -1,0 +1,110 @@
+// A member as its users see it: it takes marked events as gossip brings them, asks the sequencer
+// for what is missing, as an agent does (agent/cluster/total_order.cc), and goes on after a restart
+// where it was. The checker hears all that its users are told.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "order/fetch_scheduler.h"
+#include "order/holdback_queue.h"
+#include "order/token.h"
+#include "sim/order_checker.h"
+
+namespace starling::sim {
+
+class Subscriber final : private order::HoldbackQueue::Reader {
+ public:
+  // `hasty`: takes what an answer leaves out for lost, whether or not it has the answers before.
+  Subscriber(std::string name, order::TokenKeys& keys, OrderChecker& checker, bool hasty = false)
+      : name_(std::move(name)), keys_(&keys), checker_(&checker), hasty_(hasty) {}
+
+  // Also starts it again.
+  void start(Hlc clock) {
+    if (holdback_) checker_->restarted(name_);
+    order::HoldbackQueue::Reader& users = *this;
+    holdback_.emplace(order::HoldbackLimits{}, users);
+    holdback_->joined(clock);
+    questions_ = {};
+    for (const auto& [topic, mark] : saved_) holdback_->resume(topic, mark);
+  }
+  // It has met the first other member, later than it started.
+  void joined(Hlc clock) { holdback_->joined(clock); }
+  // What it will remember: it is written now and then.
+  void save() { saved_ = holdback_->positions(); }
+
+  void take(Instant now, Hlc clock, const order::StampedEvent& event) {
+    const auto stamp = decode_stamp(event.stamp);
+    if (!stamp) return;
+    // It may have the token of a key that is gone.
+    if (!keys_->check(*stamp, event.name, event.payload))
+      return holdback_->heard_of(stamp->topic, stamp->mark);
+    holdback_->take(
+        now, clock,
+        {.raw_stamp = event.stamp, .stamp = *stamp, .name = event.name, .payload = event.payload});
+  }
+  void take(Instant now, Hlc clock, const order::Events& answer) {
+    if (!questions_.is_open(answer.topic)) return;
+    if (answer.events.empty())
+      holdback_->begins(now, clock, answer.topic, answer.after, answer.last);
+    const Hlc lost_until = order::FetchScheduler::lost_until(answer, holdback_->missing());
+    for (const order::StampedEvent& event : answer.events) take(now, clock, event);
+    const auto has = [&](std::string_view topic, Hlc mark) { return holdback_->has(topic, mark); };
+    if (!questions_.counts(now, answer, lost_until, has)) return;
+    holdback_->lost(answer.topic, hasty_ ? answer.until : lost_until);
+    holdback_->ends(answer.topic, answer.last);
+    questions_.answered(now, answer);
+  }
+  void heard_of(std::string_view topic, Hlc mark) { holdback_->heard_of(topic, mark); }
+  // Calls `send(attempt, question)` for what is to be asked now.
+  template <class Send>
+  void turn(Instant now, Hlc clock, Send&& send) {
+    holdback_->turn(now, clock);
+    const auto ask = [&](const order::HoldbackQueue::Missing& lack, std::uint32_t attempt) {
+      send(attempt, order::FetchRequest{.topic = lack.topic, .mark = lack.after});
+    };
+    questions_.turn(now, holdback_->missing(), ask);
+  }
+  // A sequencer has come back: the last events may have passed this member by.
+  void doubt() {
+    for (const auto& [topic, last] : holdback_->positions()) holdback_->doubt(topic);
+  }
+
+  // Gaps, but for those before its first event: what a new member gets too late is told as one.
+  std::size_t holes() const { return holes_; }
+  const order::HoldbackQueue& holdback() const { return *holdback_; }
+  Instant next_due() const { return std::min(holdback_->next_due(), questions_.next_due()); }
+  bool waits() const { return !holdback_->missing().empty(); }
+
+ private:
+  void on_event(const order::OrderedEvent& event) override {
+    if (first_ == Hlc{}) first_ = event.stamp.mark;
+    checker_->ordered({.member = name_,
+                       .topic = std::string(event.stamp.topic),
+                       .id = to_number(event.stamp.mark),
+                       .sender = std::string(event.stamp.sender),
+                       .payload = std::string(as_text(event.payload))});
+  }
+  void on_gap(const order::Gap& gap) override {
+    if (gap.before > first_) ++holes_;
+    checker_->gap({.member = name_,
+                   .topic = std::string(gap.topic),
+                   .after = to_number(gap.after),
+                   .before = to_number(gap.before)});
+  }
+
+  std::string name_;
+  order::TokenKeys* keys_;
+  OrderChecker* checker_;
+  bool hasty_;
+  Hlc first_{};
+  std::size_t holes_ = 0;
+  std::optional<order::HoldbackQueue> holdback_;
+  order::FetchScheduler questions_;
+  std::vector<std::pair<std::string, Hlc>> saved_;
+};
+
+}  // namespace starling::sim

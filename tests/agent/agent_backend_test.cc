@@ -1,0 +1,145 @@
+#include "agent/agent_backend.h"
+
+#include "agent/config/tags_file.h"
+#include "tests/agent/service_fixture.h"
+#include "tests/support/temporary_directory.h"
+
+namespace starling::agent {
+namespace {
+
+TEST(AgentBackend, ChangesTagsOneByOne) {
+  ServiceFixture f("a");
+  EXPECT_EQ(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
+            "");
+  EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"x", "1"}}));
+  // By its own name among the hosted ones it is the same member.
+  EXPECT_EQ(f.answer(&Backend::change_member_tags,
+                     MemberTagsRequest{.member = "a", .tags = {}, .delete_tags = {"role"}}),
+            "");
+  EXPECT_EQ(f.service.tags(), (Tags{{"x", "1"}}));
+  EXPECT_TRUE(f.run_until([&] {
+    return f.members.find("a")->tags == encode_tags(Tags{{"x", "1"}});
+  }));
+  const TagsRequest large{.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}};
+  EXPECT_EQ(f.answer(&Backend::change_tags, large),
+            "Encoded length of tags exceeds limit of 512 bytes");
+  EXPECT_EQ(f.service.tags(), (Tags{{"x", "1"}}));
+}
+
+TEST(AgentBackend, KeepsRoomAmongTheTagsForAServiceThatGoesDown) {
+  ServiceFixture f("a");
+  f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
+  const auto set = [&](const std::string& key, const std::string& value) {
+    return f.answer(&Backend::change_tags, TagsRequest{.tags = {{key, value}}, .delete_tags = {}});
+  };
+  ASSERT_EQ(set("svc.web", "80"), "");
+  std::string most(512, 'x');
+  while (!set("filling", most).empty()) most.pop_back();
+  EXPECT_EQ(set("svc.web", "80 down"), "");
+
+  // Also when a reload has brought a longer port, for which there is no room.
+  f.config.services = {R"({"name": "web", "port": 8080, "check": {"tcp": "127.0.0.1:80"}})"};
+  EXPECT_EQ(set("svc.web", "80"), "");
+  EXPECT_EQ(set("svc.web", "80 down"), "");
+}
+
+// Others must not send requests to a service that is down because a disk is full.
+TEST(AgentBackend, TellsWhatChecksSayWhereNoFileCanBeWritten) {
+  ServiceFixture f("a");
+  f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
+  f.config.tags_file = "/nonexistent/tags";
+  EXPECT_EQ(f.answer(&Backend::change_tags,
+                     TagsRequest{.tags = {{"svc.web", "80 down"}}, .delete_tags = {}}),
+            "");
+  EXPECT_NE(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
+            "");
+  EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"svc.web", "80 down"}}));
+}
+
+TEST(AgentBackend, KeepsInTheFileThatAServiceWithoutACheckIsDrained) {
+  const test::TemporaryDirectory directory;
+  ServiceFixture f("a");
+  f.config.services = {"web:80"};
+  f.config.tags_file = directory.path("tags");
+  const auto kept_of = [&](const std::string& value) {
+    f.answer(&Backend::change_tags, TagsRequest{.tags = {{"svc.web", value}}, .delete_tags = {}});
+    return read_tags_file(f.config.tags_file).value_or(Tags{});
+  };
+  EXPECT_EQ(kept_of("80 draining"), (Tags{{"role", "web"}, {"svc.web", "80 draining"}}));
+  EXPECT_EQ(kept_of("80"), (Tags{{"role", "web"}}));
+}
+
+TEST(AgentBackend, RefusesWhatNoEngineWouldTake) {
+  ServiceFixture f("a");
+  EXPECT_EQ(f.answer(&Backend::send_event,
+                     EventRequest{.name = "e", .payload = std::string(20'000, 'x')}),
+            "user event exceeds configured limit of 512 bytes before encoding");
+  f.config.validate_node_names = true;
+  EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "not a name"}),
+            node_name_problem("not a name").value_or("?"));
+  std::string error;
+  EXPECT_EQ(f.service.ask({.name = "_serf_conflict", .payload = {}, .nodes = {}, .tags = {}}, {},
+                          [&](const std::string& why) { error = why; }),
+            0U);
+  EXPECT_NE(error, "");
+}
+
+TEST(AgentBackend, HostsMembersBesidesItsOwn) {
+  ServiceFixture f("a");
+  EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "h"}), "");
+  EXPECT_TRUE(f.service.hosts("h"));
+  EXPECT_FALSE(f.service.hosts("a"));
+  EXPECT_EQ(f.service.hosted(), 1U);
+  EXPECT_EQ(f.answer(&Backend::unhost_member, UnhostMemberRequest{.name = "h"}), "");
+  EXPECT_EQ(f.service.hosted(), 0U);
+}
+
+TEST(AgentBackend, TellsNumbersAndReasons) {
+  ServiceFixture f("a");
+  std::optional<Stats> stats, reasons;
+  f.service.stats([&](const Stats& told) { stats = told; });
+  f.service.explain({.node = "a"}, [&](const Stats& told, const std::string&) { reasons = told; });
+  ASSERT_TRUE(f.run_until([&] { return stats && reasons; }));
+  EXPECT_EQ((*stats)["agent"]["name"], "a");
+  EXPECT_EQ((*stats)["serf"]["members"], "1");
+  EXPECT_EQ((*stats)["tags"], (Tags{{"role", "web"}}));
+  EXPECT_EQ((*stats)["starling"]["more"], "7") << "what others add";
+  EXPECT_TRUE(reasons->contains("member"));
+  std::string error;
+  f.service.explain({.node = "b"}, [&](const Stats&, const std::string& why) { error = why; });
+  EXPECT_TRUE(f.run_until([&] { return !error.empty(); }));
+  EXPECT_EQ(error, "no member is known by the name \"b\"");
+}
+
+// The client is answered first; the second leave is refused, and ends the agent as in Serf.
+TEST(AgentBackend, EndsWhenAClientHasMadeItLeave) {
+  std::vector<std::string> answers;
+  // To leave takes a second. If the second request came later than that, all begins anew.
+  for (bool late = true; late;) {
+    ServiceFixture f("a");
+    answers.clear();
+    const auto note = [&](const std::string& error) {
+      EXPECT_EQ(f.ends, static_cast<int>(answers.size()));
+      answers.push_back(error);
+    };
+    const Instant begun = EventLoop::now();
+    f.service.leave(note);
+    EXPECT_EQ(f.leaves, 1);
+    f.service.leave(note);
+    late = EventLoop::now() - begun > std::chrono::milliseconds(500);
+    EXPECT_TRUE(f.run_until([&] { return f.ends == 2; }));
+    EXPECT_TRUE(f.service.left());
+  }
+  EXPECT_EQ(answers, (std::vector<std::string>{"Leave already in progress", ""}));
+}
+
+TEST(AgentBackend, LeavesWithoutAnEndForTheAgentItself) {
+  ServiceFixture f("a");
+  bool done = false;
+  f.service.leave_cluster([&](const std::string& error) { done = error.empty(); });
+  EXPECT_TRUE(f.run_until([&] { return done; }));
+  EXPECT_EQ(f.ends, 0);
+}
+
+}  // namespace
+}  // namespace starling::agent

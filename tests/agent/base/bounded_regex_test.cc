@@ -1,0 +1,69 @@
+#include "agent/base/bounded_regex.h"
+
+#include <gtest/gtest.h>
+
+namespace starling::agent {
+namespace {
+
+auto compiled(std::string_view text) {
+  return ExpressionBudget(4'096).compile(text);
+}
+
+TEST(BoundedRegex, IsFoundAnywhere) {
+  const auto expression = compiled("b+c");
+  ASSERT_TRUE(expression);
+  EXPECT_TRUE(expression->is_in("abbcd"));
+  EXPECT_FALSE(expression->is_in("abbd"));
+  EXPECT_GT(expression->size(), 0U);
+  EXPECT_LT(expression->size(), 20U);
+}
+
+TEST(BoundedRegex, SaysWhatIsWrong) {
+  EXPECT_EQ(compiled("(web").error(), "missing ): (web");
+}
+
+TEST(BoundedRegex, RefusesWhatIsTooLarge) {
+  for (const char* const bomb :
+       {R"((\pL{99}\pL{99})?)", R"(\pL{30}\pN{30}\pL{30})", "(x{1000}){1000}"}) {
+    EXPECT_FALSE(compiled(bomb)) << bomb;
+  }
+}
+
+// RE2's own refusal, with other words, would come after tenths of a second.
+TEST(BoundedRegex, RefusesWhatTakesLongToReadWithoutReadingIt) {
+  for (const char* const part : {R"(\PL)", "a{0,999}", "a?", R"([ -\x{ffff}])"}) {
+    std::string bomb = "(?i)";
+    while (bomb.size() < 2'000) bomb += part;
+    EXPECT_EQ(compiled(bomb + "(").error(), "the expressions are too large") << part;
+  }
+}
+
+// RE2 joins them into one, and takes the square of its length for that.
+TEST(BoundedRegex, RefusesManyOptionalRepetitions) {
+  std::string bomb;
+  for (int i = 0; i < 8; ++i) bomb += "a{0,1000}";
+  EXPECT_FALSE(ExpressionBudget(16'384).compile(bomb));
+  EXPECT_FALSE(compiled("a{0,1000}a{0,1000}"));
+  EXPECT_TRUE(compiled(R"(^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,3}$)"));
+  EXPECT_TRUE(compiled("[a-z]{1,255}-[0-9a-f]{64}"));
+}
+
+TEST(BoundedRegex, TakesListsOfPortsAndOfNames) {
+  EXPECT_TRUE(compiled("8080,8081,8443,9090,9100,9200"));
+  std::string names = "(?i)(?:x";
+  for (int i = 0; i < 100; ++i) names += "|ip-10-0-1-" + std::to_string(i);
+  EXPECT_TRUE(compiled(names + ")"));
+}
+
+TEST(BoundedRegex, ThoseOfARequestShareTheBudget) {
+  for (const char* const text : {"", "a{999}", R"(\pL)"}) {
+    ExpressionBudget budget(4'096);
+    int taken = 0;
+    while (taken < 1'000 && budget.compile(text)) ++taken;
+    EXPECT_GE(taken, 2) << text;
+    EXPECT_LE(taken, 128) << text;
+  }
+}
+
+}  // namespace
+}  // namespace starling::agent

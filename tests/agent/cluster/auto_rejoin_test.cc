@@ -1,0 +1,150 @@
+#include "agent/cluster/auto_rejoin.h"
+
+#include <algorithm>
+#include <atomic>
+#include <thread>
+
+#include "agent/dns/addresses.h"
+#include "tests/agent/engine_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+using namespace std::chrono_literals;
+
+// An engine with a mirror of its members. Time is what the tests say it is.
+struct AutoRejoinFixture : EngineFixture {
+  Log log{LogLevel::err, [](std::string_view) {}};
+  Resolver resolver{loop};
+  MembersMirror members{64};
+  int found = 0;
+  Instant now = EventLoop::now();
+
+  explicit AutoRejoinFixture(std::string name) : EngineFixture(std::move(name)) {
+    on_event = [this](const Event& event) {
+      if (const auto* member = event.as<events::Member>()) members.apply(*member);
+    };
+    EXPECT_TRUE(run_until([&] { return joined.size() == 1; }));
+  }
+  std::string place() { return format_endpoint(engine->transport().bound()); }
+  AutoRejoin auto_rejoin(std::vector<std::string> configured,
+                         std::vector<std::string> earlier = {}) {
+    return AutoRejoin(
+        *engine, resolver, members, log,
+        {.configured = std::move(configured), .earlier = std::move(earlier), .seed = 3},
+        [this] { ++found; });
+  }
+  // One second later.
+  void look(AutoRejoin& auto_rejoin) {
+    now += 1s;
+    auto_rejoin.look(now, joined.size() - 1);
+    EXPECT_TRUE(run_until([&] { return !auto_rejoin.looking(); }));
+  }
+  // How often somebody was looked for.
+  std::size_t looks() const {
+    return static_cast<std::size_t>(std::ranges::count_if(log.ring(), [](const LogLine& line) {
+      return line.text.find("agent: Looked at") != std::string::npos;
+    }));
+  }
+};
+
+TEST(AutoRejoin, FindsOthersAgain) {
+  AutoRejoinFixture other("b");
+  AutoRejoinFixture f("a");
+  AutoRejoin auto_rejoin = f.auto_rejoin({f.place(), "127.0.0.1:1"}, {other.place()});
+  for (int second = 0; second < 100 && f.joined.size() == 1; ++second) f.look(auto_rejoin);
+  EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
+  f.look(auto_rejoin);
+  EXPECT_EQ(f.found, 1);
+}
+
+// The engine looks for failed members by itself, until it forgets them.
+TEST(AutoRejoin, FindsWhoWasForgotten) {
+  AutoRejoinFixture other("b");
+  AutoRejoinFixture f("a");
+  AutoRejoin auto_rejoin = f.auto_rejoin({});
+  for (int second = 0; second < 100; ++second) f.look(auto_rejoin);
+  EXPECT_EQ(f.looks(), 0U);
+  auto_rejoin.remember(f.now, other.engine->transport().bound());
+  for (int second = 0; second < 100 && f.joined.size() == 1; ++second) f.look(auto_rejoin);
+  EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
+}
+
+TEST(AutoRejoin, DoesNotDialWhoIsThere) {
+  AutoRejoinFixture other("b");
+  AutoRejoinFixture f("a");
+  AutoRejoin auto_rejoin = f.auto_rejoin({f.place(), other.place()});
+  for (int second = 0; second < 100 && f.joined.size() < 2; ++second) f.look(auto_rejoin);
+  ASSERT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
+  const std::size_t looks = f.looks();
+  for (int second = 0; second < 2000; ++second) f.look(auto_rejoin);
+  EXPECT_EQ(f.looks(), looks);
+}
+
+// A name server that does not answer holds up neither the other names nor the next try.
+TEST(AutoRejoin, ANameThatHangsHoldsUpNothing) {
+  AutoRejoinFixture other("b");
+  AutoRejoinFixture f("a");
+  const auto released = std::make_shared<std::atomic<bool>>(false);
+  Resolver resolver(f.loop, AutoRejoin::look_ups_at_once,
+                    [released](const std::string& text, std::uint16_t port) -> Resolver::Answer {
+                      while (text == "hangs" && !*released) std::this_thread::sleep_for(1ms);
+                      if (text == "hangs") return std::unexpected("no such host");
+                      return resolve_join_target(text, port);
+                    });
+  AutoRejoin auto_rejoin(
+      *f.engine, resolver, f.members, f.log,
+      {.configured = {"hangs", "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", other.place()},
+       .seed = 3},
+      [] {});
+  EXPECT_TRUE(f.run_until([&] {
+    auto_rejoin.look(f.now += 1s, f.joined.size() - 1);
+    return f.joined.size() == 2;
+  }));
+  EXPECT_TRUE(auto_rejoin.looking());
+  *released = true;
+  EXPECT_TRUE(f.run_until([&] { return !auto_rejoin.looking(); }));
+}
+
+TEST(AutoRejoin, JoinsIslands) {
+  AutoRejoinFixture b("b"), c("c");
+  AutoRejoinFixture f("a");
+  AutoRejoin first = f.auto_rejoin({b.place()});
+  for (int second = 0; second < 100 && f.joined.size() < 2; ++second) f.look(first);
+  ASSERT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
+  AutoRejoin later = f.auto_rejoin({b.place(), c.place()});
+  for (int second = 0; second < 1000 && f.joined.size() < 3; ++second) f.look(later);
+  EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 3; }));
+}
+
+// Nobody is there: the pauses grow to half a minute, and it goes on.
+TEST(AutoRejoin, GoesOnForEverButSlowly) {
+  AutoRejoinFixture f("a");
+  AutoRejoin auto_rejoin = f.auto_rejoin({"127.0.0.1:1"});
+  for (int second = 0; second < 100; ++second) f.look(auto_rejoin);
+  const std::size_t early = f.looks();
+  EXPECT_GE(early, 5U);
+  EXPECT_LE(early, 12U);
+  for (int second = 0; second < 3000; ++second) f.look(auto_rejoin);
+  const std::size_t later = f.looks() - early;
+  EXPECT_GE(later, 100U);
+  EXPECT_LE(later, 200U);
+  auto_rejoin.stop();
+  for (int second = 0; second < 100; ++second) f.look(auto_rejoin);
+  EXPECT_EQ(f.looks(), early + later);
+}
+
+// All agents of a large cluster together: about once a second. An agent that misses more members
+// than there are is probably on the smaller island.
+TEST(AutoRejoin, IsRareWhereManyAre) {
+  AutoRejoinFixture f("a");
+  const AutoRejoin auto_rejoin = f.auto_rejoin({"127.0.0.1:1"});
+  EXPECT_EQ(auto_rejoin.pause_max(0, 0), 30s);
+  EXPECT_EQ(auto_rejoin.pause_max(1, 1), 5min);
+  EXPECT_EQ(auto_rejoin.pause_max(100'000, 0), 100'000s);
+  EXPECT_EQ(auto_rejoin.pause_max(1, 2), 30s);
+  EXPECT_EQ(auto_rejoin.pause_max(100, 200), 100s);
+}
+
+}  // namespace
+}  // namespace starling::agent

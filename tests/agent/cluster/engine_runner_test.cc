@@ -1,0 +1,66 @@
+#include "agent/cluster/engine_runner.h"
+
+#include "tests/agent/engine_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+TEST(EngineRunner, ReportsItselfAndAnswers) {
+  EngineFixture f("a");
+  EXPECT_TRUE(f.run_until([&] { return !f.joined.empty(); }));
+  EXPECT_EQ(f.joined, std::vector<std::string>{"a"});
+  std::optional<std::uint32_t> members;
+  f.engine->ask_stats([&](const starling::Stats* stats) { members = stats->members; });
+  EXPECT_TRUE(f.run_until([&] { return members.has_value(); }));
+  EXPECT_EQ(members, 1U);
+}
+
+TEST(EngineRunner, EveryCommandIsAnsweredEvenWhenTheRingIsFull) {
+  EngineFixture f("a");
+  constexpr int count = 3000;  // of 600 bytes: more than the command ring holds
+  int answered = 0;
+  const std::string payload(600, 'x');  // refused, but it takes its room
+  const commands::UserEvent event{.name = "e", .payload = as_bytes(payload)};
+  for (int i = 0; i < count; ++i) {
+    f.engine->send(event, [&](const events::Done& answer) {
+      EXPECT_EQ(answer.result, CommandResult::too_large);
+      ++answered;
+    });
+  }
+  EXPECT_TRUE(f.run_until([&] { return answered == count; })) << answered;
+}
+
+// A client may send a megabyte in one field, more than the ring takes in one piece.
+TEST(EngineRunner, ACommandThatIsLongerThanTheRingIsAnswered) {
+  EngineFixture f("a");
+  const std::string endless(1'000'000, 'x');
+  const Bytes payload = as_bytes(endless);
+  constexpr CommandResult too_large = CommandResult::too_large;
+  // Nobody is called that, so nobody's coordinate is known, and nothing to explain.
+  const std::vector<std::pair<commands::Any, CommandResult>> expected{
+      {commands::ForceLeave{.name = endless}, too_large},
+      {commands::Coordinate{.name = endless}, CommandResult::ok},
+      {commands::Explain{.name = endless}, CommandResult::ok},
+      {commands::UserEvent{.name = endless, .payload = payload}, too_large},
+      {commands::Query{.name = endless, .payload = payload}, too_large},
+      {commands::SetMeta{.name = {}, .meta = payload}, too_large}};
+  std::size_t answers = 0;
+  for (const auto& [command, result] : expected) {
+    f.engine->send(command, [&answers, &result](const events::Done& answer) {
+      EXPECT_EQ(answer.result, result) << answers;
+      ++answers;
+    });
+  }
+  EXPECT_TRUE(f.run_until([&] { return answers == expected.size(); })) << answers;
+}
+
+TEST(EngineRunner, RefusesOptionsThatCannotRun) {
+  EventLoop loop;
+  EngineOptions options;  // no name
+  const auto host = EngineRunner::start(options, {}, loop, [](const Event&) {});
+  ASSERT_FALSE(host);
+  EXPECT_FALSE(host.error().empty());
+}
+
+}  // namespace
+}  // namespace starling::agent

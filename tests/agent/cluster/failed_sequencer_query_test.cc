@@ -1,0 +1,64 @@
+#include "agent/cluster/failed_sequencer_query.h"
+
+#include <gtest/gtest.h>
+
+#include "agent/members/tag_text.h"
+
+namespace starling::agent {
+namespace {
+
+// Two members whose notes a test carries.
+class TwoWithFailedSequencerQuery : public testing::Test, public order::DirectSender {
+ protected:
+  TwoWithFailedSequencerQuery() {
+    const std::string meta = *metadata_of({{"sequencer", "bi"}, {since_tag, "4"}}, 5);
+    seen_.learn({.status = MemberStatus::failed, .name = "gone", .meta = as_bytes(meta)}, now_);
+  }
+  void send(std::string_view, Bytes) override { FAIL() << "it knows nobody by name"; }
+  void send_to_anybody(Bytes note) override { asked_.emplace_back(note.begin(), note.end()); }
+  void answer(const order::ReplyTo&, Bytes note) override {
+    answers_.emplace_back(note.begin(), note.end());
+  }
+  // What the other member answers to a question of `came` bytes.
+  void answer(std::string_view topics, std::size_t came, bool proven) {
+    answers_.clear();
+    other_.answer({.proven = proven}, {.topics = topics}, came, now_);
+  }
+
+  const Instant now_{std::chrono::hours(1)};
+  Sequencers seen_, heard_;
+  const FailedSequencerQuery other_{"all", *this, seen_};
+  FailedSequencerQuery newcomer_{"bi,web", *this, heard_};
+  std::vector<std::vector<std::byte>> asked_, answers_;
+};
+
+TEST_F(TwoWithFailedSequencerQuery, ANewcomerIsToldWhoHasFailed) {
+  newcomer_.ask(now_);
+  ASSERT_EQ(asked_.size(), 5U);
+  const auto question = order::decode_order_message(asked_[0]);
+  ASSERT_TRUE(question);
+  answer(std::get<order::FailedWanted>(*question).topics, asked_[0].size(), false);
+  ASSERT_EQ(answers_.size(), 1U);
+  const auto told = order::decode_order_message(answers_[0]);
+  ASSERT_TRUE(told);
+  newcomer_.take(std::get<order::Failed>(*told), now_ + std::chrono::hours(1));
+  EXPECT_FALSE(heard_.competitor({.topics = {"bi"}, .name = "new"}, now_)) << "nobody had asked";
+  newcomer_.take(std::get<order::Failed>(*told), now_);
+  const auto competitor = heard_.competitor({.topics = {"bi"}, .name = "new"}, now_);
+  ASSERT_TRUE(competitor);
+  EXPECT_EQ(competitor->name, "gone");
+  EXPECT_EQ(competitor->since, 4U);
+}
+
+TEST_F(TwoWithFailedSequencerQuery, AStrangerGetsNoMoreThanItSent) {
+  answer("web", direct_message_bytes_max, false);
+  EXPECT_TRUE(answers_.empty()) << "nobody has failed who had it";
+  answer("bi", 10, false);
+  ASSERT_EQ(answers_.size(), 1U);
+  EXPECT_LE(answers_[0].size(), 10U);
+  answer("bi", 10, true);
+  EXPECT_GT(answers_[0].size(), 10U);
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,146 @@
+#include "agent/cluster/kv_manager.h"
+
+#include "tests/support/temporary_directory.h"
+
+namespace starling::agent {
+namespace {
+
+using std::chrono::milliseconds;
+
+// A map without an engine: what it sends is only counted.
+struct MapFixture : order::DirectSender {
+  test::TemporaryDirectory directory;
+  EventLoop loop;
+  Log log{LogLevel::err, [](std::string_view) {}};
+  Config config;
+  std::vector<std::string> changes;
+  std::size_t notes = 0;
+  std::optional<KvManager> map;
+
+  explicit MapFixture(std::optional<order::MapFile> file = {}) {
+    config.node_name = "a";
+    config.kv_file = directory.path("map");
+    start(std::move(file));
+  }
+  void start(std::optional<order::MapFile> file) {
+    map.emplace(KvManager::Parts{.config = config,
+                                 .loop = loop,
+                                 .log = log,
+                                 .post = *this,
+                                 .on_change =
+                                     [this](const KvChange& change) {
+                                       changes.push_back(change.key + "=" + change.value +
+                                                         (change.deleted ? " deleted" : ""));
+                                     }},
+                std::move(file));
+  }
+  void send(std::string_view, Bytes) override { ++notes; }
+  void send_to_anybody(Bytes) override { ++notes; }
+  void answer(const order::ReplyTo&, Bytes) override { ++notes; }
+
+  // What the client gets, in short.
+  std::string ask(const std::string& operation, const std::string& key,
+                  const std::string& value = {}) {
+    const auto answer = map->answer({.operation = operation, .key = key, .value = value});
+    if (!answer) return answer.error();
+    std::string text;
+    for (const KvEntry& entry : answer->entries) text += entry.key + "=" + entry.value + " ";
+    return operation == "sum" ? std::to_string(answer->total) : text;
+  }
+  void others_say(std::uint64_t total, std::size_t times) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    order::put_map_sums({.total = total, .parts = {}}, out);
+    for (; times > 0; --times) map->take({.proven = true}, out.written());
+  }
+  void run(Duration duration) {
+    const Instant end = EventLoop::now() + duration;
+    while (EventLoop::now() < end) loop.turn(milliseconds(20));
+  }
+  // Within a few turns of the loop, however long one takes: after ten seconds the map goes on
+  // without others.
+  template <class Done>
+  bool run_until(Done done) {
+    for (int i = 0; i < 200 && !done(); ++i) loop.turn(milliseconds(20));
+    return done();
+  }
+};
+
+std::optional<order::MapFile> file_written_at(Hlc mark) {
+  order::LwwMap map({});
+  EXPECT_TRUE(map.write({.key = "old", .value = "1", .writer = "z"}, Hlc{1}));
+  return *order::MapFile::read(write_map_file(map, mark));
+}
+
+TEST(KvManager, DoesWhatClientsAsk) {
+  MapFixture f;
+  EXPECT_EQ(f.ask("set", "web/a", "1"), "web/a=1 ");
+  EXPECT_EQ(f.ask("set", "web/b", "2"), "web/b=2 ");
+  EXPECT_EQ(f.ask("get", "web/b"), "web/b=2 ");
+  EXPECT_EQ(f.ask("list", "web/"), "web/a=1 web/b=2 ");
+  EXPECT_EQ(f.ask("sum", ""), "3");
+  EXPECT_EQ(f.ask("delete", "web/a"), "web/a= ");
+  EXPECT_EQ(f.ask("get", "web/a"), "there is no key 'web/a'");
+  EXPECT_EQ(f.ask("delete", "web/a"), "there is no key 'web/a'");
+  EXPECT_EQ(f.ask("double", "web/a"), "unknown operation 'double'");
+  EXPECT_EQ(f.changes, (std::vector<std::string>{"web/a=1", "web/b=2", "web/a= deleted"}));
+  Tags numbers;
+  f.map->add_numbers(numbers);
+  EXPECT_EQ(numbers["kv_keys"], "1");
+  EXPECT_EQ(numbers["kv_keys_deleted"], "1");
+}
+
+TEST(KvManager, TellsOthersOnceThereAreSome) {
+  MapFixture f;
+  f.ask("set", "a", "1");
+  f.run(milliseconds(50));
+  EXPECT_EQ(f.notes, 0U);
+  f.map->set_members(5);
+  f.ask("set", "b", "1");
+  EXPECT_TRUE(f.run_until([&] { return f.notes >= 6; })) << "a question, and the news five times";
+}
+
+TEST(KvManager, IsThereAgainAfterARestart) {
+  MapFixture f;
+  f.ask("set", "a", "1");
+  f.map->stop();
+  auto file = order::MapFile::read(f.directory.read("map"));
+  ASSERT_TRUE(file) << file.error();
+  f.start(std::move(*file));
+  EXPECT_EQ(f.ask("get", "a"), "a=1 ");
+}
+
+TEST(KvManager, UsesAnOldFileWhereNobodyHasAMap) {
+  MapFixture f(file_written_at(Hlc{5}));
+  f.map->set_members(2);
+  EXPECT_EQ(f.ask("list", ""), "");
+  f.others_say(0, order::KvReplica::answers_wanted);
+  EXPECT_TRUE(f.run_until([&] { return f.ask("list", "") == "old=1 "; }));
+  EXPECT_EQ(f.changes, (std::vector<std::string>{"old=1"})) << "who watches it is told";
+}
+
+TEST(KvManager, LeavesAnOldFileWhereOthersHaveAMap) {
+  MapFixture f(file_written_at(Hlc{5}));
+  f.map->set_members(2);
+  f.others_say(7, 1);
+  f.others_say(0, order::KvReplica::answers_wanted);
+  EXPECT_TRUE(f.run_until([&] {
+    return std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
+      return line.text.find("is older than a day") != std::string::npos;
+    });
+  }));
+  EXPECT_EQ(f.ask("list", ""), "");
+}
+
+TEST(KvManager, SaysThatItCannotWriteItsFile) {
+  MapFixture f;
+  f.config.kv_file = f.directory.path("no/directory");
+  f.start({});
+  f.map->stop();  // though nothing was written yet
+  EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
+    return line.text.find("agent: kv: open ") != std::string::npos;
+  }));
+}
+
+}  // namespace
+}  // namespace starling::agent

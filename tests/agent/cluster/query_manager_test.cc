@@ -1,0 +1,262 @@
+#include "agent/cluster/query_manager.h"
+
+#include <algorithm>
+
+#include "tests/agent/engine_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A desk on a real engine that hosts one further member; queries for handlers are kept.
+struct QueryManagerFixture : EngineFixture {
+  Log log{LogLevel::debug, [](std::string_view) {}};
+  MembersMirror mirror;
+  std::vector<SeenQuery> seen;
+  std::unique_ptr<QueryManager> desk;
+
+  explicit QueryManagerFixture(int protocol = 5)
+      : EngineFixture("own", {.hosted = {{"two", {{"role", "db"}}}}, .hosted_max = 4}) {
+    desk = std::make_unique<QueryManager>(
+        *engine, mirror, log,
+        QueryManager::Options{.own_name = "own",
+                              .protocol = protocol,
+                              .hosted = [] { return std::vector<std::string>{"two"}; }},
+        [this](SeenQuery query) { seen.push_back(std::move(query)); });
+    on_event = [this](const Event& event) {
+      if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
+      hand_to(*desk, event);
+    };
+    EXPECT_TRUE(run_until([&] { return mirror.size() == 2; }));
+  }
+  ~QueryManagerFixture() { engine->stop(); }
+
+  struct Outcome {
+    std::string error;
+    std::vector<std::string> acks, responses;
+    bool done = false;
+  };
+  // Lasts for an hour if it is not said how long: answers may be held up.
+  std::shared_ptr<Outcome> ask(QueryParams params) {
+    auto outcome = std::make_shared<Outcome>();
+    if (params.timeout == Duration::zero()) params.timeout = 1h;
+    QueryCallbacks callbacks{
+        .on_ack = [outcome](std::string_view from) { outcome->acks.emplace_back(from); },
+        .on_response =
+            [outcome](std::string_view from, std::string_view payload) {
+              outcome->responses.push_back(std::string(from) + "=" + std::string(payload));
+            },
+        .on_done = [outcome] { outcome->done = true; }};
+    desk->ask(std::move(params), std::move(callbacks),
+              [outcome](const std::string& error) { outcome->error = error; });
+    return outcome;
+  }
+  // What the engine would say of a member.
+  void see(std::string_view name, MemberStatus status) {
+    const std::optional<MemberView> before = mirror.find(name);
+    const bool lived = before && lives(before->status);
+    events::Member event;
+    event.change = status == MemberStatus::alive ? MemberEventKind::join : MemberEventKind::failed;
+    event.status = status;
+    event.name = name;
+    mirror.apply(event);
+    desk->on_member(name, lived);
+  }
+  std::string respond(std::uint64_t number, std::string payload) {
+    std::optional<std::string> answered;
+    desk->respond(number, std::move(payload), [&](const std::string& error) { answered = error; });
+    EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
+    return answered.value_or("no answer");
+  }
+};
+
+TEST(QueryManager, BringsAcksAnswersAndTheEnd) {
+  QueryManagerFixture f;
+  const auto outcome = f.ask({.name = "load", .payload = "now", .want_acks = true});
+  ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
+  EXPECT_EQ(f.seen[0].name, "load");
+  EXPECT_EQ(f.seen[0].payload, "now");
+  EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
+  EXPECT_EQ(f.respond(f.seen[0].number, "0.3"),
+            "failed to respond to key query: response already sent");
+  ASSERT_TRUE(f.run_until([&] { return outcome->done; }));
+  EXPECT_EQ(outcome->error, "");
+  std::ranges::sort(outcome->acks);
+  EXPECT_EQ(outcome->acks, (std::vector<std::string>{"own", "two"}));
+  EXPECT_EQ(outcome->responses, std::vector<std::string>{"own=0.3"});
+  EXPECT_EQ(f.desk->open(), 0u);
+  EXPECT_EQ(f.respond(f.seen[0].number + 1, ""),
+            "failed to respond to key query: response is past the deadline");
+}
+
+TEST(QueryManager, AQueryEndsWhenEverybodyWhoCanAnswerHas) {
+  QueryManagerFixture f;
+  const auto ping = f.ask({.name = "_serf_ping", .want_acks = true});
+  EXPECT_TRUE(f.run_until([&] { return ping->done; }));
+  EXPECT_EQ(ping->acks.size(), 2u);
+
+  for (const std::vector<std::string>& nodes : {std::vector<std::string>{}, {"own"}}) {
+    const auto load = f.ask({.name = "load", .nodes = nodes, .want_acks = true});
+    f.seen.clear();
+    ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
+    EXPECT_FALSE(load->done) << "a handler may answer yet";
+    EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
+    EXPECT_TRUE(f.run_until([&] { return load->done; }));
+    EXPECT_EQ(load->acks.size(), nodes.empty() ? 2u : 1u);
+    EXPECT_EQ(load->responses, std::vector<std::string>{"own=0.3"});
+  }
+}
+
+TEST(QueryManager, AQueryThatSomebodyElseMayAnswerHasItsTime) {
+  QueryManagerFixture f;
+  f.desk->on_internal("_serf_x", [](const SeenQuery&, const QueryManager::Responder& respond) {
+    respond.for_everybody("x");
+  });
+  const Instant start = EventLoop::now();
+  const auto by_tags =
+      f.ask({.name = "_serf_x", .tags = {{"role", ""}}, .timeout = 300ms, .want_acks = true});
+  const auto unknown =
+      f.ask({.name = "_serf_x", .nodes = {"own", "who"}, .timeout = 300ms, .want_acks = true});
+  ASSERT_TRUE(f.run_until([&] { return by_tags->done && unknown->done; }));
+  EXPECT_GE(EventLoop::now() - start, 300ms);
+}
+
+TEST(QueryManager, WhoFailsMeanwhileIsNotWaitedFor) {
+  QueryManagerFixture f;
+  f.see("silent", MemberStatus::alive);
+  EXPECT_EQ(f.mirror.living(), 3u);
+  const auto ping = f.ask({.name = "_serf_ping", .want_acks = true});
+  ASSERT_TRUE(f.run_until([&] { return ping->acks.size() == 2; }));
+  EXPECT_FALSE(ping->done);
+  f.see("silent", MemberStatus::failed);
+  EXPECT_EQ(f.mirror.living(), 2u);
+  EXPECT_TRUE(f.run_until([&] { return ping->done; }));
+}
+
+// A hosted member that leaves is hosted until everybody has heard of it.
+TEST(QueryManager, WhoHasLeftTakesNobodysPlaceAmongTheAwaited) {
+  QueryManagerFixture f;
+  f.see("slow", MemberStatus::alive);
+  f.see("two", MemberStatus::left);
+  const auto load = f.ask({.name = "load"});
+  ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
+  EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
+  EXPECT_FALSE(f.run_until([&] { return load->done; }, 1s)) << "slow could have answered yet";
+  f.see("slow", MemberStatus::failed);
+  EXPECT_TRUE(f.run_until([&] { return load->done; }));
+}
+
+TEST(QueryManager, JudgesTagsForEachHostedMember) {
+  QueryManagerFixture f;
+  const auto db = f.ask({.name = "one", .tags = {{"role", "d"}}, .want_acks = true});
+  const auto none = f.ask({.name = "two", .tags = {{"role", "web"}}, .want_acks = true});
+  const auto all = f.ask({.name = "three", .tags = {{"role", ""}}, .want_acks = true});
+  const auto broken = f.ask({.name = "four", .tags = {{"role", "("}}, .want_acks = true});
+  const auto last = f.ask({.name = "five", .tags = {{"role", ""}}, .want_acks = true});
+  ASSERT_TRUE(f.run_until([&] { return last->acks.size() == 2; })) << "one after the other";
+  EXPECT_EQ(db->acks, std::vector<std::string>{"two"});
+  EXPECT_TRUE(none->acks.empty());
+  EXPECT_EQ(all->acks.size(), 2u);
+  EXPECT_TRUE(broken->acks.empty());
+  // Handlers see only what the agent's own member may answer.
+  ASSERT_EQ(f.seen.size(), 2u);
+  EXPECT_EQ(f.seen[0].name, "three");
+  EXPECT_EQ(f.seen[1].name, "five");
+}
+
+TEST(QueryManager, RefusesWithSerfsWords) {
+  QueryManagerFixture f;
+  const auto large = f.ask({.name = "load", .payload = std::string(1000, 'x')});
+  ASSERT_TRUE(f.run_until([&] { return !large->error.empty(); }));
+  EXPECT_EQ(large->error, "query exceeds limit of 1024 bytes");
+  EXPECT_EQ(f.ask({.name = "load", .payload = std::string(100'000, 'x')})->error,
+            "query exceeds limit of 1024 bytes");
+  EXPECT_EQ(f.ask({.name = "load", .nodes = {std::string(100'000, 'x')}})->error,
+            "query exceeds limit of 1024 bytes");
+  EXPECT_EQ(f.desk->open(), 0u);
+  EXPECT_FALSE(large->done);
+  EXPECT_EQ(f.respond(1, std::string(5000, 'x')),
+            "failed to respond to key query: response exceeds limit of 1024 bytes");
+  EXPECT_EQ(QueryManagerFixture(3).ask({.name = "load"})->error, "Feature not supported");
+}
+
+TEST(QueryManager, GivesInternalQueriesToTheirResponder) {
+  QueryManagerFixture f;
+  std::vector<std::string> internal;
+  f.desk->on_internal("_serf_list-keys",
+                      [&](const SeenQuery& query, const QueryManager::Responder& respond) {
+                        internal.push_back(query.name);
+                        respond("keys");
+                      });
+  const auto keys = f.ask({.name = "_serf_list-keys"});
+  const auto ping = f.ask({.name = "_serf_ping", .want_acks = true});
+  const auto unknown = f.ask({.name = "_serf_what", .timeout = 300ms});
+  ASSERT_TRUE(f.run_until([&] { return !keys->responses.empty() && ping->done && unknown->done; }));
+  EXPECT_EQ(internal, std::vector<std::string>{"_serf_list-keys"});
+  EXPECT_EQ(keys->responses, std::vector<std::string>{"own=keys"});
+  EXPECT_EQ(ping->acks.size(), 2u);
+  EXPECT_TRUE(f.seen.empty());
+  EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
+    return line.text.find("Unhandled internal query 'what'") != std::string::npos;
+  }));
+}
+
+TEST(QueryManager, AnswersForEveryHostedMember) {
+  QueryManagerFixture f;
+  f.desk->on_internal("_serf_list-keys",
+                      [&](const SeenQuery&, const QueryManager::Responder& respond) {
+                        respond.for_everybody("keys");
+                      });
+  const auto keys = f.ask({.name = "_serf_list-keys"});
+  ASSERT_TRUE(f.run_until([&] { return keys->done; }));
+  std::ranges::sort(keys->responses);
+  EXPECT_EQ(keys->responses, (std::vector<std::string>{"own=keys", "two=keys"}));
+}
+
+TEST(QueryManager, AForgottenQueryCallsNobody) {
+  QueryManagerFixture f;
+  bool called = false;
+  const QueryTicket ticket = f.desk->ask({.name = "load", .timeout = 50ms, .want_acks = true},
+                                         {.on_ack = [&](std::string_view) { called = true; },
+                                          .on_response = {},
+                                          .on_done = [&] { called = true; }});
+  f.desk->forget(ticket);
+  const auto later = f.ask({.name = "later", .timeout = 300ms});
+  ASSERT_TRUE(f.run_until([&] { return later->done; }));
+  EXPECT_FALSE(called);
+}
+
+TEST(QueryManager, AResponderKnowsWhatFits) {
+  QueryManagerFixture f;
+  std::optional<QueryManager::Responder> kept;
+  f.desk->on_internal(
+      "_serf_x", [&](const SeenQuery&, const QueryManager::Responder& respond) { kept = respond; });
+  const auto asked = f.ask({.name = "_serf_x"});
+  ASSERT_TRUE(f.run_until([&] { return kept.has_value(); }));
+  EXPECT_TRUE(kept->fits(900));
+  EXPECT_FALSE(kept->fits(1024));
+  EXPECT_FALSE(kept->fits(1u << 30));
+  std::size_t most = 900;
+  while (kept->fits(most + 1)) ++most;
+  std::optional<std::string> answered;
+  (*kept)(std::string(most + 1, 'x'), [&](const std::string& error) { answered = error; });
+  ASSERT_TRUE(f.run_until([&] { return answered.has_value(); }));
+  EXPECT_EQ(*answered, "failed to respond to key query: response exceeds limit of 1024 bytes");
+  answered.reset();
+  (*kept)(std::string(most, 'x'), [&](const std::string& error) { answered = error; });
+  ASSERT_TRUE(f.run_until([&] { return answered.has_value(); }));
+  EXPECT_EQ(*answered, "");
+}
+
+TEST(QueryNames, InternalOnesAreNotForClients) {
+  const std::string refused = "Queries cannot contain the '_serf_' prefix";
+  EXPECT_EQ(problem_with_name({.name = "load"}), "");
+  EXPECT_EQ(problem_with_name({.name = "_serf_ping"}), "");
+  EXPECT_EQ(problem_with_name({.name = "_serf_ping", .payload = "x"}), refused);
+  EXPECT_EQ(problem_with_name({.name = "_serf_conflict"}), refused);
+  EXPECT_EQ(problem_with_name({.name = "_serf_"}), refused);
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,62 @@
+#include "tests/agent/cluster/total_order_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Others have ordered events there, and the next one may come tomorrow.
+TEST(TotalOrder, ASequencerThatComesBackIsAskedWhicheverWorks) {
+  TotalOrderFixture f;
+  const std::string all = *metadata_of({{"sequencer", "all"}}, 5);
+  f.ordered_broadcast.on_member(sequencer_called("b", all));
+  events::Member other = sequencer_called("c", all);
+  other.status = MemberStatus::failed;
+  f.ordered_broadcast.on_member(other);
+  Ordering& ordering = f.ordered_broadcast.ordering();
+  ordering.resume("bill", Hlc{5});
+  ordering.caught_up("bill", Hlc{}, Hlc{5});
+  EXPECT_TRUE(ordering.missing().empty());
+  other.status = MemberStatus::alive;
+  f.ordered_broadcast.on_member(other);
+  EXPECT_TRUE(f.run_until([&] { return !ordering.missing().empty(); }, 10s));
+}
+
+// A member that asks for what follows the mark 5.
+struct LackingFixture : TotalOrderFixture {
+  LackingFixture() {
+    ordered_broadcast.on_member(sequencer_called("b", *metadata_of({{"sequencer", "all"}}, 5)));
+    ordered_broadcast.ordering().resume("bill", Hlc{5});
+  }
+  void hear() {
+    ordered_broadcast.take(events::DirectMessage{.proven = true, .content = out.written()});
+  }
+  std::array<std::byte, direct_message_bytes_max> buffer{};
+  Writer out{buffer};
+};
+
+// The key of its token was removed while the answer was on its way.
+TEST(TotalOrder, AnEventOfAnAnswerThatIsRefusedIsNotLost) {
+  LackingFixture f;
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer stamp(buffer);
+  const std::array<std::byte, order::token_bytes> token{};
+  encode_stamp({.order = Order::total,
+                .topic = "bill",
+                .sender = "b",
+                .mark = Hlc{9},
+                .before = Hlc{5},
+                .submitted = Hlc{8},
+                .token = token},
+               stamp);
+  f.ordered_broadcast.take(events::User{.name = "charge", .stamp = stamp.written()});
+  order::begin_events({.topic = "bill", .after = Hlc{5}, .until = Hlc{9}, .last = Hlc{9}}, f.out);
+  order::put(order::StampedEvent{.name = "charge", .stamp = stamp.written()}, f.out);
+  f.hear();
+  EXPECT_TRUE(f.ordered.empty());
+  ASSERT_EQ(f.ordered_broadcast.ordering().missing().size(), 1u);
+  EXPECT_EQ(f.ordered_broadcast.ordering().missing()[0].after, Hlc{5});
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,68 @@
+#include "agent/config/acceptor.h"
+
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "tests/agent/config/few_descriptors.h"
+#include "tests/agent/http/web_client.h"
+#include "tests/support/sanitized.h"
+
+namespace starling::agent {
+namespace {
+
+using namespace std::chrono_literals;
+
+class AcceptorTest : public ::testing::Test {
+ protected:
+  bool comes(std::size_t count) {
+    const Instant until = EventLoop::now() + 20s;
+    while (hosted_members.size() < count && EventLoop::now() < until) loop.turn(10ms);
+    return hosted_members.size() == count;
+  }
+
+  EventLoop loop;
+  std::vector<std::string> lines;
+  Log log{LogLevel::err, [this](std::string_view line) { lines.emplace_back(line); }};
+  std::vector<RpcListenSocket::Connection> hosted_members;
+  Acceptor acceptor{loop,
+                    log,
+                    std::move(RpcListenSocket::open("127.0.0.1:0").value()),
+                    {"agent.test", "test"},
+                    [this](RpcListenSocket::Connection connection) {
+                      hosted_members.push_back(std::move(connection));
+                    }};
+};
+
+TEST_F(AcceptorTest, RestsWithoutDescriptorsAndLetsInWhoStillWaits) {
+  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe to look at a type";
+  log.open_gate();
+  io::File client;
+  {
+    const FewDescriptors few(1);
+    client = web_dial(acceptor.bound());
+    int turns = 0;
+    for (const Instant until = EventLoop::now() + 500ms; EventLoop::now() < until; ++turns) {
+      loop.turn(50ms);
+    }
+    EXPECT_LT(turns, 50);
+    EXPECT_TRUE(hosted_members.empty());
+  }
+  EXPECT_TRUE(comes(1));
+  ASSERT_FALSE(lines.empty());
+  EXPECT_NE(lines.front().find("agent.test: Failed to accept client: too many open files"),
+            std::string::npos)
+      << lines.front();
+}
+
+TEST_F(AcceptorTest, LeavesOthersOutsideWhileItIsFull) {
+  acceptor.set_full(true);
+  const io::File client = web_dial(acceptor.bound());
+  for (int i = 0; i < 10; ++i) loop.turn(5ms);
+  EXPECT_TRUE(hosted_members.empty());
+  acceptor.set_full(false);
+  EXPECT_TRUE(comes(1));
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,118 @@
+#include "agent/events/delayed_events.h"
+
+#include <algorithm>
+
+#include <gtest/gtest.h>
+
+#include "agent/base/durations.h"
+
+namespace starling::agent {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct DelayedEventsFixture {
+  EventLoop loop;
+  std::vector<std::string> due;                // "member-failed+20ms a b"
+  std::set<std::string, std::less<>> changed;  // who is not any more what was told
+  DelayedEvents patient;
+
+  explicit DelayedEventsFixture(std::string_view handlers, std::size_t waits_max = 100)
+      : patient(loop,
+                {.is_still = [this](MemberEventKind,
+                                    std::string_view name) { return !changed.contains(name); },
+                 .on_due =
+                     [this](const HandlerEvent& event) {
+                       std::string text =
+                           std::string(event.kind_text()) + "+" + format_duration(event.delay);
+                       for (const MemberInfo& member : event.members) text += " " + member.name;
+                       due.push_back(text);
+                     }},
+                waits_max) {
+    set_scripts(handlers);
+  }
+  void set_scripts(std::string_view handlers) {
+    patient.set_scripts(parse_event_script(std::string(handlers) + "=run").value());
+  }
+  std::size_t tell(MemberEventKind change, std::initializer_list<std::string> names) {
+    HandlerEvent event;
+    event.change = change;
+    for (const std::string& name : names) event.members.emplace_back().name = name;
+    return patient.told(event);
+  }
+  std::vector<std::string> wait_for_all() {
+    const Instant until = EventLoop::now() + 60s;
+    while (patient.waits() > 0 && EventLoop::now() < until) loop.turn(1s);
+    return std::exchange(due, {});
+  }
+};
+
+using Texts = std::vector<std::string>;
+
+// Each wait begins when its event is told. If a busy machine has put as much time between two
+// events as there is between their delays, either may fall due first.
+void expect_due(const Texts& due, const Texts& expected, bool told_in_time) {
+  if (told_in_time) {
+    EXPECT_EQ(due, expected);
+  } else {
+    EXPECT_TRUE(std::ranges::is_permutation(due, expected)) << testing::PrintToString(due);
+  }
+}
+
+TEST(DelayedEvents, TellOfThoseOfWhomItIsStillTrue) {
+  DelayedEventsFixture f("member-failed+20ms,member-failed+40ms,member-leave+30ms,member-join");
+  const Instant began = EventLoop::now();
+  f.tell(MemberEventKind::failed, {"a", "b", "c", "d"});
+  f.tell(MemberEventKind::join, {"b"});
+  f.tell(MemberEventKind::leave, {"c"});
+  const bool in_time = EventLoop::now() - began < 10ms;
+  f.tell(MemberEventKind::update, {"e"});
+  EXPECT_EQ(f.patient.waits(), 5U);
+  expect_due(f.wait_for_all(),
+             {"member-failed+20ms a d", "member-leave+30ms c", "member-failed+40ms a d"}, in_time);
+  f.tell(MemberEventKind::failed, {"b"});
+  EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+20ms b", "member-failed+40ms b"}));
+}
+
+TEST(DelayedEvents, AnUpdateDoesNotEndAJoin) {
+  DelayedEventsFixture f("member-join+20ms,member-update+10ms");
+  const Instant began = EventLoop::now();
+  f.tell(MemberEventKind::join, {"a"});
+  f.tell(MemberEventKind::update, {"a"});
+  const bool in_time = EventLoop::now() - began < 10ms;
+  expect_due(f.wait_for_all(), {"member-update+10ms a", "member-join+20ms a"}, in_time);
+}
+
+// He is back, but nobody has been told; perhaps nobody ever will, because he fails again.
+TEST(DelayedEvents, WhoHasChangedIsLookedAtAgain) {
+  DelayedEventsFixture f("member-failed+1ms");
+  f.changed = {"a", "b"};
+  f.tell(MemberEventKind::failed, {"a", "b", "c"});
+  while (f.due.empty()) f.loop.turn(1s);
+  EXPECT_EQ(f.due, Texts{"member-failed+1ms c"});
+  f.changed.clear();
+  f.tell(MemberEventKind::join, {"b"});
+  EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+1ms c", "member-failed+1ms a"}));
+}
+
+TEST(DelayedEvents, WhatNoHandlerWaitsForIsForgotten) {
+  DelayedEventsFixture f("member-failed+20ms,member-failed+30ms");
+  f.tell(MemberEventKind::failed, {"a"});
+  f.set_scripts("member-failed+30ms,member-failed");
+  EXPECT_EQ(f.wait_for_all(), Texts{"member-failed+30ms a"});
+  f.tell(MemberEventKind::failed, {"a"});
+  f.set_scripts("*");
+  EXPECT_EQ(f.patient.waits(), 0U);
+  EXPECT_EQ(f.tell(MemberEventKind::failed, {"b"}), 0U);
+  EXPECT_EQ(f.patient.waits(), 0U);
+}
+
+TEST(DelayedEvents, WaitsAreBounded) {
+  DelayedEventsFixture f("member-failed+1ms", 2);
+  EXPECT_EQ(f.tell(MemberEventKind::failed, {"a", "b", "c"}), 1U);
+  EXPECT_EQ(f.tell(MemberEventKind::failed, {"b"}), 0U) << "it has its place already";
+  EXPECT_EQ(f.wait_for_all().size(), 2U);
+}
+
+}  // namespace
+}  // namespace starling::agent

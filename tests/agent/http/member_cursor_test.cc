@@ -1,0 +1,60 @@
+#include "agent/http/member_cursor.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/agent/member_event.h"
+
+namespace starling::agent {
+namespace {
+
+HttpRequest asked(std::vector<std::pair<std::string, std::string>> arguments) {
+  HttpRequest request;
+  request.arguments = std::move(arguments);
+  return request;
+}
+
+std::string names(MemberCursor wanted) {
+  std::string all;
+  const auto add = [&](const MemberView& member) {
+    all += (all.empty() ? "" : " ") + std::string(member.name);
+    return true;
+  };
+  while (wanted.visit_portion(add)) {
+  }
+  return all;
+}
+
+TEST(MemberCursor, AreChosenByNameStatusAndTags) {
+  MembersMirror mirror;
+  mirror.apply(joined("web-1"));
+  mirror.apply(joined("db-1"));
+  mirror.apply(member_event("web-2", MemberStatus::failed, MemberEventKind::failed));
+  const auto chosen = [&](std::vector<std::pair<std::string, std::string>> arguments) {
+    auto wanted = MemberCursor::from(asked(std::move(arguments)), mirror);
+    return wanted ? names(std::move(*wanted)) : "error: " + wanted.error();
+  };
+  EXPECT_EQ(chosen({}), "web-1 db-1 web-2");
+  EXPECT_EQ(chosen({{"name", "web-.*"}}), "web-1 web-2");
+  EXPECT_EQ(chosen({{"name", "web-.*"}, {"status", "alive"}}), "web-1");
+  EXPECT_EQ(chosen({{"tag", "role=web"}, {"from", "1"}}), "db-1 web-2");
+  EXPECT_EQ(chosen({{"tag", "role=web"}, {"tag", "zone=x"}}), "");
+  EXPECT_EQ(chosen({{"from", "4294967295"}}), "");
+  EXPECT_EQ(chosen({{"name", "("}}), "error: an expression is not valid, or too large");
+  EXPECT_EQ(chosen({{"tag", "role"}}), "error: tag= wants KEY=EXPRESSION");
+}
+
+TEST(MemberCursor, ComeInPortions) {
+  MembersMirror mirror;
+  for (int i = 0; i < 5000; ++i) mirror.apply(joined("m" + std::to_string(i)));
+  auto wanted = MemberCursor::from({}, mirror);
+  std::size_t found = 0, portions = 1;
+  while (wanted->visit_portion([&](const MemberView&) { return ++found != 0; })) {
+    ++portions;
+    EXPECT_LE(found, portions * MemberCursor::portion_rows);
+  }
+  EXPECT_EQ(found, 5000U);
+  EXPECT_GE(portions, 5U);
+}
+
+}  // namespace
+}  // namespace starling::agent

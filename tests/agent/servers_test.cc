@@ -1,0 +1,157 @@
+#include "agent/servers.h"
+
+#include <cstdlib>
+#include <fstream>
+#include <thread>
+
+#include "agent/base/text_file.h"
+#include "tests/agent/http/web_client.h"
+#include "tests/agent/small_backend.h"
+
+namespace starling::agent {
+namespace {
+
+struct ServersFixture {
+  Config config;
+  EventLoop loop;
+  SmallBackend backend;
+  Health health{EventLoop::now()};
+  MemberHistory history;
+  Metrics metrics;
+  std::unique_ptr<Servers> servers;
+
+  std::string open() {
+    auto opened = Servers::open({.config = config,
+                                 .loop = loop,
+                                 .log = backend.lines,
+                                 .health = health,
+                                 .backend = backend,
+                                 .history = history,
+                                 .metrics = metrics,
+                                 .facts = {}});
+    if (!opened) return opened.error();
+    servers = std::move(*opened);
+    return "";
+  }
+  HttpAnswer ask(std::string_view path, std::string_view method = "GET") {
+    HttpAnswer answer;
+    const HttpRoutes::Found found = servers->routes().find(method, path);
+    if (found.route == nullptr) return http_error(404, "");
+    found.route->handler({.name = found.name}, [&](HttpAnswer got) { answer = std::move(got); });
+    return answer;
+  }
+};
+
+TEST(Servers, OpenNoneThatIsNotConfigured) {
+  ServersFixture f;
+  EXPECT_EQ(f.open(), "");
+  EXPECT_EQ(f.servers->http(), nullptr);
+  EXPECT_TRUE(f.servers->reload());
+}
+
+TEST(Servers, TellWhetherTheAgentIsWellAndReady) {
+  ServersFixture f;
+  EXPECT_EQ(f.open(), "");
+  EXPECT_EQ(f.ask("/healthz").body, "ok\n");
+  EXPECT_EQ(f.ask("/readyz").status, 503U);
+  EXPECT_EQ(f.ask("/readyz").body, "starting\n");
+  f.health.started(EventLoop::now());
+  f.health.joins_tried();
+  EXPECT_EQ(f.ask("/readyz").body, "ready\n");
+}
+
+TEST(Servers, HaveAPageThatRunsNothingButItself) {
+  ServersFixture f;
+  EXPECT_EQ(f.open(), "");
+  const HttpAnswer page = f.ask("/");
+  EXPECT_EQ(page.status, 200U);
+  EXPECT_TRUE(page.body.starts_with("<!doctype html>"));
+  EXPECT_LT(page.body.size(), 100'000U);
+  ASSERT_FALSE(page.headers.empty());
+  EXPECT_EQ(page.headers[0].first, "Content-Security-Policy");
+  EXPECT_TRUE(page.headers[0].second.starts_with("default-src 'none'; connect-src 'self';"));
+  EXPECT_EQ(page.headers[0].second.find("unsafe"), std::string::npos);
+}
+
+TEST(Servers, ReadTheTokenAndReadItAgain) {
+  const std::string path = testing::TempDir() + "/starling-http-token";
+  ServersFixture f;
+  f.config.http_addr = "127.0.0.1:0";
+  f.config.http_auth_file = path;
+  static_cast<void>(std::remove(path.c_str()));
+  EXPECT_EQ(f.open(), "http_auth_file: open " + path + ": no such file or directory");
+  std::ofstream(path) << "\n";
+  EXPECT_EQ(f.open(), "http_auth_file: " + path + " holds no token");
+  std::ofstream(path) << "first\n";
+  EXPECT_EQ(f.open(), "");
+  ASSERT_NE(f.servers->http(), nullptr);
+  EXPECT_TRUE(f.servers->reload());
+  std::ofstream(path) << "";
+  EXPECT_FALSE(f.servers->reload());
+  static_cast<void>(std::remove(path.c_str()));
+}
+
+TEST(Servers, SpeakTlsWithACertificate) {
+  const std::string directory = testing::TempDir();
+  ServersFixture f;
+  f.config.http_addr = "127.0.0.1:0";
+  f.config.http_tls_cert = directory + "/starling-http.crt";
+  EXPECT_EQ(f.open(), "http_tls_cert and http_tls_key belong together");
+  f.config.http_tls_key = directory + "/starling-http.key";
+  std::ofstream(f.config.http_tls_cert) << "no certificate";
+  std::ofstream(f.config.http_tls_key) << "no key";
+  EXPECT_EQ(f.open(), "Error starting HTTP listener: http_tls_cert and http_tls_key do not work");
+  const std::string make =
+      "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -days 2 "
+      "-keyout " +
+      f.config.http_tls_key + " -out " + f.config.http_tls_cert + " 2>/dev/null";
+  if (std::system(make.c_str()) != 0) GTEST_SKIP() << "openssl makes no certificate here";
+  ASSERT_EQ(f.open(), "");
+  const std::string place = io::to_text(f.servers->http()->bound());
+  const std::string ask =
+      "curl --silent --insecure --max-time 20 https://" + place + "/healthz | grep -q '^ok$'";
+  int result = -1;
+  std::thread client([&] {
+    result = std::system(ask.c_str());
+    f.loop.post([&] { f.loop.stop(); });
+  });
+  f.loop.run();
+  client.join();
+  EXPECT_EQ(result, 0);
+  std::remove(f.config.http_tls_cert.c_str());
+  std::remove(f.config.http_tls_key.c_str());
+}
+
+TEST(Servers, SayWhyTheyCannotOpen) {
+  ServersFixture first, second;
+  first.config.http_addr = "127.0.0.1:0";
+  EXPECT_EQ(first.open(), "");
+  const std::string place = io::to_text(first.servers->http()->bound());
+  second.config.http_addr = place;
+  EXPECT_EQ(second.open(),
+            "Error starting HTTP listener: listen tcp " + place + ": bind: address already in use");
+}
+
+// docs/reference/http-api.md has a line for each path, with the sentence of GET /v1/.
+TEST(Servers, AreInTheManual) {
+  ServersFixture f;
+  f.config.http_addr = "127.0.0.1:0";
+  EXPECT_EQ(f.open(), "");
+  const auto page = read_text_file(STARLING_SOURCE_DIR "/docs/reference/http-api.md");
+  ASSERT_TRUE(page);
+  std::size_t lines = 0;
+  for (const std::string_view start : {"\n| `GET /", "\n| `POST /"}) {
+    for (std::size_t at = page->find(start); at != std::string::npos;
+         at = page->find(start, at + 1))
+      ++lines;
+  }
+  EXPECT_EQ(lines, f.servers->routes().all().size());
+  for (const HttpRoute& route : f.servers->routes().all()) {
+    const std::string line = "\n| `" + std::string(route.method) + " " + std::string(route.path) +
+                             "` | " + std::string(route.sentence) + " |";
+    EXPECT_NE(page->find(line), std::string::npos) << line;
+  }
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,43 @@
+#include "agent/stats_poller.h"
+
+#include "tests/agent/engine_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+TEST(StatsPoller, MeasuresTheEngineAgainAndAgain) {
+  EngineFixture f("a");
+  Config config;
+  config.node_name = "a";
+  Log log{LogLevel::err, [](std::string_view) {}};
+  Metrics metrics;
+  int readings = 0;
+  metrics.add_sink(
+      [&](std::string_view line) {
+        readings += line.find("memberlist.health.score") != std::string_view::npos ? 1 : 0;
+      },
+      "host");
+  MembersMirror members{64};
+  Resolver resolver{f.loop};
+  JoinManager join_manager({.config = config,
+                            .log = log,
+                            .members = members,
+                            .engine = *f.engine,
+                            .resolver = resolver,
+                            .snapshot = nullptr,
+                            .bind = f.engine->transport().bound(),
+                            .advertise = f.engine->transport().bound(),
+                            .seed = 1});
+  const StatsPoller stats_poller({.config = config,
+                                  .loop = f.loop,
+                                  .log = log,
+                                  .metrics = metrics,
+                                  .engine = *f.engine,
+                                  .resolver = resolver,
+                                  .join_manager = join_manager,
+                                  .snapshot = nullptr});
+  EXPECT_TRUE(f.run_until([&] { return readings == 2; }));
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,77 @@
+#include "agent/swarm/event_tally.h"
+
+#include <gtest/gtest.h>
+
+namespace starling::agent::swarm {
+namespace {
+
+Event member_event(std::string_view name, std::optional<MemberEventKind> change) {
+  return {.at = Instant{} + std::chrono::seconds(2),
+          .what = events::Member{.change = change, .name = name}};
+}
+
+Event suspicion(std::string_view name) {
+  return {.at = Instant{} + std::chrono::seconds(2),
+          .what = events::Trace{.kind = TraceKind::suspect_started, .name = name}};
+}
+
+class Watching : public testing::Test {
+ protected:
+  Population population_{100, 4};
+  EventTally event_tally_{population_, 2};
+};
+
+TEST_F(Watching, CountsFailuresAmongOtherKinds) {
+  for (const MemberEventKind kind :
+       {MemberEventKind::join, MemberEventKind::failed, MemberEventKind::leave,
+        MemberEventKind::update, MemberEventKind::reap}) {
+    event_tally_.on_event(member_event("m0000001", kind));
+  }
+  event_tally_.on_event(member_event("m0000001", std::nullopt));
+  const Sightings& seen = event_tally_.sightings();
+  EXPECT_EQ(seen.events, 6u);
+  EXPECT_EQ(seen.failed, 1u);
+}
+
+TEST_F(Watching, TellsFalseFailuresFromExcusedOnes) {
+  population_.excuse(7, true);
+  event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
+  event_tally_.on_event(suspicion("m0000007"));
+  EXPECT_EQ(event_tally_.sightings().false_failures, 0u);
+  event_tally_.on_event(member_event("m0000008", MemberEventKind::failed));
+  event_tally_.on_event(suspicion("m0000008"));
+  EXPECT_EQ(event_tally_.sightings().false_failures, 1u);
+  population_.excuse_everybody(true);
+  event_tally_.on_event(member_event("m0000008", MemberEventKind::failed));
+  EXPECT_EQ(event_tally_.sightings().false_failures, 1u);
+  EXPECT_EQ(event_tally_.sightings().failed, 3u);
+}
+
+TEST_F(Watching, NotesInTheWatch) {
+  auto watch = std::make_shared<StepTracker>(
+      StepTracker::Setting{.expected = MemberEventKind::failed, .members = 100, .engines = 4},
+      std::vector<std::uint32_t>{7});
+  watch->happened(7, Instant{} + std::chrono::seconds(1));
+  event_tally_.watch(watch);
+  event_tally_.on_event(suspicion("m0000007"));
+  event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
+  EXPECT_EQ(watch->reported_count(2), 1u);
+  EXPECT_EQ(watch->reported_count(1), 0u);
+  EXPECT_EQ(watch->result({false, false, true, false}).suspicion.count(), 1u);
+  event_tally_.watch(nullptr);
+  event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
+}
+
+TEST_F(Watching, IgnoresStrangersAndOtherEvents) {
+  event_tally_.on_event(member_event("somebody", MemberEventKind::failed));
+  event_tally_.on_event(member_event("m0000100", MemberEventKind::failed));  // one too many
+  EXPECT_EQ(event_tally_.sightings().strangers, 2u);
+  EXPECT_EQ(event_tally_.sightings().failed, 0u);
+  event_tally_.on_event({.what = events::User{.name = "deploy"}});
+  EXPECT_EQ(event_tally_.sightings().events, 3u);
+  event_tally_.on_event({.what = events::Trace{.kind = TraceKind::probe, .name = "m0000001"}});
+  EXPECT_EQ(event_tally_.sightings().events, 3u);
+}
+
+}  // namespace
+}  // namespace starling::agent::swarm

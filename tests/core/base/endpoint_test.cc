@@ -1,0 +1,37 @@
+#include "core/base/endpoint.h"
+
+#include <gtest/gtest.h>
+
+namespace starling {
+namespace {
+
+const IpAddress plain = IpAddress::v4(192, 0, 2, 1);
+
+IpAddress in_16_bytes(std::byte tenth, std::byte eleventh) {
+  std::array<std::byte, 16> raw{};
+  raw[10] = tenth;
+  raw[11] = eleventh;
+  std::ranges::copy(plain.bytes(), raw.begin() + 12);
+  return IpAddress(raw);
+}
+
+TEST(Place, IsTheSameHoweverIpv4IsWritten) {
+  const IpAddress mapped = in_16_bytes(std::byte{0xff}, std::byte{0xff});
+  EXPECT_EQ(unmapped(mapped), plain);
+  EXPECT_EQ(unmapped(plain), plain);
+  EXPECT_TRUE(same_place({plain, 7946}, {mapped, 7946}));
+  EXPECT_FALSE(same_place({plain, 7946}, {mapped, 7947}));
+  EXPECT_FALSE(same_place({plain, 7946}, {IpAddress::v4(192, 0, 2, 2), 7946}));
+}
+
+TEST(Place, OfOtherIpv6AddressesIsTheirOwn) {
+  for (const IpAddress& other : {in_16_bytes(std::byte{0}, std::byte{0}),
+                                 in_16_bytes(std::byte{0xff}, std::byte{0}), IpAddress()}) {
+    EXPECT_FALSE(is_mapped_ipv4(other));
+    EXPECT_EQ(unmapped(other), other);
+    EXPECT_FALSE(same_place({plain, 7946}, {other, 7946}));
+  }
+}
+
+}  // namespace
+}  // namespace starling

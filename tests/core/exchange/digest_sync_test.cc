@@ -1,0 +1,272 @@
+// Two nodes of this kind make their tables equal over datagrams alone.
+#include "core/exchange/digest_sync.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/node_pair.h"
+
+namespace starling::test {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+// Their alive members point to addresses where nobody is, so the comparisons that go there end in
+// nothing; those between the two decide.
+class ShardsOfPair : public testing::TestWithParam<std::pair<std::uint32_t, std::uint32_t>> {
+ protected:
+  NodePair pair_{{.shards_a = GetParam().first, .shards_b = GetParam().second}};
+};
+
+TEST_P(ShardsOfPair, EqualTablesAreDoneWithThePing) {
+  pair_.run(seconds(10));
+  ASSERT_TRUE(pair_.equal());
+  const Stats before = pair_.a.stats();
+  pair_.run(seconds(5));
+  const Stats after = pair_.a.stats();
+  EXPECT_GT(after.counters.syncs_equal, before.counters.syncs_equal);
+  EXPECT_EQ(after.counters.sync_bytes_out, before.counters.sync_bytes_out);
+  EXPECT_EQ(after.counters.syncs_started, before.counters.syncs_started);
+}
+
+TEST_P(ShardsOfPair, AFewDifferentRowsAreExchangedBothWays) {
+  pair_.run(seconds(3));
+  NodePair::teach(pair_.a, 0, 5);
+  NodePair::teach(pair_.b, 100, 5);
+  NodePair::teach(pair_.a, 200, 1, 7);
+  NodePair::teach(pair_.b, 200, 1, 3);
+  // Of thirteen members two are here: the others are asked in vain.
+  pair_.run(seconds(60));
+  EXPECT_TRUE(pair_.equal());
+  const Stats a = pair_.a.stats(), b = pair_.b.stats();
+  EXPECT_EQ(a.members_alive, 13u);
+  EXPECT_EQ(b.members_alive, 13u);
+  EXPECT_GE(a.counters.syncs_converged + b.counters.syncs_converged, 1u);
+  EXPECT_EQ(a.counters.shard_messages_dropped + b.counters.shard_messages_dropped, 0u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Shards, ShardsOfPair,
+                         testing::Values(std::pair{1u, 1u}, std::pair{2u, 2u}, std::pair{4u, 1u},
+                                         std::pair{1u, 4u}, std::pair{3u, 4u}));
+
+// The second node knows only the first, and asks it for everybody.
+void expect_everybody(NodePair& pair) {
+  NodePair::teach(pair.a, 0, 300);
+  for (int tries = 0; tries < 20 && !pair.equal(); ++tries) pair.run(seconds(1));
+  EXPECT_TRUE(pair.equal());
+  EXPECT_GE(pair.b.stats().counters.syncs_converged, 1u);
+}
+
+// Whoever is bound to all addresses advertises IPv4 in 16 bytes, and is heard from 4.
+TEST_P(ShardsOfPair, AnAddressMayBeWrittenInEitherForm) {
+  const auto [shards_a, shards_b] = GetParam();
+  NodePair pair({.shards_a = shards_a, .shards_b = shards_b, .mapped = true});
+  expect_everybody(pair);
+}
+
+// Behind source NAT the answers come from an address that nobody knows.
+TEST_P(ShardsOfPair, AnswersCountWhereverTheyComeFrom) {
+  const auto [shards_a, shards_b] = GetParam();
+  NodePair pair({.shards_a = shards_a, .shards_b = shards_b, .translated = true});
+  expect_everybody(pair);
+}
+
+// A state for a peer of this kind has a part of a large table. What was left out comes by the
+// exchange that follows, whoever is counted among the part; gossip and later rounds do nothing
+// here.
+TEST_P(ShardsOfPair, AJoinBringsEverybodyOfALargeTable) {
+  const auto [shards_a, shards_b] = GetParam();
+  NodePair pair({.shards_a = shards_a,
+                 .shards_b = shards_b,
+                 .streams = true,
+                 .acquainted = false,
+                 .push_pull_interval = Duration::zero()});
+  NodePair::teach(pair.a, 0, 1'500);
+  pair.b.command({.request_id = 1, .what = commands::Join{.at = pair.a.options().advertise}});
+  pair.run(seconds(20));
+  EXPECT_EQ(pair.b.stats().members_alive, 1'502u);
+}
+
+TEST(SyncTick, FollowsAJoinWithoutWaitingForAProbeTimeout) {
+  NodePair pair({.streams = true, .acquainted = false, .push_pull_interval = Duration::zero()});
+  NodePair::teach(pair.a, 0, 1'500);
+  pair.b.command({.request_id = 1, .what = commands::Join{.at = pair.a.options().advertise}});
+  pair.run(pair.b.options().swim.probe_timeout / 2);
+  EXPECT_EQ(pair.b.stats().counters.syncs_started, 1u);
+  EXPECT_EQ(pair.b.stats().counters.packets_not_sent, 0u);
+}
+
+class LossyPair : public testing::TestWithParam<std::tuple<double, std::uint32_t>> {};
+
+TEST_P(LossyPair, ThousandsOfRowsOfAStrangerAreStreamed) {
+  const auto [loss, shards] = GetParam();
+  NodePair pair({.shards_a = shards, .shards_b = shards, .loss = loss});
+  NodePair::teach(pair.a, 0, 3'000);
+  // What a joining node hears first is that the other is there; it asks nobody else.
+  for (int tries = 0; tries < 40 && !pair.equal(); ++tries) pair.run(seconds(1));
+  EXPECT_TRUE(pair.equal());
+  EXPECT_EQ(pair.b.stats().members_alive, 3'002u);
+  EXPECT_LT(pair.bytes, 3'000u * 120);
+}
+INSTANTIATE_TEST_SUITE_P(Loss, LossyPair,
+                         testing::Combine(testing::Values(0.0, 0.1), testing::Values(1u, 2u, 4u)));
+
+TEST(SyncTick, WhoDoesNotKnowDigestsGetsAFullPushPull) {
+  LoneNode node(NodePair::options_at("a", 1));
+  node.receive_message(Peer{.name = "go"}.alive(1));
+  bool dialled = false;
+  for (int slice = 0; slice < 40 && !dialled; ++slice) {
+    node.advance(milliseconds(100));
+    for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+      Scratch scratch;
+      const auto ping = decode_ping(body_of(message), scratch);
+      EXPECT_TRUE(read_digest_summary(ping->digest_summary)) << "every ping says where we stand";
+      node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
+    }
+    for (const StreamOp& op : node.take_stream_ops()) {
+      dialled |= op.kind == StreamOp::Kind::connect;
+    }
+  }
+  EXPECT_TRUE(dialled);
+  EXPECT_EQ(node.stats().counters.syncs_started, 0u);
+}
+
+TEST(SyncTick, AFullPushPullIsDueEveryIntervalHoweverFastTheAnswer) {
+  LoneNode node(NodePair::options_at("a", 1));
+  node.receive_message(Peer{.name = "go"}.alive(1));
+  node.advance(milliseconds(2'500));  // the first has gone
+  node.take_stream_ops();
+  node.take_packets();
+  int asked = 0, dialled = 0;
+  for (int slice = 0; slice < 1'000; ++slice) {
+    node.advance(milliseconds(10));
+    for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+      Scratch scratch;
+      const auto ping = decode_ping(body_of(message), scratch);
+      if (asked++ % 2 == 0) node.advance(milliseconds(40));  // every other answer comes sooner
+      node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
+    }
+    for (const StreamOp& op : node.take_stream_ops()) {
+      if (op.kind != StreamOp::Kind::connect) continue;
+      ++dialled;
+      node.stream_event({.kind = StreamEvent::Kind::failed, .stream = op.stream, .bytes = {}});
+    }
+  }
+  EXPECT_GE(asked, 9);
+  EXPECT_EQ(dialled, asked);
+}
+
+TEST(SyncTick, AnAckTellsOnlyThoseWhoAskInKind) {
+  LoneNode node(NodePair::options_at("a", 1));
+  for (const bool in_kind : {false, true}) {
+    DigestSummaryBuffer buffer;
+    Ping ping{.sequence = SequenceNumber{5}, .node = "a", .source = {}};
+    if (in_kind) ping.digest_summary = write_digest_summary({}, buffer);
+    node.take_packets();
+    node.receive_message(ping);
+    const std::vector<ByteVector> acks = node.take_messages(MessageType::ack);
+    ASSERT_EQ(acks.size(), 1u);
+    Scratch scratch;
+    const auto ack = decode_ack(body_of(acks[0]), scratch);
+    EXPECT_EQ(read_digest_summary(ack->digest_summary).has_value(), in_kind);
+    EXPECT_EQ(ack->digest_summary.empty(), !in_kind);
+  }
+}
+
+TEST(SyncTick, SwitchedOffItLeavesNoTrace) {
+  EngineOptions options = NodePair::options_at("a", 1);
+  options.swim.digests = false;
+  options.swim.probe_interval = milliseconds(200);
+  LoneNode node(options);
+  node.receive_message(Peer{.name = "b"}.alive(1));
+  node.advance(seconds(1));
+  const std::vector<ByteVector> pings = node.take_messages(MessageType::ping);
+  ASSERT_FALSE(pings.empty());
+  Scratch scratch;
+  EXPECT_TRUE(decode_ping(body_of(pings[0]), scratch)->digest_summary.empty());
+  EXPECT_EQ(node.stats().digest_count, 0u);
+  const std::array<std::byte, 2> sync_message{std::byte{83}, std::byte{0}};
+  node.receive(sync_message);
+  EXPECT_GE(node.stats().counters.messages_dropped, 1u);
+}
+
+// A node without streams whose first join hears nothing any more: how many pings the second sends
+// while it waits for its turn.
+TEST(JoinByDigests, WaitsForItsTurnWithoutAFloodOfPings) {
+  EngineOptions options = NodePair::options_at("a", 1);
+  options.swim.streams = false;
+  options.swim.probe_interval = Duration::zero();
+  options.swim.push_pull_interval = Duration::zero();
+  LoneNode node(options);
+  std::size_t pings = 0;
+  const auto answer_all = [&] {
+    for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+      Scratch scratch;
+      DigestSummaryBuffer digest_summary;
+      ++pings;
+      node.receive_message(
+          Ack{.sequence = decode_ping(body_of(message), scratch)->sequence,
+              .payload = {},
+              .digest_summary = write_digest_summary({.root = 5, .count = 3}, digest_summary)});
+    }
+  };
+  for (const std::uint8_t host : {std::uint8_t{2}, std::uint8_t{3}}) {
+    node.command({.request_id = host,
+                  .what = commands::Join{.at = Peer{.name = "", .host = host}.endpoint()}});
+    for (int round = 0; round < 100; ++round) answer_all();
+  }
+  EXPECT_LE(pings, 3U);
+  std::size_t done = 0;
+  for (int slice = 0; slice < 600; ++slice) {
+    node.advance(milliseconds(100));
+    answer_all();
+    for (const KeptEvent& kept : node.take_events()) done += kept.is<events::Done>();
+  }
+  EXPECT_EQ(done, 2U) << "each join has an answer";
+}
+
+// The past of a member's events is not known yet, and its members are the same as ours.
+TEST(JoinByDigests, ItsPingsTellNothingOfUs) {
+  EngineOptions options = NodePair::options_at("a", 1);
+  options.swim.streams = false;
+  LoneNode node(options);
+  node.command({.request_id = 1, .what = commands::Join{.at = Peer{.name = ""}.endpoint()}});
+  node.advance(seconds(5));
+  const std::vector<SentPacket> packets = node.take_packets();
+  EXPECT_EQ(packets.size(), 4u);
+  for (const SentPacket& packet : packets)
+    EXPECT_EQ(packet.messages.size(), 1u) << "the ping alone";
+}
+
+TEST(SyncWithoutStreams, OtherEventsAreNoReasonToAskForEver) {
+  EngineOptions options = NodePair::options_at("a", 1);
+  options.swim.streams = false;
+  options.swim.probe_interval = Duration::zero();
+  options.swim.push_pull_interval = seconds(1);
+  LoneNode node(options);
+  node.receive_message(Peer{.name = "go"}.alive(1));
+  const commands::Join join{.at = Peer{.name = "go"}.endpoint(), .ignore_old = true};
+  node.command({.request_id = 1, .what = join});
+  std::size_t pings = 0;
+  for (int slice = 0; slice < 100; ++slice) {
+    node.advance(milliseconds(100));
+    for (int round = 0; round < 10; ++round) {
+      for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+        Scratch scratch;
+        DigestSummaryBuffer buffer;
+        const auto ping = decode_ping(body_of(message), scratch);
+        std::optional<DigestSummary> same = read_digest_summary(ping->digest_summary);
+        if (!same) continue;
+        same->events = 7;
+        ++pings;
+        node.receive_message(Ack{.sequence = ping->sequence,
+                                 .payload = {},
+                                 .digest_summary = write_digest_summary(*same, buffer)});
+      }
+    }
+  }
+  EXPECT_LE(pings, 30U) << "in ten seconds";
+}
+
+}  // namespace
+}  // namespace starling::test

@@ -1,0 +1,124 @@
+// What one owner says to another, through the node.
+#include "core/exchange/direct_messages.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/message_json.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sync_cookie.h"
+
+namespace starling::test {
+namespace {
+
+struct SentMessage {
+  Endpoint to;
+  SyncCookie cookie, shown;
+  std::string content;
+};
+std::vector<SentMessage> sent_notes(LoneNode& node) {
+  std::vector<SentMessage> found;
+  for (const SentPacket& packet : node.take_packets()) {
+    for (const ByteVector& message : packet.messages) {
+      if (message[0] != std::byte{extension_message_type}) continue;
+      const auto extension = decode_extension(body_of(message));
+      if (const auto* note = std::get_if<DirectMessageFrame>(&extension->body)) {
+        found.push_back(
+            {packet.to, extension->cookie, note->shown, std::string(as_text(note->content))});
+      }
+    }
+  }
+  return found;
+}
+
+// One member of our kind, and one of Serf's.
+LoneNode node_between() {
+  LoneNode node = quiet_node();
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
+  const Peer ours{.name = "ours", .host = 101};
+  Alive alive = ours.alive(1);
+  alive.versions = versions;
+  node.receive_message(alive);
+  const Peer serfs{.name = "serfs", .host = 102};
+  node.receive_message(serfs.alive(1));
+  node.take_packets();
+  node.take_events();
+  return node;
+}
+
+TEST(DirectMessages, GoToMembersOfOurKind) {
+  LoneNode node = node_between();
+  const auto say = [&](std::string_view to) {
+    node.command(
+        {.request_id = 5, .what = commands::DirectMessage{.to = to, .content = as_bytes("hello")}});
+    return finished(node);
+  };
+  EXPECT_EQ(say("ours"), (std::vector<Done>{{5, CommandResult::ok, ""}}));
+  const std::vector<SentMessage> sent = sent_notes(node);
+  ASSERT_EQ(sent.size(), 1u);
+  EXPECT_EQ(sent[0].to.address, IpAddress::v4(127, 0, 0, 101));
+  EXPECT_EQ(sent[0].content, "hello");
+  EXPECT_EQ(sent[0].shown, SyncCookie{});
+  for (int i = 0; i < 10; ++i) {
+    say("");
+    EXPECT_EQ(sent_notes(node).at(0).to, sent[0].to) << "there is only one who could read it";
+  }
+  for (const std::string_view nobody : {"serfs", "unknown"}) {
+    EXPECT_EQ(say(nobody), (std::vector<Done>{{5, CommandResult::no_reader, ""}}));
+    EXPECT_TRUE(sent_notes(node).empty());
+  }
+}
+
+TEST(DirectMessages, TellWhetherTheSenderLivesWhereItSays) {
+  LoneNode node = node_between();
+  const Endpoint peer{IpAddress::v4(127, 0, 0, 101), 7946};
+  const auto receive = [&](SyncCookie shown) {
+    std::array<std::byte, 64> buffer;
+    Writer out(buffer);
+    encode(SyncCookie{77}, DirectMessageFrame{.shown = shown, .content = as_bytes("hi")}, out);
+    node.receive(to_vector(out.written()), peer);
+    const std::vector<KeptEvent> events = node.take_events();
+    EXPECT_EQ(events.size(), 1u);
+    return *events.at(0).as<events::DirectMessage>();
+  };
+  const events::DirectMessage first = receive({});
+  EXPECT_EQ(first.at, peer);
+  EXPECT_EQ(first.cookie, SyncCookie{77});
+  EXPECT_FALSE(first.proven);
+
+  node.command({.what = commands::DirectMessage{.at = peer, .shown = first.cookie, .content = {}}});
+  const std::vector<SentMessage> answer = sent_notes(node);
+  ASSERT_EQ(answer.size(), 1u);
+  EXPECT_EQ(answer[0].to, peer);
+  EXPECT_EQ(answer[0].shown, SyncCookie{77});
+  EXPECT_TRUE(receive(answer[0].cookie).proven);
+}
+
+// A question is filled up to the length of its answer, and then the datagram is compressed.
+TEST(DirectMessages, ComeThoughTheyAreMostlyZeros) {
+  LoneNode node = node_between();
+  const std::string content(direct_message_bytes_max, '\0');
+  std::array<std::byte, 2'048> buffer;
+  Writer out(buffer);
+  encode(SyncCookie{77}, DirectMessageFrame{.shown = {}, .content = as_bytes(content)}, out);
+  const ByteVector packed = deflate(out.written());
+  ASSERT_LT(packed.size(), content.size() / 8);
+  node.receive(packed);
+  const std::vector<KeptEvent> events = node.take_events();
+  ASSERT_EQ(events.size(), 1u);
+  EXPECT_NE(events[0].as<events::DirectMessage>(), nullptr);
+}
+
+TEST(DirectMessages, HaveALimit) {
+  LoneNode node = node_between();
+  const std::string longest(direct_message_bytes_max, 'x');
+  node.command({.request_id = 5,
+                .what = commands::DirectMessage{.to = "ours", .content = as_bytes(longest)}});
+  EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::ok, ""}}));
+  EXPECT_EQ(sent_notes(node).at(0).content, longest);
+  node.command({.request_id = 5,
+                .what = commands::DirectMessage{.to = "ours", .content = as_bytes(longest + "x")}});
+  EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::too_large, ""}}));
+}
+
+}  // namespace
+}  // namespace starling::test

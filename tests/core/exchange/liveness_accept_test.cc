@@ -1,0 +1,107 @@
+// Streams of those who watch us (core/exchange/liveness_accept.h).
+#include "core/exchange/liveness_accept.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/lone_node.h"
+#include "tests/support/stream_helpers.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+ByteVector greeting_for(std::string_view meant, std::string_view from) {
+  std::array<std::byte, 1 + liveness_hello_bytes> buffer;
+  Writer out(buffer);
+  encode(LivenessHello{.meant = to_number(hash_name(meant)), .from = to_number(hash_name(from))},
+         out);
+  return to_vector(out.written());
+}
+
+// What the node does with a stream on which somebody says this.
+class Visitor {
+ public:
+  explicit Visitor(LoneNode& node) : node_(node) {}
+
+  std::vector<StreamOp::Kind> greets(std::uint32_t number, Bytes greeting,
+                                     IpAddress from = IpAddress::v4(127, 0, 0, 9)) {
+    happens(StreamEvent::Kind::accepted, number, {}, from);
+    return happens(StreamEvent::Kind::readable, number, greeting, from);
+  }
+  std::vector<StreamOp::Kind> happens(StreamEvent::Kind kind, std::uint32_t number,
+                                      Bytes bytes = {}, IpAddress from = {}) {
+    node_.take_stream_ops();
+    node_.stream_event({.kind = kind,
+                        .stream = StreamId{stream_accepted_bit | number},
+                        .peer = {from, 40'000},
+                        .bytes = bytes});
+    std::vector<StreamOp::Kind> done;
+    for (const StreamOp& op : node_.take_stream_ops()) done.push_back(op.kind);
+    return done;
+  }
+
+ private:
+  LoneNode& node_;
+};
+
+using Done = std::vector<StreamOp::Kind>;
+const Done kept{StreamOp::Kind::keep};
+const Done closed{StreamOp::Kind::close};
+
+TEST(LivenessAccept, AreKeptWithoutAWord) {
+  LoneNode node(LoneNode::options_named("me"));
+  Visitor visitor(node);
+  EXPECT_EQ(visitor.greets(1, greeting_for("me", "a")), kept);
+  EXPECT_EQ(node.stats().streams, 0u) << "they take no session";
+  node.advance(60s);
+  for (const StreamOp& op : node.take_stream_ops()) EXPECT_TRUE(!is_accepted(op.stream));
+  EXPECT_EQ(visitor.happens(StreamEvent::Kind::readable, 1, as_bytes("?")), closed);
+}
+
+TEST(LivenessAccept, ForSomebodyElseAreClosed) {
+  LoneNode node(LoneNode::options_named("me"));
+  EXPECT_EQ(Visitor(node).greets(1, greeting_for("you", "a")), closed);
+}
+
+TEST(LivenessAccept, OfStrangersAreNotTakenWhereThereIsAKey) {
+  EngineOptions options = LoneNode::options_named("me");
+  ASSERT_TRUE(options.keyring.add(*AesKey::from(from_hex("000102030405060708090a0b0c0d0e0f"))));
+  LoneNode node(options);
+  const Done done = Visitor(node).greets(1, greeting_for("me", "a"));
+  EXPECT_EQ(std::ranges::count(done, StreamOp::Kind::keep), 0);
+}
+
+TEST(LivenessAccept, OneSourceHasAFewAndAllHaveABound) {
+  LoneNode node(LoneNode::options_named("me"));
+  Visitor visitor(node);
+  std::uint32_t number = 0;
+  const auto come = [&](std::uint8_t host) {
+    const std::string name = "w" + std::to_string(++number);
+    return visitor.greets(number, greeting_for("me", name), IpAddress::v4(10, 0, 0, host));
+  };
+  for (std::uint32_t i = 0; i < LivenessConnections::source_max; ++i) EXPECT_EQ(come(1), kept);
+  EXPECT_EQ(come(1), closed);
+  while (number < LivenessConnections::taken_max + 1) {
+    EXPECT_EQ(come(static_cast<std::uint8_t>(1 + number / LivenessConnections::source_max)), kept)
+        << number;
+  }
+  EXPECT_EQ(come(99), closed) << "the table is full";
+  visitor.happens(StreamEvent::Kind::failed, 1);
+  visitor.happens(StreamEvent::Kind::closed, 2);
+  EXPECT_EQ(come(99), kept);
+  EXPECT_EQ(come(1), kept);
+  EXPECT_EQ(come(98), closed);
+}
+
+TEST(LivenessAccept, OfOneWatcherTheLastOneCounts) {
+  LoneNode node(LoneNode::options_named("me"));
+  Visitor visitor(node);
+  for (std::uint32_t i = 1; i <= 2 * LivenessConnections::taken_max; ++i) {
+    const Done done = visitor.greets(i, greeting_for("me", "a"));
+    EXPECT_EQ(done, i == 1 ? kept : (Done{StreamOp::Kind::close, StreamOp::Kind::keep}));
+  }
+}
+
+}  // namespace
+}  // namespace starling::test

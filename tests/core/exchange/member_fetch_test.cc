@@ -1,0 +1,180 @@
+// What members of our kind ask each other about members (wire/extension.h).
+#include "core/exchange/member_fetch.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
+#include "tests/support/sync_cookie.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+MemberId id_of(std::string_view name, std::uint32_t incarnation) {
+  return {.name = to_number(hash_name(name)), .incarnation = Incarnation{incarnation}};
+}
+
+template <class Message>
+ByteVector about(SyncCookie cookie, const std::vector<MemberId>& ids) {
+  std::array<std::byte, 4096> buffer;
+  Writer out(buffer);
+  encode(cookie, Message{}, out);
+  for (const MemberId& id : ids) put_member_id(id, out);
+  return to_vector(out.written());
+}
+
+struct Said {
+  Endpoint to;
+  SyncCookie cookie{};
+  std::vector<std::uint64_t> names;
+  std::size_t bytes = 0;
+};
+template <class Kind, class SomeNode>
+std::vector<Said> said(SomeNode& node) {
+  std::vector<Said> found;
+  for (const SentPacket& packet : node.take_packets()) {
+    for (const ByteVector& message : packet.messages) {
+      if (!is_about_members(message)) continue;
+      const ExtensionMessage extension = decode_extension(Bytes(message).subspan(1)).value();
+      const auto* kind = std::get_if<Kind>(&extension.body);
+      if (kind == nullptr) continue;
+      Said& one = found.emplace_back(packet.to, extension.cookie);
+      one.bytes = message.size();
+      kind->ids.for_each([&](const MemberId& id) { one.names.push_back(id.name); });
+    }
+  }
+  return found;
+}
+
+const Endpoint second_announcer{IpAddress::v4(127, 0, 0, 10), 7946};
+
+TEST(MemberFetch, IsAskedForWhereTheRowIsOlderOrMissing) {
+  LoneNode node = quiet_node();
+  node.receive_message(Peer{.name = "old", .host = 2}.alive(1));
+  node.receive_message(Peer{.name = "known", .host = 3}.alive(2));
+  node.take_packets();
+  node.receive(about<MemberIHave>(
+      SyncCookie{77}, {id_of("old", 2), id_of("known", 2), id_of("known", 1), id_of("new", 1)}));
+  const std::vector<Said> questions = said<MemberIWant>(node);
+  ASSERT_EQ(questions.size(), 1u);
+  EXPECT_EQ(questions[0].to, usual_sender);
+  EXPECT_EQ(questions[0].cookie, SyncCookie{77}) << "shown to the one who gave it";
+  EXPECT_EQ(questions[0].names,
+            (std::vector{to_number(hash_name("old")), to_number(hash_name("new"))}));
+}
+
+// It may have come back elsewhere, and counts from one again.
+TEST(MemberFetch, IsAskedForWhereTheMemberIsDeadHere) {
+  LoneNode node = quiet_node();
+  node.receive_message(Peer{.name = "gone", .host = 3}.alive(5));
+  node.receive_message(dead("gone", 5, "other"));
+  node.take_packets();
+  node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("gone", 1)}));
+  const std::vector<Said> questions = said<MemberIWant>(node);
+  ASSERT_EQ(questions.size(), 1u);
+  EXPECT_EQ(questions[0].names, std::vector{to_number(hash_name("gone"))});
+}
+
+TEST(MemberFetch, IsAskedForAgainUntilItComes) {
+  LoneNode node = quiet_node();
+  node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("new", 1)}));
+  node.receive(about<MemberIHave>(SyncCookie{78}, {id_of("new", 1)}), second_announcer);
+  EXPECT_EQ(said<MemberIWant>(node).size(), 1u) << "one question at a time";
+  node.advance(50ms);
+  const std::vector<Said> again = said<MemberIWant>(node);
+  ASSERT_EQ(again.size(), 1u);
+  EXPECT_EQ(again[0].to, second_announcer);
+  node.receive_message(Peer{.name = "new", .host = 4}.alive(1));
+  node.advance(10s);
+  EXPECT_TRUE(said<MemberIWant>(node).empty());
+}
+
+// Old news travels beside the new, from members that have not heard of it.
+TEST(MemberFetch, IsAskedForThoughSomethingOlderComes) {
+  LoneNode node = quiet_node();
+  node.receive_message(Peer{.name = "changed", .host = 4}.alive(1));
+  node.take_packets();
+  node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("changed", 3)}));
+  EXPECT_EQ(said<MemberIWant>(node).size(), 1u);
+  node.receive_message(Peer{.name = "changed", .host = 4}.alive(2));
+  node.advance(50ms);
+  EXPECT_EQ(said<MemberIWant>(node).size(), 1u);
+  node.receive_message(Peer{.name = "changed", .host = 4}.alive(3));
+  node.advance(10s);
+  EXPECT_TRUE(said<MemberIWant>(node).empty());
+}
+
+TEST(MemberFetch, IsNotAskedForForEver) {
+  LoneNode node = quiet_node();
+  node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("nobody", 1)}));
+  node.advance(10s);
+  EXPECT_EQ(said<MemberIWant>(node).size(), WantList::asks_max);
+}
+
+TEST(MemberFetch, IsToldToWhoShowsTheCookieAsTheMemberSaidIt) {
+  LoneNode node = quiet_node();
+  const Peer peer{.name = "news", .host = 2};
+  const Alive news = peer.alive(7, as_bytes("role=web"));
+  node.receive_message(news);
+  node.receive_message(Peer{.name = "gone", .host = 3}.alive(1));
+  node.receive_message(dead("gone", 1, "news"));
+  node.advance(20s);
+  const SyncCookie cookie = cookie_of(node);
+  node.take_packets();
+  node.receive(about<MemberIWant>(
+      cookie, {id_of("news", 0), id_of("nobody", 0), id_of("gone", 0), id_of("me", 0)}));
+  const std::vector<ByteVector> answers = node.take_messages(MessageType::alive);
+  ASSERT_EQ(answers.size(), 2u) << "the dead are told of otherwise";
+  EXPECT_EQ(answers[0], datagram_of(news));
+}
+
+// A forged question must not draw more than it is long.
+TEST(MemberFetch, IsNotToldToWhoShowsNoCookie) {
+  LoneNode node = quiet_node();
+  node.receive_message(Peer{.name = "news", .host = 2}.alive(1, as_bytes("role=web")));
+  node.advance(20s);
+  const SyncCookie cookie = cookie_of(node);
+  node.take_packets();
+  const ByteVector question = about<MemberIWant>(SyncCookie{1}, {id_of("news", 0)});
+  node.receive(question);
+  const std::vector<Said> answers = said<MemberIHave>(node);
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_LE(answers[0].bytes, question.size());
+  EXPECT_EQ(answers[0].cookie, cookie) << "so that an honest one can ask again";
+}
+
+TEST(MemberFetch, IsTheBusinessOfTheShardThatOwnsTheMember) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
+  ShardedNode node(options, 3);
+  std::vector<MemberId> ids;
+  std::set<std::uint64_t> missing;
+  for (int i = 0; i < 30; ++i) {
+    const std::string name = "member-" + std::to_string(i);
+    ids.push_back(id_of(name, 1));
+    if (i % 2 == 0) {
+      node.receive_message(0,
+                           Peer{.name = name, .host = static_cast<std::uint8_t>(i + 20)}.alive(1));
+    } else {
+      missing.insert(ids.back().name);
+    }
+  }
+  node.advance(20s);
+  const SyncCookie cookie = cookie_of(node);
+  node.take_packets();
+  node.receive(1, about<MemberIHave>(SyncCookie{77}, ids));
+  std::multiset<std::uint64_t> asked;
+  for (const Said& question : said<MemberIWant>(node)) {
+    asked.insert(question.names.begin(), question.names.end());
+  }
+  EXPECT_EQ(asked, std::multiset<std::uint64_t>(missing.begin(), missing.end()));
+  node.receive(2, about<MemberIWant>(cookie, ids));
+  EXPECT_EQ(node.take_messages(MessageType::alive).size(), 15u);
+}
+
+}  // namespace
+}  // namespace starling::test

@@ -1,0 +1,144 @@
+// User events and queries reach the owner in the order in which they were sent.
+#include "core/members/lamport_order.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
+#include "tests/support/stream_helpers.h"
+#include "wire/compound.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Times = std::vector<std::uint64_t>;
+
+UserEvent ordered_event(std::uint64_t time) {
+  return {.time = LamportTime{time}, .name = "step", .payload = as_bytes("x")};
+}
+
+// A datagram of several messages, in this order.
+template <class MakeMessage>
+ByteVector datagram_for(const Times& times, MakeMessage&& make) {
+  std::array<std::byte, 8192> buffer;
+  CompoundBuilder builder(buffer);
+  for (const std::uint64_t time : times) builder.add(make(time));
+  return to_vector(builder.finish());
+}
+
+ByteVector events_datagram(const Times& times) {
+  return datagram_for(times, [](std::uint64_t time) { return user_datagram(ordered_event(time)); });
+}
+
+ByteVector queries_datagram(const Times& times) {
+  return datagram_for(times, [](std::uint64_t time) {
+    std::array<std::byte, 1024> buffer;
+    Writer out(buffer);
+    out.u8(static_cast<std::uint8_t>(MessageType::user));
+    const IpAddress asker = IpAddress::v4(127, 0, 0, 2);
+    encode(Query{.time = LamportTime{time},
+                 .id = static_cast<std::uint32_t>(time) + 70,
+                 .address = asker.bytes(),
+                 .port = 7946,
+                 .source_node = "a",
+                 .timeout_ns = 1'000'000'000,
+                 .name = "load"},
+           out, SignedStyle::unsigned_form);
+    return to_vector(out.written());
+  });
+}
+
+template <class Kind = events::User, class Node>
+Times told(Node& node) {
+  Times times;
+  for (const KeptEvent& kept : node.take_events()) {
+    if (kept.is<Kind>()) times.push_back(to_number(kept.time()));
+  }
+  return times;
+}
+
+class EventsInOrder : public testing::Test {
+ protected:
+  EventsInOrder() : node_(quiet_node()) {
+    node_.receive_message(Peer{.name = "a", .host = 2}.alive(1));
+    node_.take_events();
+  }
+  void hear(const Times& times) { node_.receive(events_datagram(times)); }
+  LoneNode node_;
+};
+
+TEST_F(EventsInOrder, APacketCarriesTheNewestFirst) {
+  hear({5, 4, 3, 2, 1});
+  EXPECT_EQ(told(node_), (Times{1, 2, 3, 4, 5}));
+}
+
+TEST_F(EventsInOrder, WhatLiesBehindAGapWaitsForIt) {
+  hear({1});
+  hear({4, 3});
+  EXPECT_EQ(told(node_), Times{1});
+  node_.advance(200ms);
+  hear({2});
+  EXPECT_EQ(told(node_), (Times{2, 3, 4}));
+  hear({5});
+  EXPECT_EQ(told(node_), Times{5}) << "without a gap at once";
+}
+
+TEST_F(EventsInOrder, AGapDelaysNobodyForLong) {
+  hear({1});
+  hear({3});
+  node_.advance(300ms);
+  hear({5});
+  EXPECT_EQ(told(node_), Times{1});
+  node_.advance(101ms);
+  EXPECT_EQ(told(node_), Times{3}) << "two gossip intervals";
+  node_.advance(400ms);
+  EXPECT_EQ(told(node_), Times{5});
+  hear({2});
+  EXPECT_EQ(told(node_), Times{2}) << "too late for its place, but not lost";
+  hear({6});
+  EXPECT_EQ(told(node_), Times{6});
+}
+
+TEST_F(EventsInOrder, AreGossipedOnWithoutWaiting) {
+  hear({3});
+  EXPECT_TRUE(told(node_).empty());
+  EXPECT_FALSE(gossiped(node_, SerfType::user_event, 200ms).empty());
+}
+
+TEST_F(EventsInOrder, NoneIsLostWhenTheClockLeapsOverARing) {
+  hear({1});
+  hear({3});
+  hear({3 + 512});
+  constexpr std::uint64_t leap = std::uint64_t{1} << 32;  // the longest that is believed
+  hear({leap});
+  hear({UINT64_MAX});
+  node_.advance(2s);
+  EXPECT_EQ(told(node_), (Times{1, 3, 515, leap}));
+}
+
+TEST_F(EventsInOrder, OurOwnComeAtOnce) {
+  for (int i = 0; i < 3; ++i) {
+    node_.command({.what = commands::UserEvent{.name = "own", .payload = as_bytes("x")}});
+  }
+  EXPECT_EQ(told(node_), (Times{1, 2, 3}));
+}
+
+TEST_F(EventsInOrder, QueriesOfOnePacketToo) {
+  node_.receive(queries_datagram({3, 2, 1}));
+  EXPECT_EQ(told<events::Query>(node_), (Times{1, 2, 3}));
+  node_.receive(queries_datagram({7, 6}));
+  EXPECT_EQ(told<events::Query>(node_), (Times{6, 7})) << "nothing waits for 4 and 5";
+}
+
+TEST(EventsOfShardsInOrder, WhicheverShardTheyReach) {
+  ShardedNode node(LoneNode::options_named("me"), 2);
+  node.receive(1, events_datagram({3, 2, 1}));
+  node.receive(0, events_datagram({5, 4}));
+  EXPECT_EQ(told(node), (Times{1, 2, 3, 4, 5}));
+  node.receive(1, queries_datagram({3, 2, 1}));
+  EXPECT_EQ(told<events::Query>(node), (Times{1, 2, 3}));
+}
+
+}  // namespace
+}  // namespace starling::test

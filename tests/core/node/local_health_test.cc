@@ -1,0 +1,33 @@
+// The health score of a hosted member (protocol/memberlist section 12).
+#include "core/node/local_health.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/lone_node.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/peer_messages.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST(Health, GrowsWithEveryRefutationUpToItsBound) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.swim.awareness_max_multiplier = 4;
+  LoneNode node(options);
+  std::vector<std::uint64_t> told;
+  for (std::uint32_t accused = 1; accused <= 6; ++accused) {
+    node.receive_message(suspect("me", 10 * accused, "somebody"));
+    EXPECT_EQ(node.stats().health_score, std::min(accused, 3u));
+  }
+  for (const KeptEvent& kept : node.take_events()) {
+    if (kept.is(TraceKind::health_changed)) {
+      told.push_back(kept.number());
+    }
+  }
+  EXPECT_EQ(told, (std::vector<std::uint64_t>{1, 2, 3})) << "only changes are told";
+}
+
+}  // namespace
+}  // namespace starling::test

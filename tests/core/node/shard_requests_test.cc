@@ -1,0 +1,86 @@
+// What shard 0 wants of the others arrives, though mail is lost.
+#include "core/node/shard_requests.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/hand_node.h"
+#include "tests/support/peer_messages.h"
+#include "wire/push_pull.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST(OtherShards, AreVisitedOnceEachInOrder) {
+  std::vector<ShardId> visited;
+  for_each_shard(bit_of(ShardId{0}) | bit_of(ShardId{5}) | bit_of(ShardId{31}),
+                 [&](ShardId shard) { visited.push_back(shard); });
+  EXPECT_EQ(visited, (std::vector{ShardId{0}, ShardId{5}, ShardId{31}}));
+  for_each_shard(0, [](ShardId) { ADD_FAILURE() << "none was named"; });
+}
+
+// A peer wants our state.
+void want_state(HandNode& node, std::uint32_t number) {
+  const StreamId id{stream_accepted_bit | number};
+  std::array<std::byte, 64> buffer;
+  Writer request(buffer);
+  encode(PushPullHeader{.nodes = 0, .user_state_bytes = 0, .join = true}, request,
+         SignedStyle::unsigned_form);
+  node.shard().on_stream(node.now(),
+                         {.kind = StreamEvent::Kind::accepted, .stream = id, .peer = {}});
+  node.shard().on_stream(
+      node.now(),
+      {.kind = StreamEvent::Kind::readable, .stream = id, .peer = {}, .bytes = request.written()});
+}
+
+// True when it gets it.
+bool answers_push_pull(HandNode& node, std::uint32_t number) {
+  const std::size_t before = node.stream_ops(StreamOp::Kind::write);
+  want_state(node, number);
+  node.turn_all(500);
+  node.drain();
+  return node.stream_ops(StreamOp::Kind::write) > before;
+}
+
+// The other shard's mail is full of what must get through while shard 0 stands still.
+TEST(Requests, AStateIsGatheredThoughAnAnswerWasLost) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.shards = 2;
+  options.capacity.members_max = 4'096;
+  options.capacity.shard_queue_bytes = 64u << 10;
+  options.swim.probe_interval = 100ms;
+  options.swim.probe_timeout = 50ms;
+  options.swim.suspicion_mult = 10;
+  options.swim.suspicion_max_timeout_mult = 100'000;  // nobody dies of it
+  options.swim.push_pull_interval = Duration::zero();
+  options.swim.gossip_interval = Duration::zero();
+  HandNode node(options);
+  for (std::uint32_t i = 0; i < 100; ++i) {
+    const std::string name = "peer" + std::to_string(i);
+    node.receive(1, datagram_of(Peer{.name = name}.alive(1)));
+  }
+  node.turn_all(10);
+  node.drain();
+  ASSERT_TRUE(answers_push_pull(node, 1)) << "at rest";
+  ASSERT_EQ(node.stats().counters.shard_messages_dropped, 0u);
+  // Nobody answers its probes, and each asks shard 0 for a ping over a stream.
+  for (int i = 0; i < 40'000; ++i) {
+    node.pass(20ms);
+    node.turn(1);
+    node.drain();
+  }
+  want_state(node, 2);
+  node.turn(1);
+  node.turn_all(500);
+  node.drain();
+  EXPECT_GT(node.stats().counters.shard_messages_dropped, 0u) << "or the test shows nothing";
+  node.pass(60s);
+  node.turn_all(500);
+  node.drain();
+  EXPECT_TRUE(answers_push_pull(node, 3));
+  EXPECT_TRUE(answers_push_pull(node, 4));
+}
+
+}  // namespace
+}  // namespace starling::test

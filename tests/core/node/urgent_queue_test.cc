@@ -1,0 +1,36 @@
+// Which news is urgent (core/node/urgent_queue.h); what follows is
+// tests/core/rounds/urgent_test.cc.
+#include "core/node/urgent_queue.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/node_helpers.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Whether the node says something in the turn in which it hears this.
+template <class Message>
+bool at_once(const Message& message) {
+  LoneNode node = quiet_node();
+  for (const std::string_view name : {"a", "b", "c"}) {
+    node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(name[0])}.alive(1));
+  }
+  node.advance(5s);
+  node.take_packets();
+  node.receive_message(message);
+  return !node.take_packets().empty();
+}
+
+TEST(Urgent, DeathsAndTheWordAgainstThem) {
+  EXPECT_TRUE(at_once(dead("a", 1, "b")));
+  EXPECT_TRUE(at_once(dead("me", 1, "b")));
+  EXPECT_FALSE(at_once(dead("a", 1, "a"))) << "it has left";
+  EXPECT_FALSE(at_once(suspect("a", 1, "b")));
+  EXPECT_FALSE(at_once(suspect("me", 1, "b")));
+}
+
+}  // namespace
+}  // namespace starling::test

@@ -1,0 +1,24 @@
+// For tests of a node among peers p0, p1, ... of which only some hear it.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+
+#include "tests/support/node_helpers.h"
+
+namespace starling::test {
+
+inline EngineOptions without_probes() {
+  EngineOptions options = LoneNode::options_named("me");
+  options.swim.probe_interval = std::chrono::seconds(1);
+  options.swim.push_pull_interval = Duration::zero();
+  options.swim.stream_pings = false;
+  return options;
+}
+
+// Who hears.
+inline constexpr auto everybody = [](std::size_t) { return true; };
+inline constexpr auto nobody = [](std::size_t) { return false; };
+inline constexpr auto all_but_the_first = [](std::size_t peer) { return peer != 0; };
+
+}  // namespace starling::test

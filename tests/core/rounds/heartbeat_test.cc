@@ -1,0 +1,286 @@
+// Watching: who is silent, who is asked, and what is said of it (core/rounds/heartbeat.h).
+#include "core/rounds/heartbeat.h"
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <map>
+
+#include "tests/core/rounds/detector_fixture.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
+#include "wire/tags.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+ByteVector meta_with(std::string_view detect) {
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
+  const Tag tag{detect_tag, detect};
+  encode_meta({&tag, 1}, out);
+  return to_vector(out.written());
+}
+
+// A node among peers p0, p1, ... that answer pings, and pass indirect ones on, as `hears` says.
+// What somebody does not hear waits for him, as in the socket of a process that stands still.
+template <class Tested>
+class Ward {
+ public:
+  using Hears = std::function<bool(std::size_t peer)>;
+
+  Ward(Tested& node, std::size_t peers, std::string_view detect) : node_(node) {
+    const ByteVector meta = detect.empty() ? ByteVector{} : meta_with(detect);
+    for (std::size_t i = 0; i < peers; ++i) {
+      const std::string name = "p" + std::to_string(i);
+      tell(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1, meta));
+    }
+    run(3s, [](std::size_t) { return true; });
+  }
+
+  void run(Duration duration, const Hears& hears) {
+    for (const auto& [peer, sequence] : std::exchange(waiting_, {})) ping(peer, sequence, hears);
+    for (const Instant end = node_.now() + duration; node_.now() < end;) {
+      node_.advance(1ms);
+      for (const SentPacket& packet : node_.take_packets()) answer(packet, hears);
+      for (const KeptEvent& kept : node_.take_events()) note(kept);
+    }
+  }
+  template <class Message>
+  void tell(const Message& message) {
+    if constexpr (std::is_same_v<Tested, ShardedNode>) {
+      node_.receive_message(0, message);
+    } else {
+      node_.receive_message(message);
+    }
+  }
+
+  std::map<std::string, Instant> failed;  // when
+  std::map<std::string, int> deads_said;  // how often, by member
+  std::map<std::string, int> watched;     // pings without a word more, by member
+  std::vector<std::string> tried;         // would have failed
+  std::size_t voters_asked = 0;
+
+ private:
+  void ping(std::size_t peer, SequenceNumber sequence, const Hears& hears) {
+    if (!hears(peer)) return waiting_.push_back({peer, sequence});
+    tell(Ack{.sequence = sequence, .payload = {}});
+  }
+  void note(const KeptEvent& kept) {
+    if (kept.is(MemberEventKind::failed)) failed.emplace(kept.name(), node_.now());
+    if (kept.is(TraceKind::dry_run_failure)) tried.push_back(kept.name());
+  }
+  void answer(const SentPacket& packet, const Hears& hears) {
+    const std::size_t peer = std::to_integer<std::size_t>(packet.to.address.bytes()[3]) - 10;
+    Scratch scratch;
+    for (const ByteVector& message : packet.messages) {
+      const auto type = static_cast<MessageType>(message.front());
+      if (type == MessageType::dead) {
+        ++deads_said[std::string(decode_dead(body_of(message), scratch)->node)];
+      } else if (type == MessageType::ping) {
+        const auto ping = decode_ping(body_of(message), scratch);
+        if (ping->digest_summary.size() == 1) ++watched[std::string(ping->node)];
+        this->ping(peer, ping->sequence, hears);
+      } else if (type == MessageType::indirect_ping) {
+        ++voters_asked;
+        const auto ping = decode_indirect_ping(body_of(message), scratch);
+        const bool reached =
+            hears(peer) && hears(std::to_integer<std::size_t>(ping->target[3]) - 10);
+        if (reached) tell(Ack{.sequence = ping->sequence, .payload = {}});
+      }
+    }
+  }
+
+  Tested& node_;
+  std::vector<std::pair<std::size_t, SequenceNumber>> waiting_;
+};
+
+TEST(Watch, TheFailureOfWhoIsSilentIsKnownWithinItsTime) {
+  for (const auto& [text, time] : {std::pair("1s", 1000ms), {"200ms", 200ms}, {"50ms", 50ms}}) {
+    LoneNode node(without_probes());
+    Ward ward(node, 20, text);
+    const Instant silent = node.now();
+    ward.run(time, all_but_the_first);
+    ASSERT_TRUE(ward.failed.contains("p0")) << text;
+    EXPECT_LE(ward.failed["p0"] - silent, time * 4 / 5) << text;
+    EXPECT_GE(ward.failed["p0"] - silent, time / 2 - 2ms) << text;
+    EXPECT_EQ(ward.failed.size(), 1U);
+    EXPECT_GT(ward.deads_said["p0"], 0) << "others are told";
+  }
+}
+
+TEST(Watch, NobodyIsWatchedWithoutATime) {
+  LoneNode node(without_probes());
+  Ward ward(node, 20, "");
+  ward.run(3s, all_but_the_first);
+  EXPECT_TRUE(ward.watched.empty());
+  EXPECT_TRUE(ward.failed.empty());
+}
+
+TEST(Watch, OthersAreWatchedWhereTheOptionsSaySo) {
+  EngineOptions options = without_probes();
+  options.swim.detect_others = {.within = 1s};
+  LoneNode node(options);
+  Ward ward(node, 20, "");
+  ward.run(1s, all_but_the_first);
+  EXPECT_TRUE(ward.failed.contains("p0"));
+}
+
+TEST(Watch, WhoAnswersBeforeHalfItsTimeIsOverHasNotFailed) {
+  LoneNode node(without_probes());
+  Ward ward(node, 20, "1s");
+  for (int pause = 0; pause < 10; ++pause) {
+    ward.run(480ms, all_but_the_first);
+    ward.run(700ms, everybody);
+  }
+  EXPECT_TRUE(ward.failed.empty());
+  EXPECT_TRUE(ward.deads_said.empty());
+}
+
+TEST(Watch, WhoIsCutOffItselfCallsNobodyFailed) {
+  LoneNode node(without_probes());
+  Ward ward(node, 20, "1s");
+  ward.run(3s, nobody);
+  EXPECT_TRUE(ward.failed.empty());
+  EXPECT_GT(node.stats().counters.quorum_probes, 0U);
+}
+
+TEST(Watch, OfTwoMembersEachDecidesAlone) {
+  LoneNode node(without_probes());
+  Ward ward(node, 1, "1s");
+  ward.run(1s, nobody);
+  EXPECT_TRUE(ward.failed.contains("p0"));
+}
+
+TEST(Watch, WhoOversleepsBeginsAgain) {
+  LoneNode node(without_probes());
+  Ward ward(node, 20, "1s");
+  ward.run(400ms, all_but_the_first);  // in doubt, or before a jury
+  // We stand still for longer than the rest would have taken.
+  const ByteVector ack = datagram_of(Ack{.sequence = SequenceNumber{1}, .payload = {}});
+  node.receive_burst(ack, 1, 2s);
+  ward.run(300ms, all_but_the_first);
+  EXPECT_TRUE(ward.failed.empty());
+  ward.run(700ms, all_but_the_first);
+  EXPECT_TRUE(ward.failed.contains("p0"));
+}
+
+TEST(Watch, OnTrialNothingFollows) {
+  LoneNode node(without_probes());
+  Ward ward(node, 20, "1s,trial");
+  ward.run(2s, all_but_the_first);
+  EXPECT_EQ(node.stats().counters.heartbeat_failures_dry_run, 1U);
+  EXPECT_TRUE(ward.failed.empty());
+  EXPECT_TRUE(ward.deads_said.empty());
+  ward.run(1s, everybody);
+  EXPECT_EQ(ward.tried, std::vector<std::string>{"p0"});
+}
+
+TEST(Watch, WhoWasCalledDeadIsToldSoUntilItRefutes) {
+  LoneNode node(without_probes());
+  Ward ward(node, 20, "1s");
+  ward.run(1s, all_but_the_first);
+  ASSERT_TRUE(ward.failed.contains("p0"));
+  ward.run(31s, all_but_the_first);  // gossip has ended
+  ward.deads_said.clear();
+  ward.run(10s, all_but_the_first);
+  EXPECT_GE(ward.deads_said["p0"], 7);
+  EXPECT_LE(ward.deads_said["p0"], 11);
+  ward.tell(Peer{.name = "p0", .host = 10}.alive(2, meta_with("1s")));
+  ward.run(2s, everybody);
+  ward.deads_said.clear();
+  ward.failed.clear();
+  ward.run(2s, everybody);
+  EXPECT_TRUE(ward.deads_said.empty());
+  ward.run(1s, all_but_the_first);
+  EXPECT_TRUE(ward.failed.contains("p0")) << "it is watched again";
+}
+
+TEST(Watch, DistantMembersAreAskedMoreSlowlyOrNotAtAll) {
+  LoneNode node(without_probes());
+  node.receive_message(Peer{.name = "far", .host = 10}.alive(1, meta_with("200ms")));
+  // Answers take longer than half of its time.
+  std::vector<std::pair<Instant, SequenceNumber>> on_the_way;
+  std::size_t far_told = 0;
+  for (const Instant end = node.now() + 10s; node.now() < end;) {
+    node.advance(1ms);
+    for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+      Scratch scratch;
+      on_the_way.emplace_back(node.now() + 120ms, decode_ping(body_of(message), scratch)->sequence);
+    }
+    while (!on_the_way.empty() && on_the_way.front().first <= node.now()) {
+      node.receive_message(Ack{.sequence = on_the_way.front().second, .payload = {}});
+      on_the_way.erase(on_the_way.begin());
+    }
+    for (const KeptEvent& kept : node.take_events()) {
+      EXPECT_FALSE(kept.is(MemberEventKind::failed));
+      far_told += kept.is(TraceKind::too_far);
+    }
+  }
+  EXPECT_EQ(far_told, 1U);
+}
+
+TEST(Watch, OneSlowFirstAnswerIsNoDistance) {
+  LoneNode node(without_probes());
+  node.receive_message(Peer{.name = "near", .host = 10}.alive(1, meta_with("200ms")));
+  bool first = true;
+  for (const Instant end = node.now() + 5s; node.now() < end;) {
+    node.advance(1ms);
+    for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+      Scratch scratch;
+      const Ack ack{.sequence = decode_ping(body_of(message), scratch)->sequence, .payload = {}};
+      if (std::exchange(first, false)) node.advance(200ms);
+      node.receive_message(ack);
+    }
+    for (const KeptEvent& kept : node.take_events()) EXPECT_FALSE(kept.is(TraceKind::too_far));
+  }
+  EXPECT_FALSE(first);
+}
+
+TEST(Watch, AShortQuestionGetsAShortAnswer) {
+  LoneNode node(without_probes());
+  node.receive_message(Peer{.name = "news", .host = 10}.alive(1));
+  node.take_packets();
+  const Ping ping{.sequence = SequenceNumber{7},
+                  .node = "me",
+                  .source = {},
+                  .digest_summary = digest_summary_brief};
+  node.receive_message(ping);
+  const std::vector<SentPacket> packets = node.take_packets();
+  ASSERT_EQ(packets.size(), 1U);
+  EXPECT_LE(packets[0].bytes.size(), 32U);
+}
+
+TEST(Watch, WhoNeverAnswersIsAskedOnceASecond) {
+  LoneNode node(without_probes());
+  node.receive_message(Peer{.name = "forged", .host = 99}.alive(1, meta_with("20ms")));
+  node.advance(1s);
+  node.take_packets();
+  std::size_t packets = 0, bytes = 0;
+  for (int second = 0; second < 60; ++second) {
+    node.advance(1s);
+    for (const SentPacket& packet : node.take_packets()) {
+      if (packet.to != Peer{.name = "", .host = 99}.endpoint()) continue;
+      ++packets;
+      bytes += packet.bytes.size();
+    }
+  }
+  EXPECT_LE(packets, 150U) << "SWIM's probes and its suspicion among them";
+  EXPECT_LE(bytes, 30'000U);
+}
+
+TEST(Watch, EachShardLooksAfterItsOwnMembers) {
+  EngineOptions options = without_probes();
+  ShardedNode node(options, 2);
+  Ward ward(node, 20, "1s");
+  EXPECT_EQ(ward.watched.size(), 20U);
+  ward.run(1s, [](std::size_t peer) { return peer != 3 && peer != 4; });
+  EXPECT_TRUE(ward.failed.contains("p3"));
+  EXPECT_TRUE(ward.failed.contains("p4"));
+  EXPECT_EQ(ward.failed.size(), 2U);
+}
+
+}  // namespace
+}  // namespace starling::test

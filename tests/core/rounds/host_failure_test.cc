@@ -1,0 +1,187 @@
+// Those who live where somebody has failed (core/rounds/host_failure.h).
+#include "core/rounds/host_failure.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "tests/support/node_helpers.h"
+#include "tests/support/sharded_node.h"
+#include "wire/tags.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A gateway at 127.0.0.9 with a detection time and so many guests without one, among twenty others.
+template <class Tested>
+class Gateway {
+ public:
+  Gateway(Tested& node, int hosted_members) : node_(node) {
+    std::array<std::byte, 64> buffer;
+    Writer out(buffer);
+    const Tag tag{detect_tag, "1s"};
+    encode_meta({&tag, 1}, out);
+    tell(Peer{.name = "gateway", .host = 9}.alive(1, out.written()));
+    for (int i = 0; i < hosted_members; ++i) {
+      tell(Peer{.name = "guest-" + std::to_string(i), .host = 9}.alive(1));
+    }
+    for (int i = 0; i < 20; ++i) {
+      const std::string name = "p" + std::to_string(i);
+      tell(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
+    }
+    run(3s, {"gateway", "guest-0", ""});
+  }
+
+  // The address answers pings to these names; "" are those to anybody.
+  void run(Duration time, const std::set<std::string>& answers) {
+    for (const Instant end = node_.now() + time; node_.now() < end;) {
+      node_.advance(1ms);
+      for (const SentPacket& packet : node_.take_packets()) {
+        for (const ByteVector& message : packet.messages) answer(packet.to, message, answers);
+      }
+      for (const KeptEvent& kept : node_.take_events()) {
+        if (kept.is(MemberEventKind::failed)) failed.insert(kept.name());
+      }
+    }
+  }
+
+  std::set<std::string> failed;
+  std::set<std::string> told_to_p0, told_to_gateway;  // members that each has heard news of
+  bool others_answer = true;
+
+ private:
+  void answer(const Endpoint& to, const ByteVector& message, const std::set<std::string>& answers) {
+    Scratch scratch;
+    const auto type = static_cast<MessageType>(message.front());
+    const Endpoint gateway = Peer{.name = "", .host = 9}.endpoint();
+    if (to == Peer{.name = "", .host = 10}.endpoint()) told_to_p0.emplace(peek_node(message));
+    if (to == gateway) told_to_gateway.emplace(peek_node(message));
+    if (!others_answer) return;
+    if (type == MessageType::ping) {
+      const auto ping = decode_ping(body_of(message), scratch);
+      if (to == gateway && !answers.contains(std::string(ping->node))) return;
+      tell(Ack{.sequence = ping->sequence, .payload = {}});
+    } else if (type == MessageType::indirect_ping) {
+      const auto ping = decode_indirect_ping(body_of(message), scratch);
+      const bool there = IpAddress(ping->target) != gateway.address;
+      if (!there && !answers.contains(std::string(ping->node))) return;
+      tell(Ack{.sequence = ping->sequence, .payload = {}});
+    }
+  }
+  template <class Message>
+  void tell(const Message& message) {
+    if constexpr (std::is_same_v<Tested, ShardedNode>) {
+      node_.receive_message(0, message);
+    } else {
+      node_.receive_message(message);
+    }
+  }
+
+  Tested& node_;
+};
+
+EngineOptions roomy_without_streams() {
+  EngineOptions options = LoneNode::options_named("me");
+  options.swim.push_pull_interval = Duration::zero();
+  options.swim.stream_pings = false;
+  options.capacity.members_max = 2'000;
+  return options;
+}
+
+TEST(HostFailures, GuestsFailWithTheirHost) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 30);
+  gateway.run(1500ms, {});
+  EXPECT_EQ(gateway.failed.size(), 31U);
+  EXPECT_EQ(node.stats().counters.host_failure_members, 30U);
+}
+
+// The one whom the jury is about fails by himself meanwhile.
+TEST(HostFailures, AnotherWitnessTakesThePlaceOfOneWhoFails) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 30);
+  std::array<std::byte, 64> buffer;
+  Writer out(buffer);
+  const Tag tag{detect_tag, "1100ms"};
+  encode_meta({&tag, 1}, out);
+  node.receive_message(Peer{.name = "timed", .host = 9}.alive(1, out.written()));
+  gateway.run(3s, {"gateway", "guest-0", "timed", ""});
+  gateway.run(2500ms, {});
+  EXPECT_EQ(gateway.failed.size(), 32U);
+}
+
+TEST(HostFailures, NotWhileAnybodyAnswersThere) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 30);
+  gateway.run(1500ms, {""});
+  EXPECT_EQ(gateway.failed, std::set<std::string>{"gateway"});
+}
+
+TEST(HostFailures, OfAllShards) {
+  ShardedNode node(roomy_without_streams(), 2);
+  Gateway gateway(node, 30);
+  gateway.run(1600ms, {});
+  EXPECT_EQ(gateway.failed.size(), 31U);
+}
+
+TEST(HostFailures, FollowersHearOfEachOfAThousand) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 1'000);
+  gateway.run(10s, {"gateway", ""});
+  gateway.told_to_p0.clear();
+  gateway.run(4s, {});
+  EXPECT_EQ(gateway.failed.size(), 1'001U);
+  EXPECT_GE(gateway.told_to_p0.size(), 990U) << "SWIM has found a few before";
+}
+
+TEST(HostFailures, AJuryThatWasBusyIsNotTheLast) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 30);
+  while (gateway.failed.empty()) gateway.run(1ms, {});
+  gateway.others_answer = false;
+  gateway.run(600ms, {});
+  gateway.others_answer = true;
+  gateway.run(1500ms, {});
+  EXPECT_EQ(gateway.failed.size(), 31U);
+}
+
+TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
+  ShardedNode node(roomy_without_streams(), 2);
+  Gateway gateway(node, 1'000);
+  gateway.run(10s, {"gateway", ""});
+  for (const std::string name : {"p1", "p2", "p3", "p4"}) {
+    gateway.told_to_p0.clear();
+    const auto host = static_cast<std::uint8_t>(10 + name[1] - '0');
+    node.receive_message(0, Peer{.name = name, .host = host}.alive(2, as_bytes("new")));
+    gateway.run(5ms, {"gateway", ""});
+    EXPECT_TRUE(gateway.told_to_p0.contains(name));
+  }
+}
+
+TEST(HostFailures, NobodyMoreOnceTheHostIsBack) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 1'000);
+  while (gateway.failed.size() < 100) gateway.run(1ms, {});
+  node.receive_message(Peer{.name = "gateway", .host = 9}.alive(2));
+  gateway.run(1s, {"gateway", ""});
+  EXPECT_LT(gateway.failed.size(), 500U);
+}
+
+TEST(Urgent, WhatLoneFollowersAreToldReachesGatewaysAsWell) {
+  LoneNode node(roomy_without_streams());
+  Gateway gateway(node, 1'000);
+  gateway.run(10s, {"gateway", ""});
+  gateway.told_to_gateway.clear();
+  for (std::uint8_t i = 0; i < 20; ++i) {
+    const std::string name = "p" + std::to_string(i);
+    node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(2));
+  }
+  gateway.run(1s, {"gateway", ""});
+  for (int i = 0; i < 20; ++i)
+    EXPECT_TRUE(gateway.told_to_gateway.contains("p" + std::to_string(i))) << i;
+}
+
+}  // namespace
+}  // namespace starling::test

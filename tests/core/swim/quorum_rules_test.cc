@@ -1,0 +1,86 @@
+#include "core/swim/quorum_rules.h"
+
+#include <gtest/gtest.h>
+
+namespace starling {
+namespace {
+
+using std::chrono::milliseconds;
+
+TEST(QuorumProbe, FindsByTheseRulesWhateverWasSeen) {
+  for (std::uint32_t voters = 0; voters <= voters_max; ++voters) {
+    for (std::uint32_t there = 0; there <= voters; ++there) {
+      const QuorumResult silent = judge({.voters = voters, .there = there, .reached = false});
+      EXPECT_EQ(judge({.voters = voters, .there = there, .reached = true}), QuorumResult::alive)
+          << "who answers is alive, whoever else does";
+      EXPECT_NE(silent, QuorumResult::alive);
+      EXPECT_EQ(silent == QuorumResult::gone, 2 * there >= voters && (voters < 16 || there >= 12))
+          << there << " of " << voters;
+      // More who are there never make it less clear.
+      if (there < voters && silent == QuorumResult::gone) {
+        EXPECT_EQ(judge({.voters = voters, .there = there + 1, .reached = false}),
+                  QuorumResult::gone);
+      }
+    }
+  }
+}
+
+TEST(QuorumProbe, NobodyIsGoneForOneWhoHearsNobody) {
+  for (std::uint32_t voters = 1; voters <= voters_max; ++voters) {
+    EXPECT_EQ(judge({.voters = voters, .there = 0, .reached = false}), QuorumResult::unclear);
+  }
+}
+
+TEST(QuorumProbe, TwoMembersHaveNobodyToAsk) {
+  EXPECT_EQ(judge({}), QuorumResult::gone);
+}
+
+TEST(QuorumProbe, WhoCountsFindsThoseWhoAreHalfThere) {
+  // Sixteen jurors, five questions each; losses of the network, and of the accused's own.
+  const auto seen = [](double network, double own) {
+    const double way = 1 - network;
+    const double there_and_back = way * way;
+    return QuorumTally{
+        .voters = 16,
+        .there = 16,
+        .questions = 80,
+        .replies = static_cast<std::uint32_t>(80 * there_and_back),
+        .answers = static_cast<std::uint32_t>(80 * there_and_back * there_and_back * (1 - own))};
+  };
+  for (const double network : {0.0, 0.05, 0.2}) {
+    EXPECT_EQ(weigh(seen(network, 0)), QuorumResult::alive) << network;
+    EXPECT_EQ(weigh(seen(network, 0.5)), QuorumResult::alive) << network;
+    EXPECT_EQ(weigh(seen(network, 0.8)), QuorumResult::lossy) << network;
+    EXPECT_EQ(weigh(seen(network, 1)), QuorumResult::gone) << network;
+  }
+  // Fewer answers never make it more alive, and without jurors nothing is known.
+  for (std::uint32_t answers = 0; answers < 80; ++answers) {
+    const QuorumTally more{
+        .voters = 16, .there = 14, .questions = 80, .replies = 70, .answers = answers + 1};
+    QuorumTally fewer = more;
+    fewer.answers = answers;
+    if (weigh(more) != QuorumResult::alive) {
+      EXPECT_NE(weigh(fewer), QuorumResult::alive);
+    }
+    fewer.there = 11;
+    EXPECT_EQ(weigh(fewer), QuorumResult::unclear);
+  }
+}
+
+TEST(QuorumProbe, AJurorIsThereAfterTwoAnswersWithTimeBetweenThem) {
+  const Instant now{std::chrono::seconds(5)};
+  Voter voter({IpAddress::v4(10, 0, 0, 1), 7946});
+  EXPECT_FALSE(voter.there());
+  voter.answered(now, milliseconds(30));
+  EXPECT_FALSE(voter.there());
+  voter.answered(now, milliseconds(30));
+  voter.answered(now + milliseconds(29), milliseconds(30));
+  EXPECT_FALSE(voter.there()) << "these have waited together";
+  voter.answered(now + milliseconds(30), milliseconds(30));
+  EXPECT_TRUE(voter.there());
+  voter.answered(now + milliseconds(31), milliseconds(30));
+  EXPECT_TRUE(voter.there());
+}
+
+}  // namespace
+}  // namespace starling

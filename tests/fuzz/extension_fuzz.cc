@@ -1,0 +1,30 @@
+// Any message about events between nodes of this kind: what was read encodes and reads the same,
+// and the parts of an event never lead outside it.
+#include <array>
+#include <vector>
+
+#include "tests/fuzz/fuzz.h"
+#include "wire/extension.h"
+
+namespace starling {
+namespace {
+
+void check_extension(Bytes input) {
+  const Bytes part = find_event_part(input, EventPart::gossip);
+  CHECK(part.empty() ||
+        (part.data() >= input.data() && part.data() + part.size() <= input.data() + input.size()));
+  const auto message = decode_extension(input);
+  if (!message) return;
+  std::vector<std::byte> buffer(input.size() + 1);
+  Writer out(buffer);
+  std::visit([&](const auto& body) { encode(message->cookie, body, out); }, message->body);
+  CHECK(out.ok() && equal(out.written().subspan(1), input));
+  if (const auto* list = std::get_if<EventIdList>(&message->body)) {
+    for (std::size_t i = 0; i < list->marks.size(); ++i) static_cast<void>(list->marks[i]);
+  }
+}
+
+}  // namespace
+}  // namespace starling
+
+FUZZ_TARGET(starling::check_extension)

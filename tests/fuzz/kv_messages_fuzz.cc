@@ -1,0 +1,53 @@
+// Any note about maps: what was read encodes to the same bytes, except for flags without a meaning.
+#include <vector>
+
+#include "order/kv_messages.h"
+#include "tests/fuzz/fuzz.h"
+
+namespace starling::order {
+namespace {
+
+class Encoder {
+ public:
+  explicit Encoder(Writer& out) : out_(out) {}
+
+  void operator()(const MapSums& sums) { put_map_sums(sums, out_); }
+  void operator()(const KeyVersions& marks) {
+    begin_kv_message(DirectMessageKind::key_versions, marks.full, out_);
+    marks.for_each([this](const MapRange& range) {
+      std::vector<KeyVersion> all;
+      for (std::size_t i = 0; i < range.size(); ++i) all.push_back(range[i]);
+      put_map_range(range.keys, all, out_);
+    });
+  }
+  void operator()(const MapWanted& wanted) {
+    begin_kv_message(DirectMessageKind::map_wanted, false, out_);
+    for (std::size_t i = 0; i < wanted.size(); ++i) put_map_wanted(wanted[i], out_);
+  }
+  void operator()(const MapEntries& entries) {
+    begin_kv_message(DirectMessageKind::map_entries, entries.news, out_);
+    entries.for_each([this](const MapEntry& entry) {
+      CHECK(!entry.key.empty() && entry.key.size() <= map_key_bytes_max);
+      CHECK(entry.value.size() <= map_value_bytes_max && entry.mark <= key_versions_max);
+      put_map_entry(entry, out_);
+    });
+  }
+
+ private:
+  Writer& out_;
+};
+
+void check_kv_message(Bytes input) {
+  const auto note = decode_kv_message(input);
+  if (!note) return;
+  std::vector<std::byte> buffer(input.size());
+  Writer out(buffer);
+  std::visit(Encoder(out), *note);
+  CHECK(out.ok() && out.size() == input.size());
+  CHECK(equal(out.written().subspan(2), input.subspan(2)));
+}
+
+}  // namespace
+}  // namespace starling::order
+
+FUZZ_TARGET(starling::order::check_kv_message)

@@ -1,0 +1,61 @@
+// Any note of total order: lists end where they say, and what was read encodes to the same bytes.
+#include <vector>
+
+#include "order/messages.h"
+#include "tests/fuzz/fuzz.h"
+
+namespace starling::order {
+namespace {
+
+template <class Item>
+void put_all(const Items<Item>& items, Writer& out) {
+  for (const Item& item : items) put_item(item, out);
+}
+
+void check_order_message(Bytes input) {
+  const auto note = decode_order_message(input);
+  if (!note) return;
+  std::vector<std::byte> buffer(input.size() + 16);
+  Writer out(buffer);
+  if (const auto* const submission = std::get_if<Submission>(&*note)) {
+    begin_submission(submission->topic, submission->sender, out);
+    put_all(submission->events, out);
+  } else if (const auto* const accepted = std::get_if<Accepted>(&*note)) {
+    begin_accepted(accepted->topic, out);
+    put_all(accepted->events, out);
+  } else if (const auto* const refused = std::get_if<Refused>(&*note)) {
+    put_refused(*refused, out);
+    CHECK(!to_text(refused->why).empty());
+  } else if (const auto* const after = std::get_if<FetchRequest>(&*note)) {
+    put_after(*after, out);
+  } else if (const auto* const events = std::get_if<Events>(&*note)) {
+    begin_events(*events, out);
+    put_all(events->events, out);
+  } else if (const auto* const wanted = std::get_if<HeadsRequest>(&*note)) {
+    begin_heads(DirectMessageKind::heads_wanted, out);
+    put_all(wanted->heads, out);
+  } else if (const auto* const early = std::get_if<OptimisticMessage>(&*note)) {
+    begin_optimistic(*early, out);
+    put_all(early->events, out);
+  } else if (const auto* const question = std::get_if<FailedWanted>(&*note)) {
+    put_failed_wanted(*question, out);
+  } else if (const auto* const failed = std::get_if<Failed>(&*note)) {
+    begin_failed(out);
+    put_all(failed->sequencers, out);
+  } else {
+    begin_heads(DirectMessageKind::heads, out);
+    put_all(std::get<Heads>(*note).heads, out);
+  }
+  CHECK(out.ok());
+  // Both may have zeros at the end.
+  const std::size_t same = std::min(input.size(), out.size());
+  CHECK(equal(out.written().first(same), input.first(same)));
+  for (const Bytes longer : {input, out.written()}) {
+    for (const std::byte padding : longer.subspan(same)) CHECK(padding == std::byte{0});
+  }
+}
+
+}  // namespace
+}  // namespace starling::order
+
+FUZZ_TARGET(starling::order::check_order_message)

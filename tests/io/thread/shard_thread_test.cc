@@ -1,0 +1,133 @@
+#include "io/thread/shard_thread.h"
+
+#include <gtest/gtest.h>
+
+#include "io/open.h"
+#include "io/thread/doorbell.h"
+#include "tests/io/conformance/harness.h"
+#include "tests/io/thread/scripted_shard.h"
+
+namespace starling::io {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+std::unique_ptr<Transport> loopback_transport() {
+  auto opened = open_transport({.bind = loopback_v4()});
+  EXPECT_TRUE(opened) << opened.error();
+  return std::move(opened->transport);
+}
+
+TEST(ShardThread, AnswersDatagramsAndStreams) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;
+  auto thread = ShardThread::start(shard, *transport, [] {}, {});
+  ASSERT_TRUE(thread) << thread.error();
+
+  Side client{loopback_transport(), {}};
+  for (int i = 0; i < 300; ++i) send_text(*client.transport, transport->bound(), std::to_string(i));
+  EXPECT_EQ(receive_texts(*client.transport, 300).size(), 300U);
+
+  client.connect(StreamId{1}, transport->bound());
+  ASSERT_TRUE(until([&] { return client.seen.count(StreamEvent::Kind::connected) == 1; },
+                    [&] { client.turn(); }));
+  client.write(StreamId{1}, "hello");
+  ASSERT_TRUE(until([&] { return client.seen.count(StreamEvent::Kind::closed) == 1; },
+                    [&] { client.turn(); }));
+  EXPECT_EQ(client.seen.bytes_of(StreamId{1}), "hello");
+  (*thread)->stop();
+  EXPECT_FALSE(shard.went_backwards);
+}
+
+TEST(ShardThread, OffersAgainWhatTheShardDidNotTake) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;
+  shard.taken_max = 3;
+  auto thread = ShardThread::start(shard, *transport, [] {}, {});
+  ASSERT_TRUE(thread);
+  const std::unique_ptr<Transport> client = loopback_transport();
+  std::vector<std::string> expected, seen;
+  for (int i = 0; i < 500; ++i) {
+    expected.push_back(std::to_string(i));
+    send_text(*client, transport->bound(), expected.back());
+  }
+  for (const Received& received : receive_texts(*client, 500)) seen.push_back(received.text);
+  EXPECT_EQ(seen, expected);  // and in order
+}
+
+TEST(ShardThread, AnIdleShardSleeps) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;
+  shard.sleep = milliseconds(20);
+  const Instant before = MonotonicClock::now();
+  auto thread = ShardThread::start(shard, *transport, [] {}, {});
+  ASSERT_TRUE(thread);
+  EXPECT_TRUE(until([&] { return shard.polls >= 10; },
+                    [] { std::this_thread::sleep_for(milliseconds(10)); }));
+  (*thread)->stop();
+  const auto sleeps = static_cast<std::uint64_t>((MonotonicClock::now() - before) / shard.sleep);
+  EXPECT_LE(shard.polls, 4 * sleeps);
+}
+
+TEST(ShardThread, ASpinningShardDoesNotSleepAtOnce) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;
+  auto thread =
+      ShardThread::start(shard, *transport, [] {}, {.name = "spin", .core = {}, .run = {patience}});
+  ASSERT_TRUE(thread);
+  // One that sleeps after each turn gets to a second one at most.
+  EXPECT_TRUE(until([&] { return shard.polls > 50; },
+                    [] { std::this_thread::sleep_for(milliseconds(1)); }));
+  (*thread)->stop();
+}
+
+TEST(ShardThread, StopsWhileAsleepAndTellsOfTurnsWithNews) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;
+  Doorbell bell;
+  ASSERT_TRUE(bell.open());
+  auto thread =
+      ShardThread::start(shard, *transport, [&] { bell.ring(); }, {.name = "a-long-name-it-is"});
+  ASSERT_TRUE(thread);
+  EXPECT_FALSE(bell.wait(milliseconds(50))) << "nothing has happened";
+  const std::unique_ptr<Transport> other = loopback_transport();
+  send_text(*other, transport->bound(), "news");
+  EXPECT_TRUE(bell.wait(patience));
+  const Instant before = MonotonicClock::now();
+  (*thread)->stop();
+  (*thread)->stop();
+  EXPECT_LT(MonotonicClock::now() - before, shard.sleep / 2);
+}
+
+TEST(ShardThread, CallsAnOwnerWhoWantsToLookAtTheClock) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;  // has no news, and sleeps for a minute
+  std::atomic<int> calls = 0;
+  auto thread = ShardThread::start(shard, *transport, [&] { ++calls; },
+                                   {.run = {.application_interval = milliseconds(5)}});
+  ASSERT_TRUE(thread);
+  EXPECT_TRUE(
+      until([&] { return calls > 3; }, [] { std::this_thread::sleep_for(milliseconds(1)); }));
+  (*thread)->stop();
+}
+
+// Being bound is a wish: a thread that cannot be runs all the same.
+TEST(ShardThread, BindsToACoreOrSaysWhyNot) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  EchoShard shard;
+  {
+    auto thread = ShardThread::start(shard, *transport, [] {}, {.name = "bound", .core = 0});
+    ASSERT_TRUE(thread);
+    const std::string& problem = (*thread)->bind_problem();
+    EXPECT_TRUE(problem.empty() || problem.starts_with("bind to core 0: ")) << problem;
+  }
+  const std::unique_ptr<Transport> more = loopback_transport();
+  auto nowhere = ShardThread::start(shard, *more, [] {}, {.name = "nowhere", .core = 100'000});
+  ASSERT_TRUE(nowhere) << nowhere.error();
+  EXPECT_TRUE((*nowhere)->bind_problem().starts_with("core 100000: we may use "));
+}
+
+}  // namespace
+
+}  // namespace starling::io

@@ -1,0 +1,20 @@
+# What scripts can see of STYLE.md, and that those scripts see it. None of them waits for anything: their time limits are for a
+# busy machine, which may take ten times as long.
+scripts = meson.project_source_root() / 'scripts'
+python = import('python').find_installation('python3')
+
+test('layers', python, args: [scripts / 'checks/layers.py'], suite: 'lint', timeout: 300)
+test('tidy', python, args: [scripts / 'checks/tidy.py'], suite: 'lint', timeout: 300)
+test('pages', python, args: [scripts / 'checks/pages.py'], suite: 'lint', timeout: 300)
+test('picture', python, args: [scripts / 'plot-beside-serf', '--check'], suite: 'lint', timeout: 300)
+test('format', find_program(scripts / 'format'), args: ['--check'], suite: 'lint', timeout: 600)
+test('headers', python, suite: 'lint', timeout: 3600, is_parallel: false,
+  args: [scripts / 'checks/headers.py', '--cache', meson.current_build_dir() / 'headers'])
+test('benchmarks', python, suite: 'lint', timeout: 3600,
+  args: [scripts / 'checks/headers.py', '--benchmarks', '--cache', meson.current_build_dir() / 'headers'])
+test('compatibility', python, args: [files('compatibility_test.py'), starling_program], suite: 'lint', timeout: 600)
+test('install', python, args: [files('install_test.py'), meson.project_build_root()], suite: 'lint', timeout: 1800)
+test('lint_scripts', python, args: [files('lint_test.py')], suite: 'lint', timeout: 1800)
+test('lint_directories', python, suite: 'lint', timeout: 1800,
+  args: [files('directory_tests_test.py'), meson.project_build_root()])
+test('lint_pages', python, args: [files('pages_test.py')], suite: 'lint', timeout: 600)

@@ -1,0 +1,102 @@
+#include "order/fetch_scheduler.h"
+
+#include <gtest/gtest.h>
+
+namespace starling::order {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST(FetchScheduler, AreAskedLessAndLessOften) {
+  FetchScheduler questions;
+  const std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{7}}};
+  std::vector<Duration> asked;
+  for (Duration at = 0s; at < 15s; at += 100ms) {
+    questions.turn(Instant{at}, missing,
+                   [&](const HoldbackQueue::Missing& lack, std::uint32_t attempt) {
+                     EXPECT_EQ(lack.after, Hlc{7});
+                     EXPECT_EQ(attempt, asked.size());
+                     asked.push_back(at);
+                   });
+  }
+  EXPECT_EQ(asked,
+            (std::vector<Duration>{100ms, 300ms, 700ms, 1500ms, 3100ms, 6100ms, 9100ms, 12100ms}));
+  EXPECT_EQ(questions.next_due(), Instant{15100ms});
+  // There is more: in a moment.
+  questions.answered(Instant{15s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
+  EXPECT_EQ(questions.next_due(), Instant{15005ms});
+  questions.turn(Instant{15s}, {},
+                 [](const HoldbackQueue::Missing&, std::uint32_t) { ADD_FAILURE(); });
+  EXPECT_FALSE(questions.is_open("bill"));
+  EXPECT_EQ(questions.next_due(), Instant::max());
+}
+
+TEST(FetchScheduler, OneFollowsAnAnswerOfManyNotesAndGoesToWhoHasAnswered) {
+  FetchScheduler questions;
+  std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{100}}};
+  std::vector<std::uint32_t> attempts;
+  Instant now{};
+  const auto pass = [&](Duration time) {
+    for (const Instant end = now + time; now < end;) {
+      questions.turn(now += 100us, missing,
+                     [&](const HoldbackQueue::Missing&, std::uint32_t attempt) {
+                       attempts.push_back(attempt);
+                     });
+    }
+  };
+  const auto answer = [&] {
+    for (std::uint64_t until = 101; until <= 116; ++until) {
+      missing[0].after = std::max(missing[0].after, Hlc{until});
+      questions.answered(now, {.topic = "bill", .until = Hlc{until}, .last = Hlc{999}});
+      pass(100us);
+    }
+    pass(20ms);
+  };
+  pass(750ms);  // the third sequencer is the one that works
+  answer();
+  EXPECT_EQ(attempts, (std::vector<std::uint32_t>{0, 1, 2, 2}));
+  answer();
+  EXPECT_EQ(attempts.size(), 4u) << "the same notes again";
+  pass(200ms);
+  EXPECT_EQ(attempts.back(), 3u) << "it has fallen silent";
+}
+
+TEST(FetchScheduler, APartOfAnAnswerSaysNothingOfThePartsBefore) {
+  const std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{7}}};
+  const auto lost_until = [&](std::string_view topic, std::uint64_t after) {
+    return FetchScheduler::lost_until({.topic = topic, .after = Hlc{after}, .until = Hlc{20}},
+                                      missing);
+  };
+  EXPECT_EQ(lost_until("bill", 7), Hlc{20});
+  EXPECT_EQ(lost_until("bill", 8), Hlc{});
+  EXPECT_EQ(lost_until("web", 7), Hlc{});
+}
+
+TEST(FetchScheduler, GoOnForHalfAMinuteWhileAnswersCannotBeUsed) {
+  std::array<std::byte, direct_message_bytes_max> buffer, stamp_buffer;
+  Writer out(buffer), stamp(stamp_buffer);
+  encode_stamp(
+      {.order = Order::total, .topic = "bill", .sender = "a", .mark = Hlc{8}, .submitted = Hlc{7}},
+      stamp);
+  begin_events({.topic = "bill", .until = Hlc{8}, .last = Hlc{8}}, out);
+  put(StampedEvent{.name = "charge", .stamp = stamp.written()}, out);
+  const auto answer = std::get<Events>(*decode_order_message(out.written()));
+  FetchScheduler questions;
+  questions.turn(Instant{}, {{.topic = "bill"}},
+                 [](const HoldbackQueue::Missing&, std::uint32_t) {});
+  const auto counts = [&](Duration at, bool came, Hlc lost_until = Hlc{8}) {
+    return questions.counts(Instant{at}, answer, lost_until,
+                            [&](std::string_view, Hlc) { return came; });
+  };
+  EXPECT_FALSE(counts(100s, false));
+  EXPECT_TRUE(counts(110s, true));
+  EXPECT_FALSE(counts(120s, false));
+  EXPECT_FALSE(counts(121s, true, Hlc{})) << "a later note, of events that gossip has brought";
+  EXPECT_FALSE(counts(149s, false));
+  EXPECT_TRUE(counts(150s, false));
+  questions.answered(Instant{150s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
+  EXPECT_TRUE(counts(150s, false)) << "nor does each note of the answer take so long";
+}
+
+}  // namespace
+}  // namespace starling::order

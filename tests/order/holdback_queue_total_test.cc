@@ -1,0 +1,442 @@
+// An inbox beside a sequencer.
+#include "order/holdback_queue.h"
+
+#include <gtest/gtest.h>
+
+#include "order/messages.h"
+
+#include "tests/order/order_world.h"
+
+namespace starling::order {
+namespace {
+
+using namespace std::chrono_literals;
+
+class Reading : public testing::Test, public HoldbackQueue::Reader {
+ protected:
+  void on_event(const OrderedEvent& event) override {
+    told.push_back((event.late ? "late " : "") + text(to_number(event.stamp.mark)));
+  }
+  void on_gap(const Gap& gap) override {
+    told.push_back("gap " + std::to_string(to_number(gap.after)) + "-" +
+                   std::to_string(to_number(gap.before)));
+  }
+  static std::string text(std::uint64_t mark) { return std::to_string(mark); }
+  void send(const Stamp& what, HoldbackQueue& to) {
+    std::array<std::byte, stamp_bytes_max> buffer;
+    Writer out(buffer);
+    encode_stamp(what, out);
+    const auto stamp = decode_stamp(out.written());
+    to.take(now, clock, {.raw_stamp = out.written(), .stamp = *stamp, .name = "charge"});
+  }
+  void take(std::uint64_t mark, std::uint64_t before, std::uint64_t submitted, HoldbackQueue& to) {
+    send({.order = Order::total,
+          .topic = "bill",
+          .sender = "a",
+          .mark = Hlc{mark},
+          .before = Hlc{before},
+          .submitted = Hlc{submitted}},
+         to);
+  }
+  void take(std::uint64_t mark, std::uint64_t before) { take(mark, before, mark, holdback); }
+  // By `sender`, in order by time.
+  void take_by_time(std::uint64_t mark, std::string_view sender = "a") {
+    send({.order = Order::time,
+          .topic = "t",
+          .sender = sender,
+          .mark = Hlc{mark},
+          .before = Hlc{mark - 1},
+          .first = Hlc{1}},
+         holdback);
+  }
+  void pass(Duration time) {
+    now += time;
+    clock = Hlc{to_number(clock) + static_cast<std::uint64_t>(time / 1us)};
+    holdback.turn(now, clock);
+  }
+  using Told = std::vector<std::string>;
+
+  Instant now = Instant{} + 1s;
+  Hlc clock{10'000'000'000};
+  Told told;
+  HoldbackQueue holdback{HoldbackLimits{}, *this};
+};
+
+TEST_F(Reading, TotalOrderWaitsForTheSequencer) {
+  holdback.resume("bill", Hlc{10});
+  holdback.ends("bill", Hlc{10});
+  take(30, 20);
+  take(40, 30);
+  pass(1h);
+  EXPECT_EQ(told, Told{});
+  ASSERT_EQ(holdback.missing().size(), 1u);
+  EXPECT_EQ(holdback.missing()[0].topic, "bill");
+  EXPECT_EQ(holdback.missing()[0].after, Hlc{10});
+  EXPECT_EQ(holdback.topics().at(0).waits_for, "events of the sequencer before 30");
+  EXPECT_EQ(holdback.heads(), (std::vector<std::pair<std::string, Hlc>>{{"bill", Hlc{40}}}));
+  take(20, 10);
+  EXPECT_EQ(told, (Told{"20", "30", "40"}));
+  EXPECT_TRUE(holdback.missing().empty());
+  take(20, 10);
+  EXPECT_EQ(told.size(), 3u);
+  EXPECT_EQ(holdback.positions(), (std::vector<std::pair<std::string, Hlc>>{{"bill", Hlc{40}}}));
+}
+
+// What came while the member was away shows only when somebody is asked.
+TEST_F(Reading, AfterARestartItAsksForTheEndOfTheTopic) {
+  holdback.resume("bill", Hlc{10});
+  ASSERT_EQ(holdback.missing().size(), 1u);
+  holdback.ends("bill", Hlc{10});
+  EXPECT_TRUE(holdback.missing().empty());
+  holdback.ends("bill", Hlc{20});
+  EXPECT_EQ(holdback.missing().size(), 1u);
+  take(20, 10);
+  EXPECT_TRUE(holdback.missing().empty());
+  holdback.ends("other", Hlc{20});
+}
+
+TEST_F(Reading, GoesOnWithAGapWhenToldTo) {
+  holdback.resume("bill", Hlc{10});
+  take(30, 20);
+  EXPECT_TRUE(holdback.has("bill", Hlc{10}) && holdback.has("bill", Hlc{30}));
+  EXPECT_FALSE(holdback.has("bill", Hlc{20}) || holdback.has("other", Hlc{1}));
+  holdback.skip("bill");
+  EXPECT_EQ(told, (Told{"gap 10-30", "30"}));
+  holdback.skip("bill");
+  holdback.skip("other");
+  EXPECT_EQ(told.size(), 2u);
+}
+
+TEST_F(Reading, TheSequencerSaysWhatItKeepsNoLonger) {
+  holdback.resume("bill", Hlc{10});
+  take(30, 20);
+  take(40, 30);
+  take(70, 60);
+  holdback.lost("bill", Hlc{10});
+  EXPECT_TRUE(told.empty());
+  holdback.lost("bill", Hlc{50});
+  EXPECT_EQ(told, (Told{"gap 10-30", "30", "40", "gap 40-51"}));
+  holdback.lost("bill", Hlc{60});
+  EXPECT_EQ(told.back(), "70");
+  holdback.lost("other", Hlc{50});
+}
+
+TEST_F(Reading, WhatTheSequencerMarksAfterAllIsNotDeliveredTwice) {
+  holdback.joined(clock);
+  send({.order = Order::fifo, .topic = "bill", .sender = "a", .mark = Hlc{7}, .first = Hlc{7}},
+       holdback);
+  take(50, 0, 7, holdback);
+  take(60, 50);
+  EXPECT_EQ(told, (Told{"7", "60"}));
+}
+
+// It is not told what was ordered before, though the sequencer still has it.
+TEST_F(Reading, ANewMemberBeginsWhereTheTopicIs) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock);
+  take(start, start - 60'000'000);
+  take(start + 1, start);
+  take(start - 60'000'000, start - 70'000'000);
+  EXPECT_EQ(told, (Told{text(start), text(start + 1)}));
+  // But what was ordered since it came, it wants.
+  HoldbackQueue later{HoldbackLimits{}, *this};
+  later.joined(Hlc{25});
+  EXPECT_TRUE(later.missing().empty());
+}
+
+// Its clock may be ahead of the sequencer's, and what was sent since it came may arrive swapped.
+TEST_F(Reading, TheFirstEventsOfANewMemberMayBeSwapped) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock) - 5'000'000;
+  take(start + 2, start + 1);
+  take(start + 1, start - 60'000'000);
+  EXPECT_EQ(told, (Told{text(start + 1), text(start + 2)}));
+  EXPECT_TRUE(holdback.missing().empty()) << "or it would be told of the past";
+}
+TEST_F(Reading, WhatWasSentBeforeANewMemberCameHoldsNothingUpForLong) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock) - 5'000'000;
+  take(start + 2, start + 1);
+  EXPECT_TRUE(told.empty());
+  pass(4s);
+  EXPECT_EQ(told, (Told{std::to_string(start + 2)}));
+  take(start + 3, start + 2);
+  EXPECT_EQ(told.size(), 2u);
+}
+
+// One clock that is an hour ahead does not end the order by time.
+TEST_F(Reading, AWrongClockIsNoMeasure) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock);
+  take_by_time(start + 3'600'000'000);
+  pass(2s);
+  take_by_time(to_number(clock) + 2);
+  take_by_time(to_number(clock) + 1);
+  pass(2s);
+  EXPECT_EQ(told, (Told{std::to_string(start + 3'600'000'000), std::to_string(start + 2'000'001),
+                        std::to_string(start + 2'000'002)}));
+}
+
+// One of its first events was on its way when it joined, and the sequencer has it.
+class FirstEvents : public Reading, public testing::WithParamInterface<bool> {};
+
+TEST_P(FirstEvents, WhatLacksBetweenThemIsAskedFor) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock) - 100'000;
+  const bool swapped = GetParam();
+  if (swapped) take(start + 3, start + 2);
+  take(start + 1, start);
+  if (!swapped) take(start + 3, start + 2);
+  pass(4s);
+  EXPECT_EQ(told, (Told{text(start + 1)}));
+  EXPECT_EQ(holdback.missing().size(), 1u);
+  take(start + 2, start + 1);
+  EXPECT_EQ(told, (Told{text(start + 1), text(start + 2), text(start + 3)}));
+}
+INSTANTIATE_TEST_SUITE_P(Swapped, FirstEvents, testing::Bool());
+
+// What was sent since it came, and is lost on the way, the sequencer has.
+TEST_F(Reading, ANewMemberAsksForWhatItMissesFromTheBeginning) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock);
+  pass(2s);
+  const std::uint64_t lost = to_number(clock);
+  pass(100ms);
+  const std::uint64_t next = to_number(clock);
+  take(next, lost);
+  pass(4s);
+  EXPECT_EQ(told, Told{});
+  ASSERT_EQ(holdback.missing().size(), 1u);
+  EXPECT_GE(holdback.missing()[0].after, Hlc{start}) << "nothing of the past";
+  EXPECT_LT(holdback.missing()[0].after, Hlc{lost});
+  take(lost, start - 60'000'000);
+  EXPECT_EQ(told, (Told{text(lost), text(next)}));
+}
+
+// Our clock is an hour off, or that of who marks the events.
+class WrongClocks : public Reading, public testing::WithParamInterface<std::int64_t> {
+ protected:
+  void SetUp() override {
+    holdback.joined(clock);
+    pass(1s);
+    there = to_number(clock) + static_cast<std::uint64_t>(GetParam() * 3'600'000'000);
+  }
+  void take_from_sender(std::uint64_t mark, std::uint64_t before) {
+    send({.order = Order::fifo,
+          .topic = "web",
+          .sender = "a",
+          .mark = Hlc{mark},
+          .before = Hlc{before},
+          .first = Hlc{there - 600'000'000}},
+         holdback);
+  }
+  std::uint64_t there = 0;  // what the other clock says
+};
+
+TEST_P(WrongClocks, TellANewMemberNothingOfThePast) {
+  take(there, there - 300'000'000);
+  EXPECT_EQ(told, (Told{text(there)}));
+  EXPECT_TRUE(holdback.missing().empty());
+}
+TEST_P(WrongClocks, AreNoReasonForAGap) {
+  take_from_sender(there, there - 300'000'000);
+  EXPECT_EQ(told, (Told{text(there)}));
+  pass(1min);
+  EXPECT_EQ(told.size(), 1u);
+}
+TEST_P(WrongClocks, LetTheFirstEventsBeSwapped) {
+  const Told both{text(there + 1), text(there + 2)};
+  take(there + 2, there + 1);
+  take(there + 1, there - 300'000'000);
+  EXPECT_EQ(told, both);
+  EXPECT_TRUE(holdback.missing().empty());
+  told.clear();
+  take_from_sender(there + 2, there + 1);
+  take_from_sender(there + 1, there - 300'000'000);
+  EXPECT_EQ(told, both);
+}
+INSTANTIATE_TEST_SUITE_P(Hours, WrongClocks, testing::Values(-1, 1));
+
+// Ours is an hour behind when we join, and then somebody sets it right.
+TEST_F(Reading, AClockThatIsSetAfterTheStartBringsNothingOfThePast) {
+  const std::uint64_t right = to_number(clock) + 3'600'000'000;
+  holdback.joined(clock);
+  pass(1s);
+  clock = Hlc{right};
+  pass(1s);
+  const std::uint64_t there = to_number(clock);
+  take(there, there - 300'000'000);
+  EXPECT_EQ(told, (Told{text(there)}));
+  EXPECT_TRUE(holdback.missing().empty());
+}
+
+// The clock of one sender is set back: its events are told at once, and the others keep their
+// order.
+TEST_F(Reading, AClockThatIsSetBackMakesLateEvents) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock);
+  take_by_time(start, "a");
+  take_by_time(start + 1, "b");
+  pass(2s);
+  take_by_time(start - 3'600'000'000, "b");
+  EXPECT_EQ(told, (Told{text(start), text(start + 1), "late " + text(start - 3'600'000'000)}));
+  take_by_time(start + 3, "a");
+  take_by_time(start + 2, "a");
+  pass(2s);
+  EXPECT_EQ(told.size(), 5u);
+  EXPECT_EQ(told[3], text(start + 2));
+  EXPECT_EQ(told[4], text(start + 3));
+}
+
+// Somebody has recorded an event by time, and sends it again after thousands of others.
+TEST_F(Reading, AnOldRepeatIsNoLateEvent) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock);
+  for (std::uint64_t i = 0; i < 20'000; ++i) {
+    take_by_time(start + i);
+    if (i % 1'000 == 999) pass(2s);
+  }
+  ASSERT_EQ(told.size(), 20'000u);
+  take_by_time(start);
+  take_by_time(start + 19'990);
+  pass(2s);
+  EXPECT_EQ(told.size(), 20'000u) << told.back();
+}
+
+// Whoever has the cluster's key can say that events are lost, but not silence a topic.
+TEST_F(Reading, ALieAboutWhatIsLostEndsWithTheNextEvent) {
+  holdback.joined(clock);
+  const std::uint64_t start = to_number(clock);
+  holdback.resume("bill", Hlc{start});
+  pass(1s);
+  holdback.lost("bill", Hlc{start + 3'600'000'000});
+  holdback.ends("bill", Hlc{start + 3'600'000'000});
+  EXPECT_EQ(told.size(), 1u) << "a gap";
+  EXPECT_EQ(holdback.positions().at(0).second, Hlc{start}) << "or it would outlive a restart";
+  const std::uint64_t next = to_number(clock);
+  take(next, start);
+  EXPECT_EQ(told.back(), text(next));
+  take(next + 1, next);
+  EXPECT_EQ(told.back(), text(next + 1));
+}
+
+// It drops the newest, and asks for them when their turn comes.
+TEST_F(Reading, TotalOrderHoldsNoMoreThanItMay) {
+  constexpr std::size_t held_bytes_max = 1'500;
+  HoldbackQueue small{{.held_bytes_max = held_bytes_max}, *this};
+  small.resume("bill", Hlc{10});
+  small.ends("bill", Hlc{10});
+  for (std::uint64_t mark = 30; mark <= 300; mark += 10) {
+    take(mark, mark - 10, mark, small);
+    EXPECT_LE(small.held_bytes(), held_bytes_max);
+  }
+  EXPECT_EQ(told, Told{});
+  take(20, 10, 20, small);
+  EXPECT_GT(told.size(), 2u) << "it had kept the oldest";
+  EXPECT_LT(told.size(), 10u);
+  while (!small.missing().empty()) {
+    const std::uint64_t after = to_number(small.missing()[0].after);
+    ASSERT_LT(after, 300u);
+    take(after + 10, after, after + 10, small);
+  }
+  Told all;
+  for (std::uint64_t mark = 20; mark <= 300; mark += 10) all.push_back(text(mark));
+  EXPECT_EQ(told, all);
+}
+
+TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
+  HoldbackQueue small{{.chains_max = 4}, *this};
+  small.joined(clock);
+  for (std::uint64_t i = 0; i < 100; ++i) {
+    const std::string topic = "t" + std::to_string(i);
+    const Hlc mark{to_number(clock) + i};
+    send({.order = Order::time, .topic = topic, .sender = "a", .mark = mark, .first = mark}, small);
+  }
+  small.turn(now + 2s, clock);
+  EXPECT_EQ(told.size(), 100u);
+  EXPECT_LE(small.topics().size(), 4u);
+}
+
+TEST_P(WrongClocks, DoNotSayWhereATopicBeginsThatWasHeardOf) {
+  pass(60s);
+  const Hlc joined{there}, last{there + 30'000'000}, there_now{there + 60'000'000};
+  holdback.joined(Hlc{to_number(clock) - 60'000'000});
+  holdback.heard_of("bill", last);
+  ASSERT_EQ(holdback.missing().size(), 1u);
+  EXPECT_EQ(holdback.missing()[0].after, mark_of_the_clock);
+  holdback.begins(now, clock, "bill", there_now, last);
+  ASSERT_EQ(holdback.missing().size(), 1u);
+  EXPECT_EQ(holdback.missing()[0].after, joined);
+  EXPECT_TRUE(holdback.heads().empty()) << "a new sequencer would take that for an event's mark";
+  take(to_number(last), 0);
+  EXPECT_EQ(told, Told{text(to_number(last))});
+  holdback.heard_of("bill", last);
+  EXPECT_TRUE(holdback.missing().empty());
+  holdback.heard_of("bill", there_now);
+  EXPECT_EQ(holdback.missing().size(), 1u);
+}
+
+// It is set an hour ahead, and the sequencer that answers was replaced before the last event.
+TEST_F(Reading, AClockThatIsSetBringsNothingOfATopicsPast) {
+  holdback.joined(clock);
+  pass(1s);
+  now += 1s;
+  clock = Hlc{to_number(clock) + 3'600'000'000};
+  const Hlc last{to_number(clock) - 300'000'000};
+  holdback.heard_of("bill", last);
+  holdback.begins(now, clock, "bill", clock, Hlc{5});
+  ASSERT_EQ(holdback.missing().size(), 1u);
+  EXPECT_EQ(holdback.missing()[0].after, last);
+}
+
+TEST_F(Reading, KeepsLittleOfTopicsThatNoSequencerKnows) {
+  holdback.joined(clock);
+  holdback.heard_of("bill", clock);
+  holdback.begins(now, clock, "bill", clock, Hlc{});
+  holdback.begins(now, clock, "unasked", clock, clock);
+  EXPECT_TRUE(holdback.missing().empty());
+  EXPECT_TRUE(holdback.topics().empty());
+  for (int i = 0; i < 1'000; ++i) holdback.heard_of("made up " + std::to_string(i), clock);
+  holdback.heard_of("bill", clock);
+  EXPECT_LE(holdback.missing().size(), 256u);
+  EXPECT_EQ(holdback.missing().at(0).topic, "bill");
+  holdback.skip("bill");
+  EXPECT_NE(holdback.missing().at(0).topic, "bill");
+}
+
+// The first event of its sender, in causal order.
+Stamp causal_by(std::string_view sender, Hlc mark, std::vector<Dependency> seen = {}) {
+  Stamp stamp{.order = Order::causal, .topic = "t", .sender = sender, .mark = mark, .first = mark};
+  std::ranges::sort(seen, {}, &Dependency::chain);
+  for (const Dependency& one : seen) stamp.named[stamp.named_count++] = one;
+  return stamp;
+}
+
+// Nobody can name what a fast clock has marked, so that cannot stand for what it names.
+TEST_F(Reading, AFastClockCutsNoOrderBetweenOthers) {
+  const Stamp question = causal_by("a", clock);
+  send(question, holdback);
+  send(causal_by("fast", Hlc{to_number(clock) + 2 * hlc_lead_max},
+                 {{chain_of(question), question.mark}}),
+       holdback);
+  ASSERT_EQ(told.size(), 2u);
+  EXPECT_TRUE(std::ranges::any_of(holdback.frontier("t", clock), [&](const Dependency& seen) {
+    return seen.chain == chain_of(question);
+  }));
+}
+
+TEST_F(Reading, WhatIsSurelyMissingCountsWhereverItIsNamed) {
+  holdback.joined(clock);
+  const Hlc early{to_number(clock) + 1};  // by another clock this may be before we joined
+  pass(60s);
+  const Hlc late{to_number(clock) - 1};
+  send(causal_by("a", clock, {{ChainId{1}, early}, {ChainId{2}, late}}), holdback);
+  pass(HoldbackLimits{}.settle_time);
+  EXPECT_TRUE(told.empty());
+  pass(HoldbackLimits{}.gap_time);
+  ASSERT_EQ(told.size(), 2u);
+  EXPECT_TRUE(told[0].starts_with("gap"));
+}
+
+}  // namespace
+}  // namespace starling::order

@@ -1,0 +1,160 @@
+#include "order/kv_messages.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+namespace starling::order {
+namespace {
+
+class KvMessages : public testing::Test {
+ protected:
+  Bytes written() {
+    EXPECT_TRUE(out_.ok());
+    return out_.written();
+  }
+  template <class Kind>
+  Kind decoded() {
+    const auto note = decode_kv_message(written());
+    EXPECT_TRUE(note);
+    return note ? std::get<Kind>(*note) : Kind{};
+  }
+  WireFault fault() {
+    const auto note = decode_kv_message(written());
+    EXPECT_FALSE(note);
+    return note ? WireFault{} : note.error().fault;
+  }
+
+  std::array<std::byte, direct_message_bytes_max> room_{};
+  Writer out_{room_};
+};
+
+TEST_F(KvMessages, CarrySums) {
+  put_map_sums({.asks = true, .total = 7, .parts = {}}, out_);
+  EXPECT_EQ(written().size(), 10U);
+  const auto question = decoded<MapSums>();
+  EXPECT_TRUE(question.asks);
+  EXPECT_EQ(question.total, 7U);
+  EXPECT_FALSE(question.parts);
+
+  out_.rewind(0);
+  MapParts parts{};
+  parts[63] = 9;
+  put_map_sums({.total = 9, .parts = parts}, out_);
+  EXPECT_FALSE(decoded<MapSums>().asks);
+  EXPECT_EQ(decoded<MapSums>().parts, parts);
+  out_.u8(0);
+  EXPECT_EQ(fault(), WireFault::malformed);
+}
+
+TEST_F(KvMessages, CarryMarks) {
+  const std::vector<KeyVersion> marks{{KeyNumber{5}, Hlc{50}, 1}, {KeyNumber{9}, Hlc{40}, 2}};
+  begin_kv_message(DirectMessageKind::key_versions, true, out_);
+  put_map_range({KeyNumber{1}, KeyNumber{4}}, {}, out_);
+  put_map_range({KeyNumber{5}, KeyNumber{9}}, marks, out_);
+  const auto note = decoded<KeyVersions>();
+  EXPECT_TRUE(note.full);
+  std::vector<MapRange> ranges;
+  note.for_each([&](const MapRange& range) { ranges.push_back(range); });
+  ASSERT_EQ(ranges.size(), 2U);
+  EXPECT_EQ(ranges[0].size(), 0U);
+  EXPECT_EQ(ranges[0].keys.to, KeyNumber{4});
+  ASSERT_EQ(ranges[1].size(), 2U);
+  EXPECT_EQ(ranges[1][0], marks[0]);
+  EXPECT_EQ(ranges[1][1], marks[1]);
+}
+
+TEST_F(KvMessages, RefuseRangesWithoutOrder) {
+  const auto fault_of = [&](auto... ranges) {
+    out_.rewind(0);
+    begin_kv_message(DirectMessageKind::key_versions, false, out_);
+    (put_map_range(ranges.first, ranges.second, out_), ...);
+    return fault();
+  };
+  using Range = std::pair<KeyRange, std::vector<KeyVersion>>;
+  const KeyRange keys{KeyNumber{5}, KeyNumber{9}};
+  EXPECT_EQ(fault_of(Range{{KeyNumber{9}, KeyNumber{5}}, {}}), WireFault::malformed);
+  EXPECT_EQ(fault_of(Range{keys, {}}, Range{keys, {}}), WireFault::malformed);
+  EXPECT_EQ(fault_of(Range{keys, {{.number = KeyNumber{4}}}}), WireFault::malformed);
+  EXPECT_EQ(fault_of(Range{keys, {{.number = KeyNumber{10}}}}), WireFault::malformed);
+  EXPECT_EQ(fault_of(Range{keys, {{.number = KeyNumber{7}}, {.number = KeyNumber{6}}}}),
+            WireFault::malformed);
+}
+
+TEST_F(KvMessages, SayHowManyMarksFit) {
+  begin_kv_message(DirectMessageKind::key_versions, false, out_);
+  const std::vector<KeyVersion> marks(key_versions_in(out_.space()).value());
+  EXPECT_EQ(marks.size(), 59U);
+  put_map_range({KeyNumber{0}, KeyNumber{0}}, marks, out_);
+  EXPECT_TRUE(out_.ok());
+  EXPECT_LT(out_.space(), 20U);
+  EXPECT_EQ(key_versions_in(17), 0U);
+  EXPECT_EQ(key_versions_in(16), std::nullopt);
+}
+
+TEST_F(KvMessages, CarryWhatIsWanted) {
+  begin_kv_message(DirectMessageKind::map_wanted, false, out_);
+  put_map_wanted(KeyNumber{3}, out_);
+  put_map_wanted(KeyNumber{1}, out_);
+  const auto note = decoded<MapWanted>();
+  ASSERT_EQ(note.size(), 2U);
+  EXPECT_EQ(note[0], KeyNumber{3});
+  EXPECT_EQ(note[1], KeyNumber{1});
+  out_.u8(0);
+  EXPECT_EQ(fault(), WireFault::truncated);
+}
+
+TEST_F(KvMessages, CarryEntries) {
+  const std::string longest(map_value_bytes_max, 'v');
+  const std::vector<MapEntry> entries{
+      {.key = "a", .value = "", .writer = "one", .mark = Hlc{1}},
+      {.key = "b", .writer = "", .mark = key_versions_max, .deleted = true},
+      {.key = "c", .value = longest, .writer = "two", .mark = Hlc{3}}};
+  begin_kv_message(DirectMessageKind::map_entries, true, out_);
+  for (const MapEntry& entry : entries) put_map_entry(entry, out_);
+  const auto note = decoded<MapEntries>();
+  EXPECT_TRUE(note.news);
+  std::vector<MapEntry> read;
+  note.for_each([&](const MapEntry& entry) { read.push_back(entry); });
+  EXPECT_EQ(read, entries);
+}
+
+TEST_F(KvMessages, HaveRoomForAnyEntry) {
+  const std::string key(map_key_bytes_max, 'k'), value(map_value_bytes_max, 'v');
+  const std::string writer(map_entry_bytes_max - key.size() - value.size(), 'w');
+  begin_kv_message(DirectMessageKind::map_entries, false, out_);
+  put_map_entry({.key = key, .value = value, .writer = writer}, out_);
+  EXPECT_TRUE(out_.ok());
+  EXPECT_TRUE(decode_kv_message(out_.written()));
+}
+
+TEST_F(KvMessages, RefuseEntriesThatNoMapHas) {
+  const auto fault_of = [&](const MapEntry& entry) {
+    out_.rewind(0);
+    begin_kv_message(DirectMessageKind::map_entries, false, out_);
+    put_map_entry(entry, out_);
+    return fault();
+  };
+  const std::string key(map_key_bytes_max + 1, 'k'), value(map_value_bytes_max + 1, 'v');
+  const std::string writer(200, 'w');
+  EXPECT_EQ(fault_of({.key = ""}), WireFault::out_of_range);
+  EXPECT_EQ(fault_of({.key = "k", .mark = Hlc{to_number(key_versions_max) + 1}}),
+            WireFault::out_of_range);
+  EXPECT_EQ(fault_of({.key = key}), WireFault::too_large);
+  EXPECT_EQ(fault_of({.key = "k", .value = value}), WireFault::too_large);
+}
+
+TEST_F(KvMessages, AreNothingWhenCutOrOfAnotherKind) {
+  begin_kv_message(DirectMessageKind::map_entries, false, out_);
+  put_map_entry({.key = "key", .value = "value", .writer = "writer"}, out_);
+  const Bytes whole = written();
+  for (std::size_t size = 0; size < whole.size(); ++size) {
+    if (size == 2) continue;  // no entries at all
+    EXPECT_FALSE(decode_kv_message(whole.first(size))) << size;
+  }
+  room_[0] = std::byte{1};
+  EXPECT_EQ(fault(), WireFault::unsupported);
+}
+
+}  // namespace
+}  // namespace starling::order

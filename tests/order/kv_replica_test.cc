@@ -1,0 +1,411 @@
+#include "order/kv_replica.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <queue>
+#include <set>
+#include <vector>
+
+#include "tests/support/sanitized.h"
+
+namespace starling::order {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+constexpr Hlc map_sync_noon{1'700'000'000'000'000};
+constexpr std::uint64_t hour_us = 3'600'000'000;
+
+// Members with maps, between whom notes are lost, repeated and delayed. All from a seed.
+class Cluster {
+ public:
+  struct Faults {
+    double lost = 0;
+    double repeated = 0;
+    Duration delay_max = milliseconds(1);
+  };
+  using Id = std::tuple<Hlc, std::string, std::string>;  // of an entry: mark, writer and value
+
+  Cluster(std::uint64_t seed, std::size_t members, const LwwMap::Limits& limits = {})
+      : limits_(limits), rng_(seed) {
+    for (std::size_t i = 0; i < members; ++i)
+      members_.push_back(std::make_unique<Member>(*this, i));
+    for (const auto& member : members_) start(*member);
+  }
+
+  Faults faults;
+  Instant now{};
+
+  std::size_t size() const { return members_.size(); }
+  LwwMap& map(std::size_t member) { return *members_[member]->map; }
+  KvReplica& sync(std::size_t member) { return *members_[member]->sync; }
+  // Members in different groups do not hear each other.
+  void set_group(std::size_t member, int group) { members_[member]->group = group; }
+  void set_clock(std::size_t member, std::int64_t us) { members_[member]->clock_us = us; }
+
+  // A new life, with or without the entries of the last one. What nobody else has is kept: the
+  // last copy of a write may be lost with its member, and then an earlier one counts again.
+  void restart(std::size_t at, bool keeps_entries) {
+    Member& member = *members_[at];
+    keeps_entries = keeps_entries || !others_have_all_of(member);
+    const std::unique_ptr<LwwMap> old = std::move(member.map);
+    start(member);
+    std::map<std::string, std::set<Id>, std::less<>> known;
+    if (keeps_entries) {
+      old->visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+        member.map->merge(entry, clock_of(member));
+        known[std::string(entry.key)].insert(id_of(entry));
+      });
+    }
+    member.known = std::move(known);
+  }
+
+  bool write(std::size_t at, const std::string& key, const std::string& value,
+             bool deletes = false) {
+    Member& member = *members_[at];
+    // Whatever was here before is known to this write.
+    const std::set<Id> before = member.known[key];
+    const auto entry = member.sync->write(
+        {.key = key, .value = value, .writer = member.name, .deletes = deletes}, time_of(member));
+    if (!entry) return false;
+    overwritten_[key].insert(before.begin(), before.end());
+    return true;
+  }
+
+  void run(Duration duration) {
+    const Instant end = now + duration;
+    while (true) {
+      Instant next = end;
+      if (!notes_.empty()) next = std::min(next, notes_.top().at);
+      for (const auto& member : members_) next = std::min(next, member->sync->next_turn());
+      now = std::max(now, next);
+      if (now >= end) return;
+      for (; !notes_.empty() && notes_.top().at <= now; notes_.pop()) deliver(notes_.top());
+      for (const auto& member : members_) {
+        if (member->sync->next_turn() > now) continue;
+        EXPECT_GT(member->sync->turn(time_of(*member)), now) << "turns for ever";
+      }
+    }
+  }
+
+  bool agrees() {
+    for (const auto& member : members_) {
+      if (member->map->parts() != members_[0]->map->parts()) return false;
+    }
+    return true;
+  }
+  // Whether no key has a value that another write knew of.
+  bool is_right() {
+    bool right = true;
+    members_[0]->map->visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+      right = right && !overwritten_[std::string(entry.key)].contains(id_of(entry));
+    });
+    return right;
+  }
+  bool is_within_bounds() {
+    for (const auto& member : members_) {
+      if (member->map->keys() > 2 * limits_.keys_max) return false;
+      if (member->map->bytes() > 2 * limits_.bytes_max) return false;
+    }
+    return true;
+  }
+  std::uint64_t bytes_sent() {
+    std::uint64_t bytes = 0;
+    for (const auto& member : members_) bytes += member->sync->counters().bytes_out;
+    return bytes;
+  }
+
+ private:
+  static constexpr KeyRange all_keys{KeyNumber{0}, KeyNumber{~std::uint64_t{0}}};
+
+  struct Member final : DirectSender {
+    Member(Cluster& its_cluster, std::size_t number)
+        : cluster(its_cluster),
+          name("member " + std::to_string(number)),
+          at{IpAddress::v4(127, 0, 0, 1), static_cast<std::uint16_t>(number)} {}
+    void send(std::string_view, Bytes) override { FAIL() << "the map knows nobody by name"; }
+    void send_to_anybody(Bytes note) override {
+      if (cluster.size() < 2) return;
+      std::size_t to = at.port;
+      while (to == at.port) to = cluster.rng_.below(cluster.size());
+      cluster.send(*this, to, {}, note);
+    }
+    void answer(const ReplyTo& asker, Bytes note) override {
+      cluster.send(*this, asker.at.port, asker.cookie, note);
+    }
+
+    Cluster& cluster;
+    const std::string name;
+    const Endpoint at;
+    int group = 0;
+    std::int64_t clock_us = 0;  // how far ahead it is
+    std::unique_ptr<LwwMap> map;
+    std::unique_ptr<KvReplica> sync;
+    std::map<std::string, std::set<Id>, std::less<>> known;  // what its map has had, by key
+  };
+  struct DirectMessage {
+    Instant at;
+    std::size_t from, to;
+    SyncCookie shown;
+    std::vector<std::byte> content;
+    bool operator<(const DirectMessage& other) const { return at > other.at; }
+  };
+
+  bool others_have_all_of(const Member& member) const {
+    bool all = true;
+    member.map->visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+      all = all && std::ranges::any_of(members_, [&](const auto& other) {
+              const auto found = other->map->find(entry.key);
+              return other.get() != &member && found && !wins(entry, *found);
+            });
+    });
+    return all;
+  }
+  static Id id_of(const MapEntry& entry) {
+    return {entry.mark, std::string(entry.writer), std::string(entry.value)};
+  }
+  Hlc clock_of(const Member& member) const {
+    const auto passed = std::chrono::duration_cast<std::chrono::microseconds>(now - Instant{});
+    return Hlc{to_number(map_sync_noon) +
+               static_cast<std::uint64_t>(passed.count() + member.clock_us)};
+  }
+  KvReplica::Time time_of(const Member& member) const { return {now, clock_of(member)}; }
+  // What `giver` has given to `taker`.
+  static SyncCookie cookie(std::size_t giver, std::size_t taker) {
+    return SyncCookie{static_cast<std::uint32_t>(1 + giver * 1000 + taker)};
+  }
+
+  void start(Member& member) {
+    member.sync.reset();
+    member.map = std::make_unique<LwwMap>(limits_);
+    member.sync = std::make_unique<KvReplica>(
+        *member.map, member, KvReplica::Options{.seed = rng_.next()},
+        [&member](const MapEntry& entry) {
+          member.known[std::string(entry.key)].insert(id_of(entry));
+        },
+        now);
+    member.sync->set_members(size(), now);
+  }
+  void send(const Member& from, std::size_t to, SyncCookie shown, Bytes content) {
+    EXPECT_LE(content.size(), direct_message_bytes_max);
+    if (from.group != members_[to]->group) return;
+    for (int copies = rng_.chance(faults.repeated) ? 2 : 1; copies > 0; --copies) {
+      if (rng_.chance(faults.lost)) continue;
+      notes_.push({.at = now + Duration(1 + rng_.below(faults.delay_max.count())),
+                   .from = from.at.port,
+                   .to = to,
+                   .shown = shown,
+                   .content = {content.begin(), content.end()}});
+    }
+  }
+  void deliver(const DirectMessage& note) {
+    Member& to = *members_[note.to];
+    to.sync->take({.at = members_[note.from]->at,
+                   .cookie = cookie(note.to, note.from),
+                   .proven = note.shown == cookie(note.from, note.to)},
+                  note.content, time_of(to));
+  }
+
+  const LwwMap::Limits limits_;
+  Rng rng_;
+  std::vector<std::unique_ptr<Member>> members_;
+  std::priority_queue<DirectMessage> notes_;
+  std::map<std::string, std::set<Id>, std::less<>> overwritten_;
+};
+
+TEST(KvReplica, TellsAWriteToNearlyAllAtOnce) {
+  std::size_t late = 0;
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    Cluster cluster(seed, 30);
+    cluster.run(seconds(1));
+    ASSERT_TRUE(cluster.write(3, "key", "value"));
+    cluster.run(milliseconds(150));
+    for (std::size_t i = 0; i < cluster.size(); ++i) late += cluster.map(i).keys() == 0 ? 1 : 0;
+    cluster.run(seconds(5));
+    EXPECT_TRUE(cluster.agrees());
+  }
+  EXPECT_LT(late, 10U) << "of 600";
+}
+
+TEST(KvReplica, SaysLittleWhileMapsAreEqual) {
+  Cluster cluster(1, 10);
+  cluster.write(0, "key", "value");
+  cluster.run(seconds(10));
+  const std::uint64_t before = cluster.bytes_sent();
+  cluster.run(seconds(100));
+  EXPECT_LT(cluster.bytes_sent() - before, 100 * 10 * 25U) << "25 bytes a second and member";
+}
+
+TEST(KvReplica, FillsTheMapOfWhoeverJoins) {
+  Cluster cluster(1, 3);
+  const std::string value(240, 'v');
+  for (int i = 0; i < 4'000; ++i) {
+    const std::string key = std::to_string(i);
+    for (std::size_t member = 0; member < cluster.size(); ++member) {
+      cluster.map(member).merge({.key = key, .value = value, .mark = map_sync_noon}, map_sync_noon);
+    }
+  }
+  cluster.restart(2, false);
+  const Instant start = cluster.now;
+  while (!cluster.agrees() && cluster.now < start + seconds(60)) cluster.run(milliseconds(100));
+  EXPECT_LT(cluster.now - start, seconds(4)) << "for a megabyte";
+  EXPECT_TRUE(cluster.sync(2).others().have_entries);
+}
+
+TEST(KvReplica, StaysWithinItsRate) {
+  Cluster cluster(1, 20);
+  const std::string value(1'000, 'v');
+  for (int i = 0; i < 1'000; ++i) ASSERT_TRUE(cluster.write(0, std::to_string(i), value));
+  for (int second = 0; second < 10; ++second) {
+    const std::uint64_t before = cluster.sync(0).counters().bytes_out;
+    cluster.run(seconds(1));
+    EXPECT_LT(cluster.sync(0).counters().bytes_out - before, 1'060'000U);
+  }
+}
+
+TEST(KvReplica, AgreesInTheEndWhateverHappens) {
+  constexpr std::uint64_t seeds = starling::test::sanitized ? 1'000 : 3'000;
+  for (std::uint64_t seed = 0; seed < seeds; ++seed) {
+    Rng rng(seed);
+    const std::size_t members = rng.chance(0.02) ? 30 : 3 + rng.below(std::size_t{5});
+    // With others' entries a map finds room for all eight keys.
+    Cluster cluster(seed, members, {.keys_max = 4 + rng.below(std::size_t{8}), .bytes_max = 2'000});
+    cluster.faults = {.lost = 0.4 * rng.uniform(),
+                      .repeated = 0.2 * rng.uniform(),
+                      .delay_max = milliseconds(1 + rng.below(100))};
+    for (int i = 0; i < 40; ++i) {
+      const std::size_t member = rng.below(members);
+      const std::string key = "key " + std::to_string(rng.below(8));
+      switch (rng.below(8)) {
+        case 0:
+          cluster.set_group(member, rng.below(2));
+          break;
+        case 1:
+          cluster.restart(member, rng.chance(0.5));
+          break;
+        case 2:
+          cluster.set_clock(member, static_cast<std::int64_t>(rng.below(2 * hour_us) - hour_us));
+          break;
+        default:
+          cluster.write(member, key, std::to_string(i), rng.chance(0.2));
+      }
+      cluster.run(milliseconds(rng.below(300)));
+      ASSERT_TRUE(cluster.is_within_bounds()) << "seed " << seed;
+    }
+    cluster.faults = {};
+    for (std::size_t i = 0; i < members; ++i) cluster.set_group(i, 0);
+    for (int i = 0; i < 30 && !cluster.agrees(); ++i) cluster.run(seconds(1));
+    ASSERT_TRUE(cluster.agrees()) << "seed " << seed;
+    ASSERT_TRUE(cluster.is_right()) << "seed " << seed;
+  }
+}
+
+TEST(KvReplica, StaysWithinItsLimitsWhenOthersHaveTooMuch) {
+  Cluster cluster(1, 10, {.keys_max = 10, .bytes_max = 300});
+  for (std::size_t member = 0; member < cluster.size(); ++member) {
+    for (int i = 0; i < 10; ++i) {
+      cluster.write(member, std::to_string(member) + "/" + std::to_string(i), "value");
+    }
+  }
+  const std::uint64_t before = cluster.bytes_sent();
+  for (int i = 0; i < 100; ++i) {
+    cluster.run(seconds(1));
+    ASSERT_TRUE(cluster.is_within_bounds());
+  }
+  EXPECT_FALSE(cluster.agrees());
+  EXPECT_LT(cluster.bytes_sent() - before, 100 * 10 * 1'500U) << "asks less and less often";
+}
+
+// One member alone with a stranger, who sees what it sends.
+class MapSyncAlone : public testing::Test, public DirectSender {
+ protected:
+  void send(std::string_view, Bytes) override { FAIL(); }
+  void send_to_anybody(Bytes) override { ++questions_; }
+  void answer(const ReplyTo&, Bytes note) override {
+    answers_.emplace_back(note.begin(), note.end());
+  }
+
+  std::size_t answered_bytes(bool proven, auto write) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    write(out);
+    answers_.clear();
+    sync_.take({.proven = proven}, out.written(), time_);
+    std::size_t bytes = 0;
+    for (const auto& note : answers_) bytes += note.size();
+    return bytes;
+  }
+
+  const KvReplica::Time time_{Instant{} + seconds(1), map_sync_noon};
+  LwwMap map_{{}};
+  std::vector<std::string> told_;
+  KvReplica sync_{
+      map_, *this, {}, [this](const MapEntry& entry) { told_.emplace_back(entry.key); }, Instant{}};
+  std::size_t questions_ = 0;
+  std::vector<std::vector<std::byte>> answers_;
+};
+
+TEST_F(MapSyncAlone, GivesAStrangerNoMoreThanItGot) {
+  ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
+  const auto ask = [](Writer& out) { put_map_sums({.asks = true, .parts = {}}, out); };
+  const auto answer = [](Writer& out) { put_map_sums({.total = 5, .parts = {}}, out); };
+  const auto parts = [](Writer& out) { put_map_sums({.parts = MapParts{}}, out); };
+  const auto marks = [](Writer& out) {
+    begin_kv_message(DirectMessageKind::key_versions, false, out);
+    put_map_range({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}}, {}, out);
+  };
+  const auto wanted = [](Writer& out) {
+    begin_kv_message(DirectMessageKind::map_wanted, false, out);
+    put_map_wanted(number_of("key"), out);
+  };
+  EXPECT_EQ(answered_bytes(false, ask), 10U) << "as long as the question";
+  EXPECT_EQ(answered_bytes(false, answer), 0U);
+  EXPECT_EQ(answered_bytes(false, parts), 0U);
+  EXPECT_EQ(answered_bytes(false, marks), 0U);
+  EXPECT_EQ(answered_bytes(false, wanted), 0U);
+  EXPECT_EQ(answered_bytes(true, answer), 522U);
+  EXPECT_GT(answered_bytes(true, parts), 0U);
+  EXPECT_GT(answered_bytes(true, marks), 0U);
+  EXPECT_GT(answered_bytes(true, wanted), 0U);
+}
+
+TEST_F(MapSyncAlone, AsksAsSoonAsThereAreOthers) {
+  sync_.turn(time_);
+  EXPECT_EQ(questions_, 0U);
+  sync_.set_members(2, time_.now);
+  EXPECT_EQ(sync_.next_turn(), time_.now);
+  sync_.turn(time_);
+  EXPECT_EQ(questions_, 1U);
+  EXPECT_LE(sync_.next_turn(), time_.now + milliseconds(250));
+}
+
+TEST_F(MapSyncAlone, TellsNobodyWhenAllOthersHaveGone) {
+  sync_.set_members(2, time_.now);
+  sync_.turn(time_);
+  ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
+  sync_.set_members(0, time_.now);  // this member leaves, too
+  sync_.turn(time_);
+  EXPECT_EQ(questions_, 1U) << "the question from before";
+  EXPECT_GT(sync_.next_turn(), time_.now + seconds(1));
+}
+
+TEST_F(MapSyncAlone, TellsItsOwnerWhatIsNewOnce) {
+  const auto entry = [](Writer& out) {
+    begin_kv_message(DirectMessageKind::map_entries, true, out);
+    put_map_entry({.key = "theirs", .value = "value", .writer = "b", .mark = map_sync_noon}, out);
+  };
+  answered_bytes(false, entry);
+  answered_bytes(false, entry);
+  ASSERT_TRUE(sync_.write({.key = "ours", .value = "value", .writer = "a"}, time_));
+  EXPECT_EQ(told_, (std::vector<std::string>{"theirs", "ours"}));
+}
+
+TEST_F(MapSyncAlone, CountsWhatIsGarbled) {
+  answered_bytes(true, [](Writer& out) { out.u8(17); });
+  EXPECT_EQ(sync_.counters().direct_messages_malformed, 1U);
+}
+
+}  // namespace
+}  // namespace starling::order

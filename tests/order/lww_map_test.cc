@@ -1,0 +1,206 @@
+#include "order/lww_map.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "core/base/rng.h"
+
+namespace starling::order {
+namespace {
+
+constexpr Hlc midday{1'700'000'000'000'000};
+constexpr Hlc later(std::uint64_t us, Hlc mark = midday) {
+  return Hlc{to_number(mark) + us};
+}
+
+std::vector<std::string> keys_in(const LwwMap& map, std::string_view prefix = "") {
+  std::vector<std::string> keys;
+  map.list(prefix, [&](const MapEntry& entry) { keys.emplace_back(entry.key); });
+  return keys;
+}
+
+// All of a map, as another one would learn it.
+std::vector<MapEntry> all_of(const LwwMap& map) {
+  std::vector<MapEntry> all;
+  map.visit({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}},
+            [&](const KeyVersion&, const MapEntry& entry) { all.push_back(entry); });
+  return all;
+}
+
+TEST(LwwMap, KeepsTheSameWhateverTheOrder) {
+  std::vector<MapEntry> universe;
+  for (const Hlc mark : {Hlc{1}, Hlc{2}}) {
+    for (const std::string_view writer : {"a", "b"}) {
+      universe.push_back({.key = "k", .value = "x", .writer = writer, .mark = mark});
+      universe.push_back({.key = "k", .value = "y", .writer = writer, .mark = mark});
+      universe.push_back({.key = "k", .writer = writer, .mark = mark, .deleted = true});
+    }
+  }
+  const auto merged = [](std::initializer_list<MapEntry> entries) {
+    LwwMap map({});
+    for (const MapEntry& entry : entries) map.merge(entry, Hlc{3});
+    const MapEntry found = map.find("k").value();
+    for (const MapEntry& entry : entries) {
+      EXPECT_TRUE(entry == found || wins(found, entry));
+      if (entry == found) return entry;  // whose views outlive the map
+    }
+    ADD_FAILURE() << "has made up an entry";
+    return MapEntry{};
+  };
+  for (const MapEntry& a : universe) {
+    EXPECT_FALSE(wins(a, a));
+    EXPECT_EQ(merged({a, a}), a);
+    for (const MapEntry& b : universe) {
+      EXPECT_EQ(merged({a, b}), merged({b, a}));
+      for (const MapEntry& c : universe) EXPECT_EQ(merged({a, b, c}), merged({c, a, b}));
+    }
+  }
+}
+
+TEST(LwwMap, AWriteIsGreaterThanWhatItsWriterKnew) {
+  LwwMap map({});
+  const Hlc hour_ahead = later(3'600'000'000);
+  map.merge({.key = "k", .value = "old", .writer = "z", .mark = hour_ahead}, midday);
+  const auto entry = map.write({.key = "k", .value = "new", .writer = "a"}, midday);
+  ASSERT_TRUE(entry);
+  EXPECT_EQ(entry->mark, later(1, hour_ahead));
+  EXPECT_EQ(map.find("k")->value, "new");
+  EXPECT_EQ(map.write({.key = "other", .writer = "a"}, midday)->mark, midday);
+}
+
+TEST(LwwMap, ListsInOrderBelowAPrefix) {
+  LwwMap map({});
+  for (const std::string_view key : {"web/b", "db", "web/a", "web", "wec"}) {
+    ASSERT_TRUE(map.write({.key = key, .value = "v", .writer = "a"}, midday));
+  }
+  EXPECT_EQ(keys_in(map), (std::vector<std::string>{"db", "web", "web/a", "web/b", "wec"}));
+  EXPECT_EQ(keys_in(map, "web/"), (std::vector<std::string>{"web/a", "web/b"}));
+  ASSERT_TRUE(map.write({.key = "web/a", .writer = "a", .deletes = true}, midday));
+  EXPECT_EQ(keys_in(map, "web/"), (std::vector<std::string>{"web/b"}));
+  EXPECT_TRUE(map.find("web/a")->deleted);
+}
+
+TEST(LwwMap, AddsUpWholeNumbers) {
+  LwwMap map({});
+  const auto set = [&](std::string_view key, std::string_view value) {
+    ASSERT_TRUE(map.write({.key = key, .value = value, .writer = "a"}, midday));
+  };
+  set("hits/a", "12");
+  set("hits/b", "-2");
+  set("hits/c", "3 times");
+  set("hits/d", "");
+  set("missed", "100");
+  EXPECT_EQ(map.sum("hits/"), (LwwMap::Sum{.total = 10, .numbers = 2, .others = 2}));
+  set("big/a", "9223372036854775807");
+  set("big/b", "1");
+  EXPECT_EQ(map.sum("big/").total, INT64_MAX);
+  set("big/c", "-2");
+  EXPECT_EQ(map.sum("big/").total, INT64_MAX - 1);
+}
+
+TEST(LwwMap, TellsAWriterWhatIsTooLong) {
+  LwwMap map({});
+  const auto problem = [&](const std::string& key, std::size_t value, std::size_t writer = 1) {
+    const std::string text(value, 'v'), name(writer, 'w');
+    const auto written = map.write({.key = key, .value = text, .writer = name}, midday);
+    return written ? "" : written.error();
+  };
+  EXPECT_EQ(problem("", 0), "a key has at least one byte");
+  EXPECT_EQ(problem(std::string(129, 'k'), 0), "a key has at most 128 bytes, not 129");
+  EXPECT_EQ(problem("k", 1001), "a value has at most 1000 bytes, not 1001");
+  EXPECT_EQ(problem(std::string(128, 'k'), 1000, 57),
+            "key, value and the name of this member have together at most 1184 bytes, not 1185");
+  EXPECT_EQ(problem(std::string(128, 'k'), 1000, 56), "");
+  EXPECT_EQ(map.write({.key = "none", .writer = "a", .deletes = true}, midday).error(),
+            "there is no key 'none'");
+  map.merge({.key = "end", .mark = key_versions_max}, midday);
+  EXPECT_EQ(problem("end", 1), "no mark is greater than that of 'end'");
+}
+
+TEST(LwwMap, RefusesWritersAtItsLimitsAndOthersAtTwice) {
+  LwwMap map({.keys_max = 2, .bytes_max = 40});
+  const auto write = [&](std::string_view key, std::string_view value, bool deletes = false) {
+    const auto written =
+        map.write({.key = key, .value = value, .writer = "a", .deletes = deletes}, midday);
+    return written ? "" : written.error();
+  };
+  EXPECT_EQ(write("a", "1"), "");
+  EXPECT_EQ(write("b", "1"), "");
+  EXPECT_EQ(write("b", "", true), "");
+  EXPECT_EQ(write("c", "1"),
+            "the map is full: it has 2 keys, 1 of them deleted and remembered for a day, and may "
+            "have 2");
+  EXPECT_EQ(write("b", "again"), "");
+  EXPECT_EQ(write("a", std::string(50, 'x')),
+            "the map is full: it would have 59 bytes, and may have 40");
+
+  const auto merge = [&](std::string_view key, std::size_t bytes) {
+    const std::string value(bytes, 'x');
+    return map.merge({.key = key, .value = value, .mark = later(9)}, midday);
+  };
+  EXPECT_EQ(merge("c", 30), LwwMap::Merged::news);
+  EXPECT_EQ(merge("d", 50), LwwMap::Merged::refused) << "too many bytes";
+  EXPECT_EQ(merge("d", 30), LwwMap::Merged::news);
+  EXPECT_EQ(merge("e", 0), LwwMap::Merged::refused) << "too many keys";
+  EXPECT_EQ(write("d", "short"), "") << "whoever makes it smaller may";
+  EXPECT_LE(map.bytes(), 80U);
+  EXPECT_FALSE(map.has_space());
+}
+
+TEST(LwwMap, ForgetsAfterADayWhatWasDeleted) {
+  LwwMap map({});
+  ASSERT_TRUE(map.write({.key = "k", .value = "v", .writer = "a"}, midday));
+  ASSERT_TRUE(map.write({.key = "lives", .value = "v", .writer = "a"}, midday));
+  const MapParts before = map.parts();
+  const MapEntry was{.key = "k", .value = "v", .writer = "a", .mark = midday};
+  const MapEntry gone = map.write({.key = "k", .writer = "a", .deletes = true}, midday).value();
+  EXPECT_EQ(gone.mark, later(1));
+  EXPECT_EQ(map.merge(was, midday), LwwMap::Merged::known) << "stays deleted";
+  map.forget_deleted(later(map_deleted_us));
+  EXPECT_EQ(map.deleted(), 1U);
+  map.forget_deleted(later(map_deleted_us + 2));
+  EXPECT_EQ(map.deleted(), 0U);
+  EXPECT_EQ(map.keys(), 1U);
+  const MapEntry old{.key = "k", .writer = "a", .mark = later(1), .deleted = true};
+  EXPECT_EQ(map.merge(old, later(map_deleted_us + 2)), LwwMap::Merged::known);
+  EXPECT_EQ(map.merge(was, midday), LwwMap::Merged::news);
+  EXPECT_EQ(map.parts(), before);
+}
+
+TEST(LwwMap, AddsUpToTheSameAsAnyMapWithItsEntries) {
+  Rng rng(1);
+  LwwMap map({});
+  for (int i = 0; i < 5'000; ++i) {
+    const std::string key = "key " + std::to_string(rng.below(200));
+    const std::string value = std::to_string(i);
+    map.write({.key = key,
+               .value = value,
+               .writer = rng.chance(0.5) ? "a" : "b",
+               .deletes = rng.chance(0.3)},
+              later(static_cast<std::uint64_t>(i) * 60'000'000));
+    if (i % 100 == 0) map.forget_deleted(later(static_cast<std::uint64_t>(i) * 60'000'000));
+  }
+  LwwMap other({});
+  std::uint64_t total = 0;
+  std::vector<MapEntry> all = all_of(map);
+  rng.shuffle(std::span(all));
+  for (const MapEntry& entry : all) ASSERT_EQ(other.merge(entry, midday), LwwMap::Merged::news);
+  EXPECT_GT(all.size(), 100U);
+  EXPECT_EQ(other.parts(), map.parts());
+  EXPECT_EQ(other.total(), map.total());
+  EXPECT_EQ(other.bytes(), map.bytes());
+  EXPECT_EQ(other.deleted(), map.deleted());
+  EXPECT_EQ(all_of(other), all_of(map));
+  for (std::size_t part = 0; part < map_parts; ++part) {
+    total += map.parts()[part];
+    map.visit(range_of_part(part), [&](const KeyVersion& mark, const MapEntry& entry) {
+      EXPECT_EQ(mark.number, number_of(entry.key));
+      EXPECT_EQ(to_number(mark.number) >> 58, part);
+    });
+  }
+  EXPECT_EQ(total, map.total());
+}
+
+}  // namespace
+}  // namespace starling::order

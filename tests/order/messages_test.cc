@@ -1,0 +1,283 @@
+#include "order/messages.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "tests/support/vectors.h"
+
+namespace starling::order {
+namespace {
+
+using test::ByteVector;
+using test::from_hex;
+using test::to_vector;
+
+ByteVector note_hex(std::string digits) {
+  std::erase(digits, ' ');
+  return from_hex(digits);
+}
+
+// What `write` writes.
+template <class Write>
+ByteVector note_of(Write&& write) {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  write(out);
+  EXPECT_TRUE(out.ok());
+  return to_vector(out.written());
+}
+
+template <class Kind>
+Kind read_direct_message(const ByteVector& note) {
+  const auto read = decode_order_message(note);
+  if (!read) {
+    ADD_FAILURE() << read.error().field;
+    return {};
+  }
+  EXPECT_TRUE(std::holds_alternative<Kind>(*read));
+  return std::get<Kind>(*read);
+}
+
+// The field that is wrong; "" when nothing is.
+std::string wrong_field(std::string digits) {
+  const ByteVector note = note_hex(std::move(digits));
+  const auto read = decode_order_message(note);
+  return read ? std::string() : read.error().field;
+}
+
+TEST(OrderMessages, EarlyEventsAreLaidOutAsSubmissions) {
+  const ByteVector note = note_of([&](Writer& out) {
+    begin_optimistic({.withdrawn = true, .topic = "web", .sender = "n1"}, out);
+    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}}, out));
+  });
+  EXPECT_EQ(note, note_hex("09 03 776562 02 6e31 01 0000000000000005 00 00"));
+  const auto read = read_direct_message<OptimisticMessage>(note);
+  EXPECT_TRUE(read.withdrawn);
+  EXPECT_EQ(read.sender, "n1");
+  EXPECT_EQ(read.events.begin()->mark, Hlc{5});
+  ByteVector early = note;
+  early[0] = std::byte{8};
+  EXPECT_FALSE(read_direct_message<OptimisticMessage>(early).withdrawn);
+}
+
+TEST(OrderMessages, WhoHasFailedIsAskedAndTold) {
+  const ByteVector question = note_of([](Writer& out) {
+    put_failed_wanted({.topics = "web"}, out);
+    pad_to(6, out);
+  });
+  EXPECT_EQ(question, note_hex("0a 03 776562 00"));
+  EXPECT_EQ(read_direct_message<FailedWanted>(question).topics, "web");
+  const ByteVector answer = note_of([](Writer& out) {
+    begin_failed(out);
+    EXPECT_TRUE(put(FailedSequencer{.name = "n1", .topics = "web", .since = Hlc{5}}, out));
+  });
+  EXPECT_EQ(answer, note_hex("0b 01 02 6e31 03 776562 0000000000000005"));
+  const auto failed = read_direct_message<Failed>(answer);
+  EXPECT_EQ(failed.sequencers.begin()->name, "n1");
+  EXPECT_EQ(failed.sequencers.begin()->topics, "web");
+  EXPECT_EQ(failed.sequencers.begin()->since, Hlc{5});
+  EXPECT_EQ(wrong_field("0b 01 02 6e31 03 776562 00000000"), "since");
+}
+
+TEST(OrderMessages, SubmissionsAreLaidOutAsTheHeaderSays) {
+  const ByteVector payload = note_hex("0102");
+  const ByteVector note = note_of([&](Writer& out) {
+    begin_submission("web", "n1", out);
+    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}, .name = "go", .payload = payload}, out));
+    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{6}, .name = "on", .coalesce = true}, out));
+    pad_to(40, out);
+  });
+  EXPECT_EQ(note, note_hex("01 03 776562 02 6e31"
+                           "01 0000000000000005 02 676f 02 0102"
+                           "03 0000000000000006 02 6f6e 00"
+                           "00 00 00 00"));
+
+  const auto read = read_direct_message<Submission>(note);
+  EXPECT_EQ(read.topic, "web");
+  EXPECT_EQ(read.sender, "n1");
+  std::vector<SubmittedEvent> events;
+  for (const SubmittedEvent& event : read.events) events.push_back(event);
+  ASSERT_EQ(events.size(), 2u);
+  EXPECT_EQ(events[0].mark, Hlc{5});
+  EXPECT_EQ(events[0].name, "go");
+  EXPECT_TRUE(equal(events[0].payload, payload));
+  EXPECT_FALSE(events[0].coalesce);
+  EXPECT_EQ(events[1].mark, Hlc{6});
+  EXPECT_TRUE(events[1].coalesce);
+}
+
+TEST(OrderMessages, AnswersAreReadAsTheyWereWritten) {
+  const ByteVector token = note_hex("a1a2");
+  const auto accepted = note_of([&](Writer& out) {
+    begin_accepted("web", out);
+    put(AcceptedEvent{.submitted = Hlc{5}, .mark = Hlc{300}, .key = 7, .token = token}, out);
+    put(AcceptedEvent{.submitted = Hlc{6}, .mark = Hlc{301}, .before = Hlc{300}}, out);
+  });
+  const auto read = read_direct_message<Accepted>(accepted);
+  auto event = read.events.begin();
+  EXPECT_EQ(event->submitted, Hlc{5});
+  EXPECT_EQ(event->mark, Hlc{300});
+  EXPECT_EQ(event->before, Hlc{});
+  EXPECT_EQ(event->key, 7);
+  EXPECT_TRUE(equal(event->token, token));
+  ++event;
+  EXPECT_EQ(event->before, Hlc{300});
+  EXPECT_TRUE(++event == read.events.end());
+
+  const ByteVector refusal = note_of([](Writer& out) {
+    put_refused({.topic = "web", .submitted = Hlc{5}, .why = Refusal::elsewhere, .sequencer = "b"},
+                out);
+  });
+  const auto refused = read_direct_message<Refused>(refusal);
+  EXPECT_EQ(refused.topic, "web");
+  EXPECT_EQ(refused.submitted, Hlc{5});
+  EXPECT_EQ(refused.why, Refusal::elsewhere);
+  EXPECT_EQ(refused.sequencer, "b");
+}
+
+TEST(OrderMessages, QuestionsForEventsAndTheirAnswers) {
+  const ByteVector question =
+      note_of([](Writer& out) { put_after({.topic = "web", .mark = Hlc{9}}, out); });
+  const auto after = read_direct_message<FetchRequest>(question);
+  EXPECT_EQ(after.topic, "web");
+  EXPECT_EQ(after.mark, Hlc{9});
+
+  const ByteVector stamp = note_hex("0102030405");
+  const Events head{.topic = "web", .after = Hlc{9}, .until = Hlc{20}, .last = Hlc{30}};
+  const ByteVector empty = note_of([&](Writer& out) { begin_events(head, out); });
+  EXPECT_LE(empty.size(), question.size()) << "an asker without proof gets at least this";
+  const ByteVector answer = note_of([&](Writer& out) {
+    begin_events(head, out);
+    put(StampedEvent{.name = "go", .stamp = stamp, .coalesce = true}, out);
+  });
+  const auto events = read_direct_message<Events>(answer);
+  EXPECT_EQ(events.after, Hlc{9});
+  EXPECT_EQ(events.until, Hlc{20});
+  EXPECT_EQ(events.last, Hlc{30});
+  EXPECT_EQ(events.events.begin()->name, "go");
+  EXPECT_TRUE(equal(events.events.begin()->stamp, stamp));
+  EXPECT_TRUE(events.events.begin()->coalesce);
+
+  // Nobody knows what becomes of events that are not there yet.
+  const auto field = [](const Events& answered) {
+    const auto read =
+        decode_order_message(note_of([&](Writer& out) { begin_events(answered, out); }));
+    return read ? std::string() : std::string(read.error().field);
+  };
+  EXPECT_EQ(field({.after = Hlc{9}, .until = Hlc{30}, .last = Hlc{30}}), "");
+  EXPECT_EQ(field({.after = Hlc{9}, .until = Hlc{31}, .last = Hlc{30}}), "after");
+  EXPECT_EQ(field({.after = Hlc{40}, .until = Hlc{40}, .last = Hlc{30}}), "");
+}
+
+TEST(OrderMessages, HeadsAreAskedForAndSaid) {
+  const auto write = [](DirectMessageKind kind) {
+    return note_of([&](Writer& out) {
+      begin_heads(kind, out);
+      put(TopicHead{.topic = "", .last = Hlc{7}}, out);
+      put(TopicHead{.topic = "web", .last = Hlc{8}}, out);
+    });
+  };
+  const ByteVector question = write(DirectMessageKind::heads_wanted);
+  EXPECT_EQ(read_direct_message<HeadsRequest>(question).heads.begin()->topic, "");
+  const ByteVector answer = write(DirectMessageKind::heads);
+  const auto heads = read_direct_message<Heads>(answer);
+  auto head = heads.heads.begin();
+  EXPECT_EQ((++head)->topic, "web");
+  EXPECT_EQ(head->last, Hlc{8});
+}
+
+TEST(OrderMessages, MembersSayWhereTheyKnowMore) {
+  const ByteVector question = note_of([](Writer& out) {
+    begin_heads(DirectMessageKind::heads_wanted, out);
+    put(TopicHead{.topic = "db", .last = Hlc{7}}, out);
+    put(TopicHead{.topic = "web", .last = Hlc{8}}, out);
+  });
+  const std::vector<std::pair<std::string, Hlc>> positions{
+      {"db", Hlc{7}}, {"mail", Hlc{5}}, {"never", Hlc{}}, {"web", Hlc{9}}};
+  const ByteVector answer = note_of(
+      [&](Writer& out) { put_heads(read_direct_message<HeadsRequest>(question), positions, out); });
+  std::vector<std::string_view> topics;
+  for (const TopicHead& head : read_direct_message<Heads>(answer).heads)
+    topics.push_back(head.topic);
+  EXPECT_EQ(topics, (std::vector<std::string_view>{"web", "mail"}));
+}
+
+TEST(OrderMessages, WhatDoesNotFitIsLeftOut) {
+  std::array<std::byte, 40> buffer;
+  Writer out(buffer);
+  begin_heads(DirectMessageKind::heads, out);
+  int count = 0;
+  while (put(TopicHead{.topic = "web", .last = Hlc{7}}, out)) ++count;
+  EXPECT_EQ(count, 3);
+  EXPECT_TRUE(out.ok());
+  const ByteVector note = to_vector(out.written());
+  for (const TopicHead& head : read_direct_message<Heads>(note).heads) {
+    EXPECT_EQ(head.topic, "web");
+    --count;
+  }
+  EXPECT_EQ(count, 0);
+}
+
+// The largest event that event_buffer() lets pass, signed, and its answer.
+TEST(OrderMessages, AMarkedEventFitsIntoANote) {
+  const std::string topic(topic_bytes_max, 't');
+  const std::string sender(255, 's');
+  const std::size_t space = event_buffer(topic, sender);
+  EXPECT_GE(space, 600u);
+  const std::string name(space, 'n');
+  const ByteVector token(token_bytes_max);
+  std::array<std::byte, stamp_bytes_max> stamp_buffer;
+  Writer stamp(stamp_buffer);
+  encode_stamp({.order = Order::total,
+                .topic = topic,
+                .sender = sender,
+                .mark = Hlc{UINT64_MAX},
+                .before = Hlc{1},
+                .submitted = Hlc{UINT64_MAX},
+                .token = token},
+               stamp);
+  note_of([&](Writer& out) {
+    begin_events({.topic = topic}, out);
+    EXPECT_TRUE(put(StampedEvent{.name = name, .stamp = stamp.written()}, out));
+  });
+  note_of([&](Writer& out) {
+    begin_submission(topic, sender, out);
+    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{1}, .name = name}, out));
+  });
+  const ByteVector sum(token_bytes_max);
+  const std::size_t entry =
+      note_of([&](Writer& out) {
+        put(
+            AcceptedEvent{
+                .submitted = Hlc{1}, .mark = Hlc{UINT64_MAX}, .before = Hlc{1}, .token = sum},
+            out);
+      }).size();
+  EXPECT_EQ(entry, accepted_bytes_max);
+}
+
+TEST(OrderMessages, RefuseWhatCannotBe) {
+  EXPECT_EQ(wrong_field(""), "kind");
+  EXPECT_EQ(wrong_field("10"), "kind") << "a note of the map";
+  EXPECT_EQ(wrong_field("01 41"), "topic") << "too long";
+  EXPECT_EQ(wrong_field("01 00 00 05"), "item");
+  EXPECT_EQ(wrong_field("01 00 00 01 0000000000000000 00 00"), "mark") << "nobody gives 0";
+  EXPECT_EQ(wrong_field("01 00 00 01 0000000000000001 02 61"), "name") << "cut off";
+  EXPECT_EQ(wrong_field("01 00 00 01 0000000000000002 00 00 01 0000000000000002 00 00"), "mark")
+      << "marks grow";
+  EXPECT_EQ(wrong_field("01 00 00 00 01"), "padding");
+  EXPECT_EQ(wrong_field("02 00 01 0000000000000001 0000000000000002 02 00 00"), "back");
+  EXPECT_EQ(wrong_field("05 00 0000000000000002 0000000000000001 0000000000000003"), "after");
+  EXPECT_EQ(wrong_field("04 00 0000000000000002"), "") << "questions need no padding";
+}
+
+TEST(Refusals, HaveASentence) {
+  for (std::uint8_t why = 1; why <= 7; ++why) EXPECT_GT(to_text(Refusal{why}).size(), 10u);
+  EXPECT_GT(to_text(Refusal{99}).size(), 10u);
+  EXPECT_TRUE(is_final(Refusal::forgotten));
+  EXPECT_FALSE(is_final(Refusal::full));
+}
+
+}  // namespace
+}  // namespace starling::order

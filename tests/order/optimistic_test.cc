@@ -1,0 +1,168 @@
+#include "order/optimistic.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <queue>
+#include <set>
+
+#include "core/base/rng.h"
+
+namespace starling::order {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Hlc clock_now{1'800'000'000'000'000};
+
+// Some members, and the notes between them.
+class EarlyMembers {
+ public:
+  struct Member final : DirectSender, OptimisticDelivery::Delegate {
+    Member(EarlyMembers& all, std::string called, const OptimisticDelivery::Options& options)
+        : world(all), name(std::move(called)), early(with_name(options), *this, *this, all.now) {}
+    OptimisticDelivery::Options with_name(OptimisticDelivery::Options options) const {
+      options.self = name;
+      return options;
+    }
+
+    void send(std::string_view, Bytes) override { ADD_FAILURE(); }
+    void answer(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
+    void send_to_anybody(Bytes note) override {
+      world.wire.emplace(world.rng.below(world.members.size()),
+                         std::vector<std::byte>(note.begin(), note.end()));
+    }
+    bool is_delivered(std::string_view, std::string_view, Hlc mark) override {
+      return delivered.contains(mark);
+    }
+    void on_tentative(const OptimisticDelivery::Event& event) override {
+      told.push_back("tentative " + std::string(event.name));
+    }
+    void on_void(const OptimisticDelivery::Event& event) override {
+      told.push_back("void " + std::string(event.name));
+    }
+
+    EarlyMembers& world;
+    std::string name;
+    OptimisticDelivery early;
+    std::set<Hlc> delivered;
+    std::vector<std::string> told;
+  };
+
+  explicit EarlyMembers(std::size_t count, const OptimisticDelivery::Options& options = {}) {
+    for (std::size_t i = 0; i < count; ++i) {
+      members.push_back(std::make_unique<Member>(*this, "n" + std::to_string(i), options));
+    }
+  }
+  Member& operator[](std::size_t number) { return *members[number]; }
+
+  void deliver() {
+    for (; !wire.empty(); wire.pop()) {
+      ++notes;
+      const auto& [to, note] = wire.front();
+      const auto read = decode_order_message(note);
+      ASSERT_TRUE(read.has_value());
+      members[to]->early.take(now, clock_now, std::get<OptimisticMessage>(*read), note);
+    }
+  }
+  std::size_t told(const std::string& what) const {
+    return static_cast<std::size_t>(std::ranges::count_if(
+        members, [&](const auto& member) { return std::ranges::count(member->told, what) == 1; }));
+  }
+
+  Instant now{1h};
+  Rng rng{7};
+  std::vector<std::unique_ptr<Member>> members;
+  std::queue<std::pair<std::size_t, std::vector<std::byte>>> wire;
+  std::size_t notes = 0;
+};
+
+SubmittedEvent event_of(std::uint64_t number, std::string_view name) {
+  return {.mark = Hlc{to_number(clock_now) + number}, .name = name, .payload = as_bytes(name)};
+}
+
+TEST(OptimisticDelivery, NearlyEverybodyLearnsOfAnEventOnce) {
+  EarlyMembers all(500);
+  all[0].early.tell(all.now, "bill", event_of(1, "charge"));
+  all.deliver();
+  EXPECT_GT(all.told("tentative charge"), 480u);
+  EXPECT_LE(all.notes, 4u * 500);
+}
+
+TEST(OptimisticDelivery, WhatItsSenderWithdrawsIsVoid) {
+  EarlyMembers all(50);
+  all[0].early.tell(all.now, "bill", event_of(1, "charge"));
+  all.deliver();
+  const std::size_t shown = all.told("tentative charge");
+  all[0].early.withdraw(all.now, "bill", event_of(1, "").mark);
+  all[0].early.withdraw(all.now, "bill", event_of(1, "").mark);
+  all.deliver();
+  EXPECT_GT(all.told("void charge"), shown - 5);
+  EXPECT_EQ(all.members[0]->told, (std::vector<std::string>{"tentative charge", "void charge"}));
+}
+
+// A sequencer keeps the order of each sender, so what was passed over never gets a place.
+TEST(OptimisticDelivery, ALaterEventOfItsSenderEndsIt) {
+  EarlyMembers all(1);
+  for (const std::uint64_t number : {1, 2, 3}) {
+    all[0].early.tell(all.now, "bill", event_of(number, std::to_string(number)));
+  }
+  all[0].early.tell(all.now, "web", event_of(1, "other topic"));
+  EXPECT_TRUE(all[0].early.settle("bill", "n0", event_of(2, "").mark));
+  EXPECT_EQ(all[0].told.back(), "void 1");
+  EXPECT_FALSE(all[0].early.settle("bill", "n0", event_of(2, "").mark));
+  EXPECT_FALSE(all[0].early.settle("bill", "n9", event_of(3, "").mark));
+  // One that no sequencer has ordered says nothing of the others.
+  EXPECT_FALSE(all[0].early.settle("bill", "n0", event_of(9, "").mark, false));
+  EXPECT_EQ(all[0].told.size(), 5u);
+}
+
+TEST(OptimisticDelivery, SilenceEndsItAndNothingStays) {
+  EarlyMembers all(1);
+  all[0].early.tell(all.now, "bill", event_of(1, "lost"));
+  all[0].early.tell(all.now, "bill", event_of(2, "kept"));
+  EXPECT_EQ(all[0].early.next_due(), all.now + 1min);
+  all[0].early.turn(all.now + 59s);
+  EXPECT_TRUE(all[0].early.settle("web", "n0", Hlc{1}) == false);
+  EXPECT_EQ(all[0].told.size(), 2u);
+  all[0].early.turn(all.now + 1min);
+  EXPECT_EQ(all[0].told.size(), 4u);
+  EXPECT_EQ(all[0].early.bytes(), 0u);
+  EXPECT_EQ(all[0].early.next_due(), Instant::max());
+}
+
+TEST(OptimisticDelivery, WhatIsDeliveredOldOrFromTheFutureIsNotShown) {
+  EarlyMembers all(1);
+  const auto take = [&](Hlc mark) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    begin_optimistic({.topic = "bill", .sender = "n5"}, out);
+    ASSERT_TRUE(put(SubmittedEvent{.mark = mark, .name = "x"}, out));
+    const auto read = decode_order_message(out.written());
+    all[0].early.take(all.now, clock_now, std::get<OptimisticMessage>(*read), out.written());
+  };
+  all[0].delivered.insert(clock_now);
+  take(clock_now);
+  take(Hlc{to_number(clock_now) - 61'000'000});
+  take(Hlc{to_number(clock_now) + 11'000'000});
+  take(Hlc{UINT64_MAX});
+  EXPECT_TRUE(all[0].told.empty());
+  EXPECT_TRUE(all.wire.empty());
+  take(Hlc{to_number(clock_now) - 59'000'000});
+  take(Hlc{to_number(clock_now) - 59'000'000});
+  EXPECT_EQ(all[0].told.size(), 1u);
+  EXPECT_EQ(all.wire.size(), 4u);
+}
+
+TEST(OptimisticDelivery, AFloodTakesBoundedRoomAndLittleOfTheNetwork) {
+  EarlyMembers all(2, {.bytes_max = 100'000, .bytes_per_second = 5'000});
+  for (std::uint64_t i = 0; i < 1'000; ++i) all[0].early.tell(all.now, "bill", event_of(i, "x"));
+  EXPECT_GT(all[0].early.bytes(), 90'000u);
+  EXPECT_LE(all[0].early.bytes(), 100'000u);
+  EXPECT_LE(all.wire.size(), 5'000 / 20) << "or there would be 8 notes for each of 380";
+  all[0].early.turn(all.now + 1min);
+  EXPECT_EQ(all[0].early.bytes(), 0u);
+}
+
+}  // namespace
+}  // namespace starling::order

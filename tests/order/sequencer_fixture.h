@@ -1,0 +1,128 @@
+// A sequencer with all around it written down: its owner, its way out, and a journal in memory.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "order/sequencer.h"
+#include "sim/memory_journal.h"
+
+namespace starling::order {
+
+using namespace std::chrono_literals;
+using Result = Journal::Result;
+using Numbers = std::vector<std::uint64_t>;
+
+inline constexpr Instant start{1h};
+inline constexpr Hlc clock_start{1'000'000};
+inline const ReplyTo proven{.at = {IpAddress::v4(10, 0, 0, 1), 7946}, .proven = true};
+inline const ReplyTo unproven{.at = {IpAddress::v4(10, 0, 0, 1), 7946}, .proven = false};
+
+// The owner and the way out of a sequencer, both written down.
+class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
+ public:
+  using DirectMessage = std::vector<std::byte>;
+
+  void send(std::string_view member, Bytes) override { sent_to.emplace_back(member); }
+  void send_to_anybody(Bytes note) override { asked.emplace_back(note.begin(), note.end()); }
+  void answer(const ReplyTo&, Bytes note) override {
+    answers.emplace_back(note.begin(), note.end());
+  }
+
+  Duration spread_time() override { return 1s; }
+  bool has(std::string_view, Hlc mark) override {
+    return everything_arrives || arrived.contains(to_number(mark));
+  }
+  void gossip(const StampedEvent& event) override {
+    gossiped.push_back(to_number(decode_stamp(event.stamp)->mark));
+  }
+  void on_state(Sequencer::State state, std::string_view why) override {
+    states.emplace_back(state, why);
+  }
+
+  // Marks that the accepted notes give, in the order in which they came; and forgets the notes.
+  std::vector<AcceptedEvent> accepted() {
+    std::vector<AcceptedEvent> all;
+    for (const DirectMessage& note : std::exchange(answers, {})) {
+      const auto read = decode_order_message(note);
+      if (const auto* const some = std::get_if<Accepted>(&*read)) {
+        for (AcceptedEvent event : some->events) {
+          event.token = {};  // a view of the note
+          all.push_back(event);
+        }
+      }
+    }
+    return all;
+  }
+  std::vector<std::pair<Refusal, std::string>> refusals() {
+    std::vector<std::pair<Refusal, std::string>> all;
+    for (const DirectMessage& note : std::exchange(answers, {})) {
+      const auto read = decode_order_message(note);
+      if (const auto* const refused = std::get_if<Refused>(&*read)) {
+        all.emplace_back(refused->why, refused->sequencer);
+      }
+    }
+    return all;
+  }
+
+  bool everything_arrives = true;
+  std::set<std::uint64_t> arrived;
+  std::vector<DirectMessage> asked, answers;
+  std::vector<std::string> sent_to;  // of the notes to members by name
+  Numbers gossiped;
+  std::vector<std::pair<Sequencer::State, std::string>> states;
+};
+
+inline std::vector<std::byte> submission(std::string_view topic, std::string_view sender,
+                                         const Numbers& marks, std::string_view payload = "p") {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_submission(topic, sender, out);
+  for (const std::uint64_t mark : marks) {
+    EXPECT_TRUE(
+        put(SubmittedEvent{.mark = Hlc{mark}, .name = "go", .payload = as_bytes(payload)}, out));
+  }
+  pad_to(out.size() + marks.size() * accepted_bytes_max, out);
+  EXPECT_TRUE(out.ok());
+  return {out.written().begin(), out.written().end()};
+}
+
+class Sequencers : public testing::Test {
+ protected:
+  void turn(Duration after) { sequencer->turn(start + after, after_start(after)); }
+  static Hlc after_start(Duration after) {
+    return Hlc{to_number(clock_start) + static_cast<std::uint64_t>(after / 1us)};
+  }
+  // Open, and nobody has come further.
+  void begin_serving() {
+    turn(0s);
+    turn(1s);
+    ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
+    desk.answers.clear();
+  }
+  void submit(const std::vector<std::byte>& note, const ReplyTo& from = proven) {
+    ASSERT_TRUE(sequencer->on_direct_message(start + 1s, from, note));
+    turn(1s);
+  }
+  void finish(Result result, Duration after = 1s) {
+    handle.finish(result);
+    turn(after);
+  }
+  void restart(Sequencer::Options options = {}) {
+    sequencer.emplace(std::move(options), handle, desk, desk, keys, start);
+  }
+
+  SequencerFixture desk;
+  sim::MemoryJournal journal;
+  sim::MemoryJournal::Handle handle{journal, "s0"};
+  TokenKeys keys;
+  std::optional<Sequencer> sequencer{std::in_place, Sequencer::Options{}, handle, desk, desk, keys,
+                                     start};
+};
+
+}  // namespace starling::order

@@ -1,0 +1,223 @@
+// How a sequencer begins: with what its journal holds, and with what members say.
+#include "tests/order/sequencer_fixture.h"
+
+namespace starling::order {
+namespace {
+
+// What members that were asked say of a topic.
+std::vector<std::byte> heads_of(std::string_view topic, std::uint64_t last) {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_heads(DirectMessageKind::heads, out);
+  put(TopicHead{.topic = topic, .last = Hlc{last}}, out);
+  return {out.written().begin(), out.written().end()};
+}
+
+// A disk that is an old copy: members have seen marks that it does not know.
+TEST_F(Sequencers, GiveMarksAboveThoseThatMembersHaveSeen) {
+  turn(0s);
+  EXPECT_EQ(sequencer->state(), Sequencer::State::recovering);
+  ASSERT_EQ(desk.asked.size(), 5u);
+  EXPECT_EQ(desk.asked[0].size(), direct_message_bytes_max) << "so that the answer may be long";
+  ASSERT_TRUE(sequencer->on_direct_message(start, proven, submission("web", "a", {5})));
+  EXPECT_EQ(desk.refusals().at(0).first, Refusal::starting);
+
+  const Hlc seen = after_start(1min);
+  const Hlc nonsense = after_start(25h);
+  for (std::uint8_t member = 1; member <= 5; ++member) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    begin_heads(DirectMessageKind::heads, out);
+    put(TopicHead{.topic = "web", .last = member == 3 ? seen : Hlc{7}}, out);
+    put(TopicHead{.topic = "db", .last = nonsense}, out);
+    const ReplyTo asker{.at = {IpAddress::v4(10, 0, 0, member), 7946}, .proven = true};
+    EXPECT_TRUE(sequencer->on_direct_message(start, asker, out.written()));
+  }
+  turn(1ms);
+  EXPECT_EQ(sequencer->state(), Sequencer::State::serving) << "all that were asked have answered";
+  submit(submission("web", "a", {5}));
+  finish(Result::durable);
+  const auto accepted = desk.accepted();
+  ASSERT_EQ(accepted.size(), 1u);
+  EXPECT_EQ(to_number(accepted[0].mark), to_number(seen) + 1);
+  EXPECT_EQ(accepted[0].before, seen);
+}
+
+// Two have ordered events without knowing of each other. Whoever has seen the marks of the one that
+// stops would take no lesser one.
+TEST_F(Sequencers, GiveMarksAboveThoseOfARival) {
+  begin_serving();
+  desk.asked.clear();
+  sequencer->recover_from("rival", start + 1s);
+  turn(1s);
+  EXPECT_EQ(desk.sent_to, std::vector<std::string>{"rival"});
+  submit(submission("web", "a", {5}));
+  EXPECT_TRUE(desk.accepted().empty()) << "not while it may not have answered";
+  EXPECT_EQ(sequencer->next_due(), start + 1s + 200ms);
+  const Hlc seen = after_start(1min);
+  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", to_number(seen))));
+  turn(2s);
+  finish(Result::durable, 2s);
+  const auto accepted = desk.accepted();
+  ASSERT_EQ(accepted.size(), 1u);
+  EXPECT_EQ(accepted[0].before, seen);
+  // It may go on until it has learnt of us.
+  for (Duration time = 2s; time < 10s; time += 100ms) turn(time);
+  EXPECT_GE(desk.sent_to.size(), 10u);
+  EXPECT_LE(desk.sent_to.size(), 15u);
+}
+TEST_F(Sequencers, DoNotWaitForARivalForEver) {
+  begin_serving();
+  sequencer->recover_from("rival", start + 1s);
+  turn(1s);
+  submit(submission("web", "a", {5}));
+  turn(2s);
+  finish(Result::durable, 2s);
+  EXPECT_EQ(desk.accepted().size(), 1u);
+}
+
+// Events that were marked right before the sequencer started again. Others have gossiped them, and
+// Serf's members would deliver them twice.
+class RestartedSequencers : public Sequencers {
+ protected:
+  void SetUp() override {
+    begin_serving();
+    for (const std::uint64_t submitted : Numbers{5, 6}) {
+      submit(submission("web", "a", {submitted}));
+      finish(Result::durable);
+      marks.push_back(to_number(desk.accepted().at(0).mark));
+    }
+    desk.everything_arrives = false;
+    desk.asked.clear();
+    restart();
+    turn(2s);
+  }
+  // Serves, and has had the time to look what was gossiped.
+  void go_on() {
+    turn(3s);
+    ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
+    turn(4s);
+  }
+  Numbers marks;
+};
+
+TEST_F(RestartedSequencers, GossipNothingAgainThatOthersHave) {
+  // The question says so little that whoever has these events answers.
+  ASSERT_FALSE(desk.asked.empty());
+  const auto asked = decode_order_message(desk.asked[0]);
+  ASSERT_TRUE(asked);
+  for (const TopicHead& head : std::get<HeadsRequest>(*asked).heads) {
+    EXPECT_LT(head.last, Hlc{marks[0]}) << head.topic;
+  }
+  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[1])));
+  go_on();
+  EXPECT_EQ(desk.gossiped, Numbers());
+}
+// It has just joined, and does not know yet whom it can ask.
+TEST_F(RestartedSequencers, AskOnUntilTheyHaveToKnow) {
+  turn(3s);
+  ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
+  desk.asked.clear();
+  EXPECT_EQ(sequencer->next_due(), start + 3s + 200ms);
+  turn(3s + 200ms);
+  EXPECT_FALSE(desk.asked.empty());
+  EXPECT_TRUE(sequencer->on_direct_message(start + 3s, proven, heads_of("web", marks[1])));
+  EXPECT_EQ(sequencer->next_due(), start + 4s) << "one answer is enough";
+  turn(4s);
+  EXPECT_EQ(desk.gossiped, Numbers());
+}
+// Members ask what they have missed when a sequencer comes back, and say so how far they are.
+TEST_F(RestartedSequencers, LearnFromQuestionsWhatOthersHave) {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer question(buffer);
+  put_after({.topic = "web", .mark = Hlc{marks[1]}}, question);
+  EXPECT_TRUE(sequencer->on_direct_message(start + 2s, unproven, question.written()));
+  go_on();
+  EXPECT_EQ(desk.gossiped, Numbers());
+}
+TEST_F(RestartedSequencers, GossipWhatNobodyHas) {
+  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[0])));
+  go_on();
+  EXPECT_EQ(desk.gossiped, (Numbers{marks[1]}));
+}
+// Who stood by all the time knows each event that it lacks.
+TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
+  begin_serving();
+  sim::MemoryJournal::Handle neighbor(journal, "s1");
+  SequencerFixture next_desk;
+  Sequencer next({}, neighbor, next_desk, next_desk, keys, start);
+  next.turn(start, after_start(0s));
+  Numbers marks;
+  for (const std::uint64_t submitted : Numbers{5, 6}) {
+    submit(submission("web", "a", {submitted}));
+    finish(Result::durable);
+    marks.push_back(to_number(desk.accepted().at(0).mark));
+  }
+  next_desk.everything_arrives = false;
+  next_desk.arrived = {marks[1]};
+  journal.depose();
+  neighbor.try_to_open();
+  next.turn(start + 2s, after_start(2s));
+  EXPECT_TRUE(next.on_direct_message(start + 2s, proven, heads_of("web", marks[1])));
+  next.turn(start + 3s, after_start(3s));
+  EXPECT_EQ(next.state(), Sequencer::State::serving);
+  next.turn(start + 4s, after_start(4s));
+  EXPECT_EQ(next_desk.gossiped, (Numbers{marks[0]}));
+}
+
+// A newer release has written it. Another one of that release must be able to go on.
+TEST_F(Sequencers, LeaveAJournalThatTheyCannotRead) {
+  sequencer.reset();
+  journal.depose();
+  sim::MemoryJournal::Handle newer(journal, "s1");
+  SequencerFixture other;
+  Sequencer writer({}, newer, other, other, keys, start);
+  const auto strange = std::make_shared<const std::vector<std::byte>>(20, std::byte{0xee});
+  newer.append({.first = Hlc{1}, .last = Hlc{1}, .content = strange});
+  newer.finish(Result::durable);
+  journal.depose();
+
+  desk.states.clear();
+  restart();
+  turn(0s);
+  EXPECT_EQ(sequencer->state(), Sequencer::State::waiting);
+  ASSERT_EQ(desk.states.size(), 1u);
+  EXPECT_EQ(desk.states[0].second, "the journal holds a batch that cannot be read");
+  EXPECT_FALSE(journal.has_writer());
+  turn(1min);
+  submit(submission("web", "a", {5}));
+  EXPECT_EQ(desk.refusals().at(0).first, Refusal::failed);
+}
+
+TEST_F(Sequencers, TellTheirClockAndTheirHeads) {
+  begin_serving();
+  submit(submission("web", "a", {1}));
+  finish(Result::durable);
+  const Hlc last = desk.accepted().at(0).mark;
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  put_after({.topic = "web", .mark = mark_of_the_clock}, out);
+  sequencer->on_direct_message(start + 60s, unproven, out.written());
+  ASSERT_EQ(desk.answers.size(), 1u);
+  EXPECT_LE(desk.answers[0].size(), out.size());
+  const auto answer = std::get<Events>(*decode_order_message(desk.answers[0]));
+  EXPECT_EQ(answer.after, after_start(60s));
+  EXPECT_EQ(answer.last, last);
+  EXPECT_TRUE(answer.events.empty());
+  using Positions = std::vector<std::pair<std::string, Hlc>>;
+  EXPECT_EQ(sequencer->with_journal({{"db", Hlc{3}}}), (Positions{{"db", Hlc{3}}, {"web", last}}));
+}
+
+// The one of all topics would follow those that have some of them.
+TEST_F(Sequencers, AreNotLevelledByWhatTheyHaveNotAskedFor) {
+  begin_serving();
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_heads(DirectMessageKind::heads, out);
+  put(TopicHead{.topic = "billing/eu", .last = clock_start}, out);
+  sequencer->on_direct_message(start + 10s, proven, out.written());
+  EXPECT_TRUE(sequencer->archive().topics().empty());
+}
+
+}  // namespace
+}  // namespace starling::order

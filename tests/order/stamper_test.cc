@@ -1,0 +1,108 @@
+#include "order/stamper.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/order/order_world.h"
+
+namespace starling::order {
+namespace {
+
+struct Nobody : HoldbackQueue::Reader {
+  void on_event(const OrderedEvent&) override {}
+  void on_gap(const Gap&) override {}
+};
+
+TEST(Stamper, ChainsTheEventsOfEachTopicAndOrder) {
+  Nobody nobody;
+  const HoldbackQueue holdback({}, nobody);
+  Stamper stamper("a", 3);
+  const Hlc now{1'000'000};
+  const auto first = stamper.stamp(Order::fifo, "web", now, holdback);
+  const auto other = stamper.stamp(Order::fifo, "db", now, holdback);
+  const auto second = stamper.stamp(Order::fifo, "web", now, holdback);
+  ASSERT_TRUE(first && other && second);
+  EXPECT_EQ(first->mark, now);
+  EXPECT_EQ(first->before, Hlc{});
+  EXPECT_EQ(first->first, first->mark);
+  EXPECT_EQ(second->before, first->mark);
+  EXPECT_EQ(second->first, first->mark);
+  EXPECT_GT(second->mark, other->mark);
+  EXPECT_NE(chain_of(*first), chain_of(*other));
+  EXPECT_EQ(stamper.stamp(Order::causal, "web", now, holdback)->before, Hlc{});
+}
+
+TEST(Stamper, ForgetsWhatWasNotSent) {
+  Nobody nobody;
+  const HoldbackQueue holdback({}, nobody);
+  Stamper stamper("a", 3);
+  const auto next = [&] { return *stamper.stamp(Order::fifo, "web", Hlc{1'000}, holdback); };
+  const Stamp never = next();
+  stamper.take_back(Order::fifo, "web", never.mark);
+  const Stamp first = next();
+  EXPECT_EQ(first.before, Hlc{});
+  EXPECT_EQ(first.first, first.mark);
+  const Stamp second = next();
+  stamper.take_back(Order::fifo, "web", second.mark);
+  EXPECT_EQ(next().before, first.mark);
+  stamper.take_back(Order::fifo, "web", first.mark);
+  EXPECT_GT(next().before, first.mark) << "others have followed it";
+  stamper.take_back(Order::fifo, "db", first.mark);
+}
+
+TEST(Stamper, WhatNobodyOrdersKeepsItsMark) {
+  Nobody nobody;
+  const HoldbackQueue holdback({}, nobody);
+  Stamper stamper("a", 3);
+  const Hlc first = stamper.mark("web", Hlc{1'000}, holdback);
+  const Hlc second = stamper.mark("web", Hlc{1'000}, holdback);
+  const Stamp one = stamper.unordered("web", first);
+  const Stamp two = stamper.unordered("web", second);
+  EXPECT_EQ(one.mark, first);
+  EXPECT_EQ(two.before, first);
+  EXPECT_EQ(two.first, first);
+  const Stamp usual = *stamper.stamp(Order::fifo, "web", Hlc{1'000}, holdback);
+  EXPECT_EQ(usual.before, Hlc{}) << "its chain has no holes where events were ordered";
+}
+
+TEST(Stamper, RefusesWhatDoesNotFit) {
+  Nobody nobody;
+  const HoldbackQueue holdback({}, nobody);
+  Stamper stamper("a", 3);
+  const std::string topic(topic_bytes_max + 1, 't');
+  EXPECT_EQ(stamper.stamp(Order::fifo, topic, Hlc{5}, holdback).error(),
+            "a topic has at most 64 bytes");
+}
+
+TEST(Stamper, NamesWhatItsMemberHasSeenAndNoMore) {
+  OrderWorld world(1, {.slow = 0, .skew_us = 0});
+  for (int i = 0; i < 70; ++i) world.add_member();
+  const auto seconds = [](int count) { return std::chrono::seconds(count); };
+  world.publish(0, Order::causal, "web");
+  world.run(seconds(1));
+  world.publish(1, Order::causal, "web");
+  world.run(seconds(1));
+  EXPECT_EQ(world.member(2).holdback.frontier("web", Hlc{}).size(), 1u)
+      << "the second covers the first";
+  for (std::size_t i = 2; i < 70; ++i) world.publish(i, Order::causal, "web");
+  world.run(seconds(1));
+  const std::size_t sent = world.sent().size();
+  world.publish(0, Order::causal, "web");
+  EXPECT_EQ(world.sent().size(), sent) << "68 events at once are more than a stamp can name";
+  world.run(seconds(60));
+  world.publish(0, Order::causal, "web");
+  EXPECT_EQ(world.sent().size(), sent + 1) << "nobody waits for them any longer";
+}
+
+// After a long partition the answer would come before its question, and nobody would be told.
+TEST(Stamper, NamesWhatWasSeenLongAgo) {
+  OrderWorld world(1, {.slow = 0, .skew_us = 0});
+  for (int i = 0; i < 2; ++i) world.add_member();
+  world.publish(0, Order::causal, "web");
+  world.run(std::chrono::seconds(1));
+  const HoldbackQueue& holdback = world.member(1).holdback;
+  const Hlc an_hour_later{to_number(holdback.greatest("web")) + 3'600'000'000};
+  EXPECT_EQ(Stamper("b", 3).stamp(Order::causal, "web", an_hour_later, holdback)->named_count, 1u);
+}
+
+}  // namespace
+}  // namespace starling::order

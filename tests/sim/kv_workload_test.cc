@@ -1,0 +1,58 @@
+#include "sim/kv_workload.h"
+
+#include <gtest/gtest.h>
+
+#include "order/kv_messages.h"
+#include "sim/campaign.h"
+#include "sim/probe.h"
+
+namespace starling::sim {
+namespace {
+
+using std::chrono::seconds;
+
+TEST(KvWorkload, IsPartOfARunWithEverything) {
+  RunOptions options;
+  options.nodes = 5;
+  options.everything = true;
+  const RunResult result = run_seed(1, options);
+  EXPECT_TRUE(result.ok()) << result.kept.at(0).text;
+  EXPECT_GT(result.report[Count::map_entries_learnt], 0U);
+  EXPECT_GT(result.report[Count::maps_compared], 0U);
+}
+
+TEST(KvWorkload, NoticesMapsThatStayApart) {
+  for (const bool split : {false, true}) {
+    World world(probed_world({.nodes = 4}, 1));
+    Random random(1);
+    settle(world, random);
+    KvWorkload talk(world, random);
+    world.run_until(world.now() + seconds(20));
+    if (split) world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
+    talk.talk_for(seconds(5));
+    world.run_until(world.now() + seconds(10));
+    talk.expect_equal();
+    const std::vector<Violation>& found = world.checkers().violations().kept();
+    EXPECT_EQ(std::ranges::count(found, Rule::maps_differ, &Violation::rule) > 0, split);
+    EXPECT_EQ(std::ranges::count(found, Rule::write_lost, &Violation::rule) > 0, split);
+    EXPECT_EQ(found.empty(), !split);
+  }
+}
+
+TEST(KvWorkload, NoticesWhatNobodyWrote) {
+  World world(probed_world({.nodes = 4}, 1));
+  Random random(1);
+  settle(world, random);
+  KvWorkload talk(world, random);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  order::begin_kv_message(DirectMessageKind::map_entries, false, out);
+  order::put_map_entry({.key = "k", .value = "v", .writer = "n000", .mark = Hlc{1}}, out);
+  world.command(NodeId{0},
+                commands::DirectMessage{.to = "n001", .at = {}, .content = out.written()});
+  world.run_until(world.now() + seconds(1));
+  EXPECT_EQ(world.checkers().violations().kept().at(0).rule, Rule::foreign_entry);
+}
+
+}  // namespace
+}  // namespace starling::sim

@@ -1,0 +1,73 @@
+#include "sim/total_order_workload.h"
+
+#include <gtest/gtest.h>
+
+#include "sim/campaign.h"
+#include "sim/probe.h"
+
+namespace starling::sim {
+namespace {
+
+using std::chrono::seconds;
+
+TEST(TotalOrderWorkload, IsPartOfARunWithEverything) {
+  RunOptions options;
+  options.nodes = 5;
+  options.everything = true;
+  const RunResult result = run_seed(1, options);
+  EXPECT_TRUE(result.ok()) << result.kept.at(0).text;
+  EXPECT_GT(result.report[Count::total_acknowledged], 0U);
+  EXPECT_GT(result.report[Count::total_told], 0U);
+}
+
+TEST(TotalOrderWorkload, NoticesWhatDoesNotCome) {
+  for (const bool split : {false, true}) {
+    World world(probed_world({.nodes = 4}, 1));
+    Random random(1);
+    settle(world, random);
+    TotalOrderWorkload talk(world, random);
+    world.run_until(world.now() + seconds(20));
+    if (split) world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
+    talk.talk_for(seconds(5));
+    world.run_until(world.now() + seconds(10));
+    talk.expect_all();
+    const std::vector<Violation>& found = world.checkers().violations().kept();
+    EXPECT_EQ(std::ranges::count(found, Rule::total_order_broken, &Violation::rule) > 0, split);
+    EXPECT_EQ(found.empty(), !split);
+  }
+}
+
+// Nobody has these events or knows their topic, and no later one shows what is missing.
+TEST(TotalOrderWorkload, WhatASequencerMarkedAloneIsFoundAfterItsRestart) {
+  World world(probed_world({.nodes = 4}, 1));
+  Random random(1);
+  settle(world, random);
+  TotalOrderWorkload talk(world, random);
+  world.run_until(world.now() + seconds(20));
+  std::vector<std::uint8_t> groups(4);
+  groups[index_of(talk.sequencer())] = 1;
+  world.links().split(1, groups);
+  talk.talk_for(seconds(1));
+  world.run_until(world.now() + seconds(40));  // younger events the next process would gossip again
+  ASSERT_GT(world.report()[Count::total_acknowledged], 0U);
+  world.stop(talk.sequencer(), false);
+  world.start(talk.sequencer());
+  world.links().heal(1);
+  world.run_until(world.now() + seconds(10));
+  talk.expect_all();
+  EXPECT_TRUE(world.checkers().violations().kept().empty());
+}
+
+TEST(TotalOrderWorkload, NoticesThatNothingIsMarked) {
+  World world(probed_world({.nodes = 4}, 1));
+  Random random(1);
+  settle(world, random);
+  TotalOrderWorkload talk(world, random);
+  for (const NodeId node : world.all_nodes()) world.stall(node);
+  talk.expect_all();
+  const std::vector<Violation>& found = world.checkers().violations().kept();
+  EXPECT_EQ(std::ranges::count(found, Rule::never_sequenced, &Violation::rule), 1);
+}
+
+}  // namespace
+}  // namespace starling::sim

@@ -1,0 +1,114 @@
+#include "tests/support/sharded_node.h"
+
+#include "wire/envelope.h"
+
+namespace starling::test {
+
+namespace {
+constexpr std::size_t shard_tx_buffers = 256;
+}
+
+ShardedNode::ShardedNode(EngineOptions options, std::uint32_t shards)
+    : options_(std::move(options)) {
+  options_.shards = shards;
+  memory_ = std::make_unique<ArenaBlock>(Engine::footprint(options_) + 4096);
+  cipher_.emplace(options_.keyring);
+  workspace_.resize(EnvelopeDecoder::workspace_bytes({}));
+  parts_.resize(4096);
+  buffers_.resize(shard_tx_buffers * options_.tx_buffer_bytes());
+  auto engine = Engine::create(options_, memory_->arena().bytes(Engine::footprint(options_)), now_);
+  if (!engine) CHECK(false && "the options of this test do not start an engine");
+  engine_.emplace(std::move(*engine));
+  due_.assign(shards, now_);
+  turn_all();
+}
+
+void ShardedNode::receive(std::size_t shard, Bytes datagram, const Endpoint& from) {
+  const RxPacket packet{.from = from, .bytes = datagram, .user_data = 0};
+  turn(shard, std::span(&packet, 1));
+  turn_all();
+}
+
+void ShardedNode::advance(Duration duration) {
+  const Instant end = now_ + duration;
+  while (true) {
+    const Instant next = *std::min_element(due_.begin(), due_.end());
+    if (next > end) break;
+    // Never stand still: the wheel's tick is a millisecond.
+    now_ = std::max(now_ + std::chrono::microseconds(1), next);
+    turn_all();
+  }
+  now_ = std::max(now_, end);
+  turn_all();
+}
+
+void ShardedNode::command(const Command& command) {
+  CHECK(engine_->commands().send(command));
+  turn(0, {});
+  turn_all();
+}
+
+void ShardedNode::stream_event(const StreamEvent& event) {
+  engine_->shard().on_stream(now_, event);
+  turn(0, {});
+  turn_all();
+}
+
+void ShardedNode::turn_all() {
+  for (int rounds = 0; rounds < 1000; ++rounds) {
+    bool worked = false;
+    for (std::size_t shard = 0; shard < due_.size(); ++shard) {
+      if (due_[shard] > now_ && !engine_->shards()[shard].has_shard_messages()) continue;
+      worked |= turn(shard, {});
+    }
+    if (!worked) return;
+  }
+  CHECK(false && "the shards do not come to rest");
+}
+
+bool ShardedNode::turn(std::size_t shard, std::span<const RxPacket> rx) {
+  std::array<TxPacket, shard_tx_buffers> tx;
+  for (std::size_t i = 0; i < tx.size(); ++i) {
+    tx[i].buffer =
+        MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(), options_.tx_buffer_bytes());
+  }
+  const PollResult result = engine_->shards()[shard].poll(now_, rx, tx);
+  due_[shard] = std::max(result.next_due, now_ + std::chrono::microseconds(1));
+  const EnvelopePolicy policy{.compress = options_.compress};
+  for (const TxPacket& packet : std::span(tx).first(result.tx_count)) {
+    const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
+    SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .messages = {}};
+    EnvelopeDecoder envelope_decoder({}, workspace_);
+    const EnvelopeDecoder::Result peeled =
+        envelope_decoder.decode_envelope(bytes, policy, *cipher_, parts_);
+    CHECK(!peeled.faulty);
+    for (std::size_t i = 0; i < peeled.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
+    packets_.push_back(std::move(sent));
+  }
+  for (const StreamOp& op : engine_->shards()[shard].take_stream_ops()) ops_.push_back(op);
+  engine_->events().drain(100'000, [&](const Event& event) { events_.emplace_back(event); });
+  return result.shards_to_wake != 0 || result.tx_count != 0;
+}
+
+std::vector<ByteVector> ShardedNode::take_messages(MessageType type) {
+  std::vector<ByteVector> wanted;
+  for (const SentPacket& packet : take_packets()) {
+    for (const ByteVector& message : packet.messages) {
+      if (message.front() == static_cast<std::byte>(type)) wanted.push_back(message);
+    }
+  }
+  return wanted;
+}
+
+Stats ShardedNode::stats() {
+  std::vector<KeptEvent> before = take_events();
+  command({.request_id = 77, .what = commands::Stats{}});
+  std::vector<KeptEvent> after = take_events();
+  events_ = std::move(before);
+  for (const KeptEvent& kept : after) {
+    if (kept.is<events::Stats>()) return kept.stats();
+  }
+  CHECK(false && "no stats");
+}
+
+}  // namespace starling::test

@@ -1,0 +1,159 @@
+#include "wire/extension.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/vectors.h"
+
+namespace starling::test {
+namespace {
+
+// With spaces between the fields.
+ByteVector hex(std::string digits) {
+  std::erase(digits, ' ');
+  return from_hex(digits);
+}
+
+template <class Message>
+ByteVector encoded(const Message& message) {
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
+  encode(SyncCookie{0x01020304}, message, out);
+  return to_vector(out.written());
+}
+template <class Message>
+Message decoded(const ByteVector& bytes) {
+  const auto message = decode_extension(Bytes(bytes).subspan(1));
+  EXPECT_TRUE(message);
+  EXPECT_EQ(message->cookie, SyncCookie{0x01020304});
+  return std::get<Message>(message->body);
+}
+
+TEST(ExtensionMessages, AreLaidOutAsTheHeaderSays) {
+  const ByteVector ids = hex("1112131415161718 2122232425262728");
+  EXPECT_EQ(encoded(EventIHave{EventIds(ids)}),
+            hex("54 00 01020304 1112131415161718 2122232425262728"));
+  EXPECT_EQ(encoded(EventIWant{EventIds(ids)}),
+            hex("54 01 01020304 1112131415161718 2122232425262728"));
+  EXPECT_EQ(encoded(EventChecksum{.sum = 0x0a0b0c0d}), hex("54 03 01020304 0a0b0c0d"));
+  EXPECT_EQ(encoded(EventChecksumReply{.equal = true}), hex("54 04 01020304 01"));
+  const ByteVector marks = hex("0005 1112131415161718");
+  EXPECT_EQ(encoded(EventIdList{.from = LamportTime{7},
+                                .to = LamportTime{300},
+                                .oldest = LamportTime{3},
+                                .older = 9,
+                                .marks = EventRefs(marks)}),
+            hex("54 02 01020304 0000000000000007 000000000000012c 0000000000000003 00000009 "
+                "0005 1112131415161718"));
+}
+
+TEST(ExtensionMessages, MembersAreNamedInNineBytesAsARule) {
+  const ByteVector ids = hex("1112131415161718 07 2122232425262728 ac02");
+  const ByteVector members = encoded(MemberIHave{MemberIds(ids)});
+  EXPECT_EQ(members, hex("54 08 01020304 1112131415161718 07 2122232425262728 ac02"));
+  std::vector<MemberId> read;
+  decoded<MemberIHave>(members).ids.for_each([&](const MemberId& id) { read.push_back(id); });
+  EXPECT_EQ(read, (std::vector<MemberId>{{0x1112131415161718, Incarnation{7}},
+                                         {0x2122232425262728, Incarnation{300}}}));
+  const ByteVector wanted = encoded(MemberIWant{MemberIds(ids)});
+  EXPECT_EQ(wanted[1], std::byte{9});
+  EXPECT_TRUE(is_about_members(members) && is_about_members(wanted));
+  EXPECT_FALSE(is_about_members(encoded(EventIHave{})));
+  EXPECT_FALSE(decode_extension(hex("08 01020304 1112131415161718"))) << "no incarnation";
+  EXPECT_FALSE(decode_extension(hex("08 01020304 1112131415161718 ffffffff7f"))) << "over 32 bits";
+}
+
+const DeliveryStats some_account{
+    .source = EventSource::asked, .hops = 1, .copies = 2, .ids = 3, .answers = 4, .sent = 5};
+
+TEST(ExtensionMessages, ATaleIsNoLongerThanTheQuestionForIt) {
+  const EventId id{0x1112131415161718};
+  const ByteVector question = encoded(TraceRequest{.id = id, .echo = 7});
+  const ByteVector answer =
+      encoded(TraceResponse{.id = id, .echo = 7, .age = 300, .has = true, .account = some_account});
+  EXPECT_EQ(question, hex("54 05 01020304 1112131415161718 0000000000000007"
+                          "000000000000000000000000000000"));
+  EXPECT_EQ(answer, hex("54 06 01020304 1112131415161718 0000000000000007 000000000000012c"
+                        "01 02 01 02 03 04 05"));
+  EXPECT_EQ(answer.size(), question.size());
+  EXPECT_EQ(decoded<TraceRequest>(question).echo, 7u);
+  const auto delivery_report = decoded<TraceResponse>(answer);
+  EXPECT_EQ(delivery_report.id, id);
+  EXPECT_EQ(delivery_report.age, 300u);
+  EXPECT_TRUE(delivery_report.has);
+  EXPECT_EQ(delivery_report.account, some_account);
+}
+
+TEST(ExtensionMessages, AreReadAsTheyWereWritten) {
+  const ByteVector ids = hex("1112131415161718 2122232425262728");
+  const ByteVector known = encoded(EventIHave{EventIds(ids)});
+  const auto message = decoded<EventIHave>(known);
+  ASSERT_EQ(message.ids.size(), 2u);
+  EXPECT_EQ(message.ids[1], EventId{0x2122232425262728});
+  const ByteVector marks = hex("0005 1112131415161718");
+  const ByteVector list =
+      encoded(EventIdList{.from = LamportTime{7}, .to = LamportTime{9}, .marks = EventRefs(marks)});
+  EXPECT_EQ(decoded<EventIdList>(list).marks[0], (EventRef{5, EventId{0x1112131415161718}}));
+  EXPECT_TRUE(decoded<EventChecksumReply>(encoded(EventChecksumReply{.equal = true})).equal);
+  const ByteVector note = encoded(DirectMessageFrame{.shown = SyncCookie{5}, .content = ids});
+  EXPECT_EQ(note, hex("54 07 01020304 00000005 1112131415161718 2122232425262728"));
+  EXPECT_EQ(decoded<DirectMessageFrame>(note).shown, SyncCookie{5});
+  EXPECT_TRUE(equal(decoded<DirectMessageFrame>(note).content, ids));
+}
+
+// A length of several bytes, too.
+TEST(EventParts, MayBeLong) {
+  const ByteVector stamp(300, std::byte{7});
+  std::array<std::byte, 400> buffer;
+  Writer out(buffer);
+  put_event_part(EventPart{9}, as_bytes("later"), out);
+  put_event_part(EventPart::stamp, stamp, out);
+  EXPECT_TRUE(equal(find_event_part(out.written(), EventPart::stamp), stamp));
+  EXPECT_TRUE(find_event_part(out.written(), EventPart::gossip).empty());
+  EXPECT_TRUE(find_event_part(out.written().first(200), EventPart::stamp).empty());
+}
+
+TEST(ExtensionMessages, AreRefusedWithWhatIsWrong) {
+  const auto fault = [](const char* digits) { return decode_extension(hex(digits)).error(); };
+  EXPECT_EQ(fault("").fault, WireFault::truncated);
+  EXPECT_EQ(fault("00 0102").fault, WireFault::truncated);
+  EXPECT_EQ(fault("00 01020304 11").fault, WireFault::truncated) << "half an id";
+  EXPECT_EQ(fault("7f 01020304").fault, WireFault::unsupported);
+  EXPECT_EQ(fault("04 01020304 02").fault, WireFault::out_of_range);
+  EXPECT_EQ(fault("04 01020304 01 00").fault, WireFault::malformed);
+  EXPECT_EQ(fault("02 01020304 0000000000000009 0000000000000007 0000000000000000 00000000").fault,
+            WireFault::out_of_range);
+  const std::string many(2 * event_id_bytes * (announced_ids_max + 1), '0');
+  EXPECT_EQ(fault(("00 01020304" + many).c_str()).fault, WireFault::too_large);
+  EXPECT_STREQ(fault("04 01020304 02").field, "equal");
+  const std::string short_question = "05 01020304 1112131415161718 0000000000000007";
+  EXPECT_EQ(fault(short_question.c_str()).fault, WireFault::truncated);
+  EXPECT_EQ(fault((short_question + "000000000000000000000000000001").c_str()).fault,
+            WireFault::out_of_range);
+}
+
+TEST(EventParts, AreFoundAmongOthers) {
+  const ByteVector parts = hex("07 02 aabb 01 04 03050001 02 00");
+  EXPECT_EQ(to_vector(find_event_part(parts, EventPart::gossip)), hex("03050001"));
+  EXPECT_TRUE(find_event_part(hex("07 02 aabb"), EventPart::gossip).empty());
+  EXPECT_TRUE(find_event_part(hex("07 09 aabb 01 01 00"), EventPart::gossip).empty());
+  EXPECT_TRUE(find_event_part({}, EventPart::gossip).empty());
+}
+
+TEST(ExtensionMessages, ShortIdsTakeFourBytesUnlessAWholeOneIsAmongThem) {
+  EventIds::Buffer buffer;
+  std::vector ids{short_id(EventId{0x1112131415161718}), EventId{5}};
+  const ByteVector known = encoded(EventIHave{EventIds(ids, buffer)});
+  EXPECT_EQ(known, hex("54 80 01020304 15161718 00000005"));
+  EXPECT_EQ(decoded<EventIHave>(known).ids.size(), 2u);
+  EXPECT_EQ(decoded<EventIHave>(known).ids[1], EventId{5});
+  EXPECT_FALSE(is_about_members(known));
+  EXPECT_EQ(encoded(EventIWant{EventIds(ids, buffer)}), hex("54 81 01020304 15161718 00000005"));
+  ids[1] = EventId{0x2122232425262728};
+  EXPECT_EQ(encoded(EventIHave{EventIds(ids, buffer)}),
+            hex("54 00 01020304 0000000015161718 2122232425262728"));
+  EXPECT_FALSE(decode_extension(hex("80 01020304 111213")));
+  EXPECT_FALSE(decode_extension(hex("83 01020304 11121314"))) << "only ids are short";
+}
+
+}  // namespace
+}  // namespace starling::test
