@@ -1,47 +1,48 @@
 project('starling', ['c', 'cpp'], version: '0.1.0', license: 'Apache-2.0', meson_version: '>=1.0',
   default_options: ['warning_level=3', 'werror=true', 'buildtype=debugoptimized', 'b_ndebug=if-release'])
 
-# Meson 1.0 (Debian 12) does not know cpp_std=c++23.
+# Meson 1.0 (Debian 12) does not support cpp_std=c++23.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wshadow',
-  # Designated initialisers name what matters; GCC 12 wants the rest spelled out, too.
+  # Designated initializers omit fields with defaults, which GCC 12 warns about.
   '-Wno-missing-field-initializers', '-ffp-contract=off',
   language: 'cpp')
 
-# With -Wconversion clang wants signs spelled out, too. GCC's library uses what it calls deprecated.
+# In clang, -Wconversion implies -Wsign-conversion. clang also warns about deprecated names inside libstdc++.
 if meson.get_compiler('cpp').get_id() == 'clang'
   add_project_arguments('-Wno-sign-conversion', '-Wno-deprecated-declarations', language: 'cpp')
 endif
 
-# Many sources as one (scripts/build --together): their local names hide each other, and local types
-# lie in an included file.
+# In a unity build (scripts/build --together), file-local names shadow each other, and file-local types are defined in
+# included files.
 if get_option('unity') == 'on'
   add_project_arguments(
     meson.get_compiler('cpp').get_supported_arguments('-Wno-shadow', '-Wno-subobject-linkage'),
     language: 'cpp')
 endif
 
-# At -O3 GCC 12 imagines overlapping copies where short strings are joined (its bug 105651).
+# At -O3, GCC 12 falsely reports overlapping copies when short strings are concatenated (GCC bug 105651).
 if get_option('optimization') == '3'
   add_project_arguments(meson.get_compiler('cpp').get_supported_arguments('-Wno-restrict'),
     language: 'cpp')
 endif
 
-# Coverage-guided fuzzing wants everything instrumented; see tests/fuzz.
+# Coverage-guided fuzzing needs all code instrumented; see tests/fuzz.
 if get_option('fuzzers')
   add_project_arguments('-fsanitize=fuzzer-no-link,address,undefined', language: 'cpp')
   add_project_link_arguments('-fsanitize=address,undefined', language: 'cpp')
 endif
 
-# Simulated clusters are most of the work of the sanitized tests, so what they run is optimized there.
+# Simulated clusters dominate the run time of sanitized tests, so the code that they run is optimized in those builds.
 simulated_options = get_option('b_sanitize') in ['none', 'thread'] or get_option('fuzzers') ? [] : ['optimization=1']
 
-# Nobody replaces the engine's functions when a program is loaded. Unless it is told so, GCC inlines none of them in a library.
+# The engine's functions are never interposed at load time. Without this flag, GCC does not inline them in a shared
+# library.
 engine_arguments = ['-fno-semantic-interposition']
 
 root = include_directories('.')
 fs = import('fs')
 
-# Bottom floor first: nothing below may know what stands above it.
+# Lowest layer first: a layer must not depend on the layers above it.
 subdir('wire')
 subdir('core')
 subdir('capi')

@@ -21,9 +21,9 @@ namespace starling::agent {
 namespace {
 
 constexpr Duration graceful_leave_max = std::chrono::seconds(3);
-// How long a shutdown waits for handlers of the last events to be started.
+// How long shutdown waits for the handlers of queued events to start.
 constexpr Duration last_handlers_max = std::chrono::seconds(1);
-// How soon the log says how much was left out of it.
+// Delay before the number of suppressed log lines is logged.
 constexpr Duration sums_interval = std::chrono::seconds(1);
 
 unsigned usable_cores() {
@@ -46,7 +46,7 @@ Agent::Agent(LoadedConfig loaded, std::vector<std::string> arguments, std::ostre
 
 Agent::~Agent() = default;
 
-void Agent::say(std::string_view text) {
+void Agent::output(std::string_view text) {
   out_ << (text.empty() ? "" : "==> ") << printable_text(text) << "\n" << std::flush;
 }
 
@@ -59,34 +59,34 @@ void Agent::info(std::string_view label, std::string_view value) {
 }
 
 int Agent::run() {
-  for (const std::string& warning : warnings_) say(warning);
+  for (const std::string& warning : warnings_) output(warning);
   const std::vector<InterfaceAddress> interfaces = interface_addresses();
   auto addresses = node_addresses(config_, interfaces);
   if (!addresses) {
-    say(addresses.error());
+    output(addresses.error());
     return 1;
   }
   addresses_ = std::move(*addresses);
-  if (!addresses_.note.empty()) say(addresses_.note);
+  if (!addresses_.note.empty()) output(addresses_.note);
 
   loop_.watch(signals_.descriptor(), POLLIN, [this](short) {
     while (const auto signal = signals_.take()) on_signal(*signal);
   });
   if (!start_syslog()) return 1;
-  say("Starting starling agent...");
+  output("Starting starling agent...");
   auto files = read_named_files(config_);
   if (!files) {
-    say("Failed to setup the starling agent: " + files.error());
+    output("Failed to setup the starling agent: " + files.error());
     return 1;
   }
   files_ = std::move(*files);
   if (!start_engine()) return 1;
   if (const auto mdns = join_manager_->start_mdns(); !mdns) {
-    say("Error starting mDNS listener: " + mdns.error());
+    output("Error starting mDNS listener: " + mdns.error());
     shut_down();
     return 1;
   }
-  say("Starting starling agent RPC...");
+  output("Starting starling agent RPC...");
   if (!start_rpc()) {
     shut_down();
     return 1;
@@ -100,9 +100,9 @@ int Agent::run() {
     shut_down();
     return stopping_ ? status_ : 1;
   }
-  say("");
-  say("Log data will now stream in as it occurs:");
-  say("");
+  output("");
+  output("Log data will now stream in as it occurs:");
+  output("");
   log_.open_gate();
   join_manager_->start_retry_join([this] { stop_with(1); });
   join_manager_->when_tried([this] { health_.joins_tried(); });
@@ -116,7 +116,7 @@ bool Agent::start_syslog() {
   if (!config_.enable_syslog) return true;
   auto opened = Syslog::open(config_.syslog_facility);
   if (!opened) {
-    say("Syslog setup failed: " + opened.error());
+    output("Syslog setup failed: " + opened.error());
     return false;
   }
   syslog_ = std::move(*opened);
@@ -129,7 +129,7 @@ bool Agent::start_syslog() {
 std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advertise) const {
   Entropy entropy;
   if (::getentropy(entropy.data(), entropy.size()) != 0) {
-    return std::unexpected("no random numbers from the system: " + io::errno_text(errno));
+    return std::unexpected("getentropy failed: " + io::errno_text(errno));
   }
   return engine_options({.config = config_,
                          .files = files_,
@@ -143,10 +143,10 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
 
 bool Agent::start_engine() {
   const auto failed = [&](const std::string& why) {
-    say("Failed to start the starling agent: " + why);
+    output("Failed to start the starling agent: " + why);
     return false;
   };
-  // Looked at before anything is opened, so that a wrong option is not hidden by a busy port.
+  // Validate before opening sockets, so that a port in use does not hide an invalid option.
   const auto checked = settings(addresses_.bind);
   if (!checked) return failed(checked.error());
   auto opened = io::open_shard_transport({.bind = addresses_.bind,
@@ -161,7 +161,7 @@ bool Agent::start_engine() {
   addresses_.bind = opened->front().transport->bound();
   const auto advertise = advertised(addresses_, addresses_.bind, interface_addresses());
   if (!advertise) return failed(advertise.error());
-  if (!advertise->warning.empty()) say(advertise->warning);
+  if (!advertise->warning.empty()) output(advertise->warning);
   if (const auto snapshot = open_snapshot(); !snapshot) return failed(snapshot.error());
   const auto options = settings(advertise->endpoint);
   if (!options) return failed(options.error());
@@ -181,14 +181,14 @@ bool Agent::start_engine() {
       {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
-  if (const std::string problem = engine_->bind_problem(); !problem.empty()) {
-    log_.warn("agent: Shards run on any core: {}", problem);
+  if (const std::string error = engine_->bind_problem(); !error.empty()) {
+    log_.warn("agent: Failed to pin shards to cores: {}", error);
   }
   start_parts(*options);
   return true;
 }
 
-// What stands above the engine, which says nothing before the loop turns.
+// Creates the components above the engine. No engine event is delivered until the loop runs.
 void Agent::start_parts(const EngineOptions& options) {
   resolver_ = std::make_unique<Resolver>(loop_);
   join_manager_ = std::make_unique<JoinManager>(JoinManager::Parts{.config = config_,
@@ -250,7 +250,7 @@ void Agent::start_parts(const EngineOptions& options) {
       .metrics = metrics_,
       .members = members_,
       .history = history_,
-      .desk = service_->desk(),
+      .query_manager = service_->query_manager(),
       .name_vote = service_->name_vote(),
       .ordered_broadcast = *ordered_broadcast_,
       .snapshot = snapshot_.get(),
@@ -299,7 +299,7 @@ bool Agent::start_rpc() {
        .stall_timeout = config_.rpc_stall_timeout},
       *socket_mode_from(config_.rpc_socket_mode));
   if (!server) {
-    say("Error starting RPC listener: " + server.error());
+    output("Error starting RPC listener: " + server.error());
     return false;
   }
   rpc_ = std::move(*server);
@@ -322,7 +322,7 @@ bool Agent::start_servers() {
                                           .shards = shards_,
                                           .memory_reserved = memory_.reserved_bytes()}});
   if (!servers) {
-    say(servers.error());
+    output(servers.error());
     return false;
   }
   servers_ = std::move(*servers);
@@ -335,7 +335,7 @@ bool Agent::start_servers() {
 void Agent::introduce() {
   const auto quoted = [](std::string_view text) { return fmt::format("'{}'", text); };
   const auto truth = [](bool value) { return value ? "true" : "false"; };
-  say("starling agent running!");
+  output("starling agent running!");
   info("Node name", quoted(config_.node_name));
   info("Bind addr", quoted(format_endpoint(addresses_.bind)));
   if (addresses_.advertise) {
@@ -352,7 +352,7 @@ void Agent::introduce() {
   info("Message Compression Enabled", truth(!config_.disable_compression));
   if (!config_.discover.empty()) info("mDNS cluster", config_.discover);
   info("Memory",
-       fmt::format("{} members max, {} MB reserved for rows, {} B a member", config_.members_max,
+       fmt::format("{} members max, {} MB reserved for rows, {} B per member", config_.members_max,
                    memory_.row_bytes_reserved() / 1'000'000, memory_.member_bytes()));
   const std::size_t colon = io_reason_.find(": ");
   info("IO",
@@ -364,22 +364,22 @@ void Agent::introduce() {
 
 bool Agent::start_join() {
   if (config_.start_join.empty()) return true;
-  say(fmt::format("Joining cluster...(replay: {})", config_.replay_on_join));
-  // Shared, since the answer may come when we have stopped waiting for it.
+  output(fmt::format("Joining cluster...(replay: {})", config_.replay_on_join));
+  // Shared, because the callback can run after this function has stopped waiting.
   struct Outcome {
     bool done = false;
     std::size_t reached = 0;
-    std::string problem;
+    std::string error;
   };
   const auto outcome = std::make_shared<Outcome>();
   join_manager_->joiner().join(config_.start_join, config_.replay_on_join,
                                [outcome](std::size_t count, const std::string& error) {
-                                 *outcome = {.done = true, .reached = count, .problem = error};
+                                 *outcome = {.done = true, .reached = count, .error = error};
                                });
   while (!outcome->done && !stopping_) loop_.turn(std::chrono::seconds(1));
   if (!outcome->done) return false;
-  if (!outcome->problem.empty()) {
-    say(outcome->problem);
+  if (!outcome->error.empty()) {
+    output(outcome->error);
     return false;
   }
   info(fmt::format("Join completed. Synced with {} initial agents", outcome->reached));
@@ -387,14 +387,14 @@ bool Agent::start_join() {
 }
 
 void Agent::log_sums() {
-  log_limiter_.settle([this](std::string_view kind, std::uint64_t lines) {
-    log_.warn("agent: {} further lines of the kind '{}' were left out", lines, kind);
+  log_limiter_.report_suppressed([this](std::string_view kind, std::uint64_t lines) {
+    log_.warn("agent: Suppressed {} log lines: kind={}", lines, kind);
   });
 }
 
 void Agent::on_signal(int signal) {
   if (signal == SIGUSR1) {
-    // As Serf does: what was measured goes to the standard error.
+    // As in Serf, dump the metrics to standard error.
     const std::string measured = metrics_.dump();
     if (!errors_) errors_ = std::make_unique<AsyncOutput>(STDERR_FILENO, AsyncOutput::Options{});
     std::ostream(errors_.get()) << measured << std::flush;
@@ -407,7 +407,7 @@ void Agent::on_signal(int signal) {
     }
     return;
   }
-  say(fmt::format("Caught signal: {}", signal_text(signal)));
+  output(fmt::format("Caught signal: {}", signal_text(signal)));
   if (leaving_for_signal_) return stop_with(1);
   if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
   const bool gracefully =
@@ -417,31 +417,31 @@ void Agent::on_signal(int signal) {
 }
 
 void Agent::leave_for_signal() {
-  say("Gracefully shutting down agent...");
+  output("Gracefully shutting down agent...");
   leaving_for_signal_ = true;
   const std::size_t hosted = service_->hosted();
   const Duration longer = hosted > 0 ? 2 * broadcast_timeout(config_, hosted) : Duration::zero();
   loop_.after(graceful_leave_max + longer, [this] { stop_with(1); });
   service_->leave_cluster([this](const std::string& error) {
     if (error.empty()) return stop_with(0);
-    // A client has made us leave before: as in Serf that is no graceful end of this signal's.
+    // A client had already started a leave. As in Serf, the exit then does not count as graceful.
     leave_refused_ = true;
     log_.err("agent: Error: {}", error);
   });
 }
 
 void Agent::reload() {
-  say("Reloading configuration...");
+  output("Reloading configuration...");
   auto loaded = load_config(arguments_, LoadFor::reload);
   if (!loaded) {
-    for (const std::string& warning : loaded.error().warnings) say(warning);
-    say("Failed to reload configs: " + loaded.error().text);
+    for (const std::string& warning : loaded.error().warnings) output(warning);
+    output("Failed to reload configs: " + loaded.error().text);
     return;
   }
-  for (const std::string& warning : loaded->warnings) say(warning);
+  for (const std::string& warning : loaded->warnings) output(warning);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
   take_over(loaded->config);
-  if (const auto read = servers_->reload(); !read) say("Failed to reload: " + read.error());
+  if (const auto read = servers_->reload(); !read) output("Failed to reload: " + read.error());
 }
 
 void Agent::take_over(const Config& fresh) {
@@ -449,19 +449,19 @@ void Agent::take_over(const Config& fresh) {
   for (const ConfigChange& change : changes) {
     log_.info("agent: Configuration changed: {}", to_text(change));
   }
-  if (changes.empty()) log_.info("agent: Configuration is as it was");
+  if (changes.empty()) log_.info("agent: Configuration unchanged");
   const Config before = std::exchange(config_, reloaded(config_, fresh));
   if (const auto level = log_level_from(fresh.log_level)) {
     log_.set_threshold(*level);
   } else {
-    say("Invalid log level: " + to_upper(fresh.log_level) +
-        ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
+    output("Invalid log level: " + to_upper(fresh.log_level) +
+           ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
     config_.log_level = before.log_level;
   }
   router_->set_handlers(config_.event_handlers);
-  // A tags file holds what RPC clients have set; it stays, where Serf would wipe it.
+  // Tags set by RPC clients, and stored in the tags file, are kept. Serf would discard them.
   service_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {
-    if (!error.empty()) say("Failed to update tags: " + error);
+    if (!error.empty()) output("Failed to update tags: " + error);
   });
 }
 
@@ -482,7 +482,7 @@ void Agent::shut_down() {
       loop_.turn(std::chrono::milliseconds(10));
     }
     if (const std::size_t left = router_->handlers().unstarted(); left > 0) {
-      log_.warn("agent: the handlers of {} events are not run any more", left);
+      log_.warn("agent: Shutting down: skipping handlers for {} queued events", left);
     }
   }
   servers_.reset();

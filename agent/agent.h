@@ -1,7 +1,8 @@
-// The agent: everything put together, from configuration to exit status.
+// The agent: connects all components and runs them, from configuration to exit status.
 //
-// protocol/serf section 16. One object for the life of the process. Its thread is the control
-// thread: it runs the loop and owns everything but the shards, which threads of EngineRunner drive.
+// See protocol/serf section 16. One Agent exists per process. Its thread is the control thread,
+// which runs the event loop and owns everything except the shards. EngineRunner's threads poll
+// those.
 #pragma once
 
 #include <expected>
@@ -41,22 +42,22 @@ namespace starling::agent {
 
 class Agent {
  public:
-  // `arguments` are read again on SIGHUP. `out` is the console; lines are flushed one by one.
+  // `arguments` are parsed again on SIGHUP. `out` is the console; each line is flushed.
   Agent(LoadedConfig loaded, std::vector<std::string> arguments, std::ostream& out);
   ~Agent();
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
 
-  // Starts, runs until told to stop, and shuts down; the exit status.
+  // Starts the agent, runs until it is stopped, and shuts down. Returns the exit status.
   int run();
 
  private:
   // Console lines with Serf's prefixes.
-  void say(std::string_view text);   // "==> "
-  void info(std::string_view text);  // four spaces
+  void output(std::string_view text);  // "==> "
+  void info(std::string_view text);    // four spaces
   void info(std::string_view label, std::string_view value);
 
-  // Start-up, in this order. False: it has been said what is wrong.
+  // Startup steps, in call order. A step that returns false has already printed its error.
   bool start_syslog();
   bool start_engine();
   std::expected<EngineOptions, std::string> settings(const Endpoint& advertise) const;
@@ -76,7 +77,7 @@ class Agent {
   void shut_down();
 
   std::ostream& out_;
-  std::unique_ptr<AsyncOutput> errors_;  // the standard error, once something is to be said there
+  std::unique_ptr<AsyncOutput> errors_;  // standard error, opened on first use
   std::vector<std::string> arguments_;
   Config config_;
   std::vector<std::string> warnings_;
@@ -89,7 +90,7 @@ class Agent {
   Metrics metrics_;
   MembersMirror members_;
   MemberHistory history_;
-  NamedFiles files_;  // as they were at the start
+  NamedFiles files_;  // contents at startup
   NodeAddresses addresses_;
   Endpoint advertise_;
   unsigned shards_ = 1;
@@ -98,9 +99,9 @@ class Agent {
   Health health_{EventLoop::now()};
   ServiceManager service_manager_{ServiceManager::named_by_environment()};
 
-  // Each uses those above it.
+  // Each component depends only on those above it.
   std::unique_ptr<EngineRunner> engine_;
-  std::unique_ptr<Snapshot> snapshot_;  // if there is one
+  std::unique_ptr<Snapshot> snapshot_;  // null if no snapshot is configured
   std::unique_ptr<Resolver> resolver_;
   std::unique_ptr<JoinManager> join_manager_;
   std::unique_ptr<OrderedBroadcast> ordered_broadcast_;
@@ -111,7 +112,7 @@ class Agent {
   std::unique_ptr<Servers> servers_;
 
   bool leaving_for_signal_ = false;
-  bool leave_refused_ = false;  // to the signal, since a client had made us leave already
+  bool leave_refused_ = false;  // the leave on a signal failed: a client had already started one
   bool stopping_ = false;
   int status_ = 0;
 };

@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::size_t suspicions_shown_max = 32;
 
-// The longest that checks can make of these tags.
+// Returns `tags` at the maximum length that failing service checks can produce.
 Tags with_services_down(Tags tags, const Config& config) {
   for (const auto& [key, value] : service_tags(config.services)) {
     const auto tag = tags.find(key);
@@ -82,7 +82,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
     }
     change_tags(change, [this](const std::string& error) {
       if (error.empty()) return;
-      parts_.log.err("agent: others do not learn whether this agent is a sequencer: {}", error);
+      parts_.log.err("agent: Failed to update sequencer tag: {}", error);
     });
   });
 }
@@ -124,7 +124,7 @@ void AgentBackend::send_event(const EventRequest& request, Done done) {
   parts_.log.told("event-request")
       .debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}", request.name,
              request.coalesce, go_quote(payload));
-  // No event may be larger, so the ring need not carry what would be refused anyway.
+  // No event can be larger than this, so reject it before it takes space in the command ring.
   if (request.name.size() + payload.size() > user_event_bytes_sane) {
     return done(fmt::format("user event exceeds configured limit of {} bytes before encoding",
                             parts_.config.user_event_size_limit));
@@ -146,7 +146,7 @@ void AgentBackend::publish(const PublishRequest& request, PublishDone done) {
   parts_.ordered_broadcast.publish(request, *rule, std::move(done));
 }
 
-// By which rule an event travels.
+// Returns the event's stop rule: the requested one if given, otherwise the configured one.
 std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view event,
                                                             const std::string& asked_for) const {
   if (asked_for.empty()) return rule_for_event(parts_.config.event_gossip, event);
@@ -196,13 +196,14 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
   set_tags(std::move(tags), std::move(done));
 }
 
-// But for what the agent says of itself.
+// Returns the tags to persist, omitting those that the agent generates itself.
 Tags AgentBackend::tags_for_file(Tags tags) const {
   if (!parts_.config.sequencer.empty()) {
     tags.erase("sequencer");
     tags.erase(since_tag);
   }
-  // An old answer of a check is worth nothing. Without a check only a person takes a service out.
+  // A check result is stale after a restart, so it is not stored. A service without a check can
+  // only be marked down by an operator, so that state is stored.
   for (const std::string& text : parts_.config.services) {
     const auto service = read_service(text);
     const auto tag = service ? tags.find(service_key(*service)) : tags.end();
@@ -218,14 +219,15 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
 void AgentBackend::set_tags(Tags tags, Done done) {
   auto meta = metadata_of(tags, static_cast<std::uint8_t>(parts_.config.protocol));
   if (!meta) return done(meta.error());
-  // A check must be able to take its service out at any time. Where a reload has left too little
-  // room for all, what asks for no more of it still passes.
+  // Reserve space so that a check can always mark its service down. If a reload has already left
+  // too little space, still accept changes that do not affect the worst case.
   const Tags longest = with_services_down(tags, parts_.config);
   if (const auto buffer = metadata_of(longest, static_cast<std::uint8_t>(parts_.config.protocol));
       !buffer && longest != with_services_down(tags_, parts_.config)) {
     return done(buffer.error() + " when services are down");
   }
-  // Not for what checks change: others must hear of it on a full disk, too.
+  // Skip the file when only check results changed: peers must receive those even if the disk is
+  // full.
   const Tags kept = tags_for_file(tags);
   const bool to_keep = tags == tags_ || kept != tags_for_file(tags_);
   if (!parts_.config.tags_file.empty() && to_keep) {
@@ -322,7 +324,8 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["suspicions"] = text(engine.suspicions);
   parts_.add_numbers(own);
   parts_.ordered_broadcast.add_numbers(own);
-  // A group that is only there while there is something in it, so that groups are Serf's mostly.
+  // These groups appear only when non-empty, so that the output usually has the same groups as
+  // Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
     stats["suspicions"][std::string(name)] =
         fmt::format("{} s, by {}", age_text(EventLoop::now(), suspicion->since),
@@ -330,7 +333,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   }
   const Instant now = EventLoop::now();
   for (const MemberHistory::Silence& silence : parts_.history.silences(now)) {
-    stats["silences"][silence.name] = fmt::format(
+    stats["missed_heartbeats"][silence.name] = fmt::format(
         "{:.0f} ms, {} s ago", in_seconds(silence.length) * 1000, age_text(now, silence.ended));
   }
 #define COUNTER(name, help) own[#name] = text(engine.counters.name);
@@ -349,13 +352,13 @@ void AgentBackend::coordinate(const CoordinateRequest& request, CoordinateDone d
 }
 
 void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
-  // No member's name is longer, so the ring need not carry it.
+  // No member name is longer than this, so reject it before it takes space in the command ring.
   if (request.node.size() > 255) return done({}, "node name is too long");
   parts_.engine.send(
       commands::Explain{.name = request.node},
       [this, name = request.node, done = std::move(done)](const events::Done& answer) {
         const auto explanation = decode_explanation(answer.payload);
-        if (!explanation) return done({}, command_error(answer, "the engine did not answer"));
+        if (!explanation) return done({}, command_error(answer, "no response from the engine"));
         const std::size_t accusers =
             explanation->suspicion ? std::size_t{1} + explanation->confirmations : 0;
         const auto names =
@@ -365,7 +368,7 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
           const Stats explained = agent::explain(name, explanation, parts_.history.find(name),
                                                  name_of, names->observers());
           if (!explained.empty()) return done(explained, "");
-          done({}, "no member is known by the name " + go_quote(name));
+          done({}, "unknown member " + go_quote(name));
         };
         if (accusers == 0 && !explanation->detect) return tell();
         search(names, tell);
@@ -373,7 +376,7 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
 }
 
 void AgentBackend::search(const std::shared_ptr<NameSearch>& names, std::function<void()> then) {
-  constexpr std::size_t rows_per_poll = 8192;  // some 0.2 ms
+  constexpr std::size_t rows_per_poll = 8192;  // about 0.2 ms
   if (!names->look_on(parts_.members, rows_per_poll)) return then();
   parts_.engine.loop().after(Duration::zero(),
                              [this, names, then = std::move(then)] { search(names, then); });

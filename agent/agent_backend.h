@@ -1,9 +1,9 @@
-// What the agent does for its clients, whatever they speak: the Backend behind every door.
+// The agent's implementation of Backend, shared by the RPC and HTTP servers.
 //
-// Turns requests into commands for the engine and what it answers into Serf's words. Keeps the
-// agent's own tags and what the cluster asks of every member: queries, votes and keys.
+// Translates requests into engine commands, and the results into Serf's error messages. Also owns
+// the local member's tags and the components that handle queries, name conflicts and key changes.
 //
-// Owned by the agent, control thread only.
+// Owned by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -34,7 +34,7 @@ namespace starling::agent {
 
 class AgentBackend : public Backend {
  public:
-  // All outlive the service.
+  // All references must outlive the backend.
   struct Parts {
     const Config& config;
     Log& log;
@@ -44,28 +44,28 @@ class AgentBackend : public Backend {
     EngineRunner& engine;
     Joiner& joiner;
     OrderedBroadcast& ordered_broadcast;
-    std::function<void(SeenQuery)> on_query;  // one that is for this agent
-    std::function<void(Tags&)> add_numbers;   // what others count, for stats()
-    std::function<void()> on_leave;           // the agent begins to leave
-    // It is to end: a client has made it leave, or its name is another's.
+    std::function<void(SeenQuery)> on_query;  // receives queries that match the local member
+    std::function<void(Tags&)> add_numbers;   // adds other components' counters to stats()
+    std::function<void()> on_leave;           // called when a leave starts
+    // Called when the agent must exit: a client requested a leave, or it lost a name conflict.
     std::function<void()> on_end;
   };
-  // `options` are the engine's. `scripts`: as started, for stats().
+  // `options` are the engine's options. `scripts` are the event handlers at startup, for stats().
   AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
                std::vector<EventScript> scripts);
   AgentBackend(const AgentBackend&) = delete;
   AgentBackend& operator=(const AgentBackend&) = delete;
 
-  // What the agent itself wants as well.
+  // Operations that the agent also calls directly.
   void leave_cluster(Done done);
   bool left() const { return left_; }
   void set_tags(Tags tags, Done done);
-  // The configured tags were `before`, and are `now`; what clients have set stays. What is refused
-  // is tried again the next time.
+  // Applies a change of the configured tags from `before` to `now`, keeping tags set by clients. A
+  // rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
   const Tags& tags() const { return tags_; }
-  std::size_t hosted() const { return hosting_.size(); }  // besides the agent's own member
-  QueryManager& desk() { return desk_; }
+  std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
+  QueryManager& query_manager() { return desk_; }
   NameConflictResolver& name_vote() { return name_vote_; }
 
   MembersMirror& members() override { return parts_.members; }
@@ -108,7 +108,7 @@ class AgentBackend : public Backend {
                                                 const std::string& asked_for) const;
   Stats stats_from(const starling::Stats& engine) const;
   Tags tags_for_file(Tags tags) const;
-  // Looks at all members, in portions between which others have their turn.
+  // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
   void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
 
   const Parts parts_;
@@ -117,7 +117,8 @@ class AgentBackend : public Backend {
   KeyManager keys_;
   Hosting hosting_;
   Tags tags_;
-  std::optional<Tags> tags_before_refusal_;  // the configured ones that are still in force
+  // configured tags still in effect after a rejected reload
+  std::optional<Tags> tags_before_refusal_;
   const std::vector<EventScript> scripts_;
   bool left_ = false;
 };

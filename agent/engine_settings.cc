@@ -17,18 +17,18 @@
 namespace starling::agent {
 namespace {
 
-// Gossip carries some 150 leaves a second to each of three peers (1400 bytes every 200 ms), and in
-// a cluster of thousands each goes out 16 times: 16 / 450 of a second for each member.
+// Gossip carries about 150 leave messages per second to each of three peers (1400 bytes every 200
+// ms). In a cluster of thousands each message is sent 16 times, which takes 16 / 450 s per member.
 constexpr Duration broadcast_per_hosted = std::chrono::milliseconds(40);
 
 std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& options) {
-  const std::size_t count = in.files.hosted.size() + 1;  // with the own
+  const std::size_t count = in.files.hosted.size() + 1;  // includes the local member
   const std::size_t hosted_max =
       in.config.hosted_max > 0 ? static_cast<std::size_t>(in.config.hosted_max)
                                : std::max(options.capacity.hosted_max + std::size_t{0}, 2 * count);
   const auto too_many = [&](std::string_view bound, std::size_t space) {
-    return fmt::format("{} is {}: too few for {} hosted members and the agent's own", bound, space,
-                       count - 1);
+    return fmt::format("{}={} is too small for {} hosted members plus the local member", bound,
+                       space, count - 1);
   };
   if (count > hosted_max) return too_many("hosted_max", hosted_max);
   if (count > options.capacity.members_max) {
@@ -54,10 +54,11 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
     }
     auto tags = read_tags_file(config.tags_file);
     if (!tags) return std::unexpected(tags.error());
-    tags->merge(files.tags);  // what the file says counts
+    tags->merge(files.tags);  // on conflict the file's value wins
     files.tags = std::move(*tags);
   }
-  // It is set when this agent works as one; with a shared journal it may stand by.
+  // The tag is normally set once the sequencer is active. With a shared journal a standby has it
+  // too.
   if (!config.sequencer.empty() && shares_journal(config)) {
     files.tags["sequencer"] = config.sequencer;
   }
@@ -72,7 +73,7 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
     auto map = order::MapFile::read(std::move(*content));
     if (!map) {
       return std::unexpected("kv_file: " + config.kv_file + " is " + map.error() +
-                             "; move it away to start without it");
+                             "; move the file aside to start without it");
     }
     files.map = std::move(*map);
   }
@@ -136,7 +137,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     options.serf.member_clock = LamportTime{earlier.clock};
     options.serf.event_clock = LamportTime{earlier.event_clock};
     options.serf.query_clock = LamportTime{earlier.query_clock};
-    // What was seen then is not shown again.
+    // Do not deliver events and queries from the previous run again.
     options.serf.event_minimum = LamportTime{earlier.event_clock + 1};
     options.serf.query_minimum = LamportTime{earlier.query_clock + 1};
     options.earlier_incarnation = Incarnation{earlier.incarnation};

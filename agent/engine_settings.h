@@ -1,5 +1,5 @@
-// What an agent starts its engine with: from the configuration, the files that it names and an
-// earlier life to EngineOptions. Functions without state.
+// Builds EngineOptions from the agent's configuration, the files that it names, and the snapshot of
+// the previous run. All functions are stateless.
 #pragma once
 
 #include <expected>
@@ -14,20 +14,20 @@
 
 namespace starling::agent {
 
-// What the configuration keeps in files of its own, or would.
+// Settings that are, or can be, loaded from files named in the configuration.
 struct NamedFiles {
   Tags tags;
-  Keyring keyring;                         // without the configuration's own key
-  std::vector<HostedSpec> hosted;          // besides the agent's own member
-  std::optional<order::MapFile> map = {};  // as it was left, if it was
+  Keyring keyring;                         // excludes the configured encrypt_key
+  std::vector<HostedSpec> hosted;          // excludes the local member
+  std::optional<order::MapFile> map = {};  // the saved KV store, if any
 };
-// The error is a sentence for the user.
+// The error is a message for the user.
 std::expected<NamedFiles, std::string> read_named_files(const Config& config);
 
 struct EngineInputs {
   const Config& config;
   const NamedFiles& files;
-  const Recovered* earlier = nullptr;  // what the snapshot says, if there is one
+  const Recovered* earlier = nullptr;  // state recovered from the snapshot, if any
   Endpoint advertise;
   std::uint16_t bind_port = 0;
   std::uint64_t seed = 0;
@@ -35,11 +35,11 @@ struct EngineInputs {
   unsigned cores = 1;  // for `-shards auto`
 };
 
-// The error is a sentence for the user.
+// The error is a message for the user.
 std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in);
 
-// As configured, or longer for an agent that hosts many members, which have more to say than one;
-// it is only a limit.
+// Returns the configured broadcast timeout, extended if the agent hosts many members, since each of
+// them adds broadcasts. The timeout is only an upper bound.
 Duration broadcast_timeout(const Config& config, std::size_t hosted);
 
 }  // namespace starling::agent

@@ -13,10 +13,10 @@
 namespace starling::agent {
 namespace {
 
-// Waits of handlers with a delay: for every member of a usual cluster, and for each of a large one.
+// Minimum capacity for events awaiting a delayed handler. Large clusters get members_max instead.
 constexpr std::size_t waits_least = 65'536;
 
-// As Serf's log names an event.
+// Formats an event as in Serf's log.
 std::string event_text(const HandlerEvent& event) {
   switch (event.kind) {
     case HandlerEvent::Kind::user:
@@ -34,13 +34,13 @@ std::string event_text(const HandlerEvent& event) {
   return std::string(event.kind_text());
 }
 
-// Whether the system gives us the orphans among the processes, as to the first one of a container.
+// Returns true if orphaned processes are reparented to this process, as for PID 1 of a container.
 bool gets_orphans() {
   int subreaper = 0;
   return getpid() == 1 || (prctl(PR_GET_CHILD_SUBREAPER, &subreaper) == 0 && subreaper != 0);
 }
 
-// The value of a tag `detect` that was meant to say something, and does not; else empty.
+// Returns the value of the `detect` tag if it cannot be parsed, otherwise an empty string.
 std::string unreadable_detect_time(Bytes meta) {
   std::string value;
   for_each_tag(meta, [&](const Tag& tag) {
@@ -72,9 +72,9 @@ EventRouter::EventRouter(Parts parts)
                                    std::string_view name) { return is_still(change, name); },
                 .on_due =
                     [this](const HandlerEvent& event) {
-                      parts_.log.told("event-still-true")
-                          .info("agent: Still true after {}: {}", format_duration(event.delay),
-                                event_text(event));
+                      parts_.log.told("delayed-handlers")
+                          .info("agent: Running delayed handlers: delay={} event={}",
+                                format_duration(event.delay), event_text(event));
                       run_handlers(event);
                     }},
                std::max(waits_least, static_cast<std::size_t>(parts_.config.members_max))),
@@ -128,19 +128,19 @@ void EventRouter::take(Instant, const events::User& event) {
 void EventRouter::take(Instant, const events::Query& event) {
   count_query(event.name);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_query(to_number(event.time));
-  parts_.desk.on_event(event);
+  parts_.query_manager.on_event(event);
 }
 
 void EventRouter::take(Instant, const events::QueryAck& event) {
-  parts_.desk.on_event(event);
+  parts_.query_manager.on_event(event);
 }
 
 void EventRouter::take(Instant, const events::QueryResponse& event) {
-  parts_.desk.on_event(event);
+  parts_.query_manager.on_event(event);
 }
 
 void EventRouter::take(Instant, const events::QueryDone& event) {
-  parts_.desk.on_event(event);
+  parts_.query_manager.on_event(event);
 }
 
 void EventRouter::take(Instant, const events::Conflict& event) {
@@ -155,15 +155,15 @@ void EventRouter::take(Instant, const events::Member& event) {
   if (line) parts_.log.told("member-event").write(line->level, line->text);
   parts_.members.apply(event);
   parts_.ordered_broadcast.on_member(event);
-  parts_.desk.on_member(event.name, lived);
+  parts_.query_manager.on_member(event.name, lived);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
   if (was_failed && event.change == MemberEventKind::reap) parts_.on_lost(event.endpoint);
   if (!event.change) return;
   if (event.change == MemberEventKind::join || event.change == MemberEventKind::update) {
     if (const std::string value = unreadable_detect_time(event.meta); !value.empty()) {
       parts_.log.refused("detect-tag")
-          .warn("agent: the tag detect={} of {} has no effect: it is no time, as 500ms or 1s,trial",
-                value, event.name);
+          .warn("agent: Ignoring tag detect={} of {}: expected a duration such as 500ms", value,
+                event.name);
     }
   }
   switch (*event.change) {
@@ -182,11 +182,11 @@ void EventRouter::take(Instant, const events::Member& event) {
     case MemberEventKind::reap:
       break;
   }
-  pipeline_.member(*event.change, member_of(event), wait_of(event, was_failed));
+  pipeline_.member(*event.change, member_of(event), coalesce_delay(event, was_failed));
 }
 
-// Whose failure is to be known soon does not wait for a second or three.
-Duration EventRouter::wait_of(const events::Member& event, bool was_failed) const {
+// If a member has a detection time, its failure and recovery skip Serf's 1 to 3 s of coalescing.
+Duration EventRouter::coalesce_delay(const events::Member& event, bool was_failed) const {
   const bool back = event.change == MemberEventKind::join && was_failed;
   if (event.change != MemberEventKind::failed && !back) return {};
   DetectTime time = detect_time_of(event.meta);
@@ -206,7 +206,7 @@ void EventRouter::take(Instant, const events::Trace& event) {
   log.write(line.level, line.text);
 }
 
-// Their sum is the engine's; of names it keeps no list.
+// Counts queries by name. The engine counts only the total.
 void EventRouter::count_query(std::string_view name) {
   parts_.metrics.count("serf.queries." + std::string(name));
 }
@@ -225,9 +225,9 @@ void EventRouter::on_query(SeenQuery query) {
 void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
   parts_.log.told("event-received").info("agent: Received event: {}", event_text(event));
   for (const Listener& listener : listeners_) listener(event, coalesce);
-  if (const std::size_t left_out = patient_.told(event); left_out > 0) {
-    parts_.log.refused("event-without-wait")
-        .warn("agent: too many members wait for handlers with a delay, leaving out {}", left_out);
+  if (const std::size_t left_out = patient_.on_delivered(event); left_out > 0) {
+    parts_.log.refused("delayed-event-dropped")
+        .warn("agent: Delayed handler queue full, dropping member events: count={}", left_out);
   }
   run_handlers(event);
 }
@@ -250,21 +250,21 @@ bool EventRouter::is_still(MemberEventKind change, std::string_view name) const 
 
 void EventRouter::run_handlers(const HandlerEvent& event) {
   if (handlers_.submit(event, {.name = parts_.config.node_name, .tags = parts_.tags()})) return;
-  parts_.log.refused("event-without-handler")
-      .warn("agent: too many events wait for their handlers, dropping {}", event.kind_text());
+  parts_.log.refused("handler-event-dropped")
+      .warn("agent: Handler queue full, dropping event: type={}", event.kind_text());
 }
 
 void EventRouter::on_report(const HandlerReport& report) {
   parts_.metrics.sample("agent.invoke." + report.command,
                         std::chrono::duration<double, std::milli>(report.result.elapsed).count());
   if (report.responds) {
-    parts_.desk.respond(report.event->query, report.result.output,
-                        [this, event = report.event](const std::string& error) {
-                          if (error.empty()) return;
-                          parts_.log.refused("respond-failed")
-                              .warn("agent: Failed to respond to query '{}': {}",
-                                    event_text(*event), error);
-                        });
+    parts_.query_manager.respond(report.event->query, report.result.output,
+                                 [this, event = report.event](const std::string& error) {
+                                   if (error.empty()) return;
+                                   parts_.log.refused("respond-failed")
+                                       .warn("agent: Failed to respond to query '{}': {}",
+                                             event_text(*event), error);
+                                 });
   }
   if (report.result.output_bytes > report.result.output.size()) {
     parts_.log.refused("script-output")

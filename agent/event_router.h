@@ -1,7 +1,8 @@
-// Where everything goes that the engine says: to the log, the mirror, the snapshot, the metrics,
-// the handlers and the clients.
+// Routes engine events to the log, the members mirror, the snapshot, the metrics, the event
+// handlers and the clients.
 //
-// Runs the handlers and holds back what is told together. Owned by the agent, control thread only.
+// Also runs the handlers and buffers events for coalescing. Owned by the agent; control thread
+// only.
 #pragma once
 
 #include <functional>
@@ -24,14 +25,14 @@
 
 namespace starling::agent {
 
-// The scripts of a configuration, which has been checked.
+// Parses event handler specifications that have already been validated.
 std::vector<EventScript> scripts_of(const std::vector<std::string>& handlers);
 
 class EventRouter {
  public:
-  // A door that shows its clients what happens.
+  // A callback through which a server streams events to its clients.
   using Listener = std::function<void(const HandlerEvent& event, bool coalesce)>;
-  // All outlive the router.
+  // All references must outlive the router.
   struct Parts {
     const Config& config;
     EventLoop& loop;
@@ -39,12 +40,12 @@ class EventRouter {
     Metrics& metrics;
     MembersMirror& members;
     MemberHistory& history;
-    QueryManager& desk;
+    QueryManager& query_manager;
     NameConflictResolver& name_vote;
     OrderedBroadcast& ordered_broadcast;
-    Snapshot* snapshot;                                  // nullptr: none is kept
-    std::function<const Tags&()> tags;                   // the agent's own, as they are now
-    std::function<void(const Endpoint& place)> on_lost;  // a failed member was forgotten
+    Snapshot* snapshot;                                     // nullptr if not configured
+    std::function<const Tags&()> tags;                      // the local member's current tags
+    std::function<void(const Endpoint& endpoint)> on_lost;  // a failed member was reaped
   };
   explicit EventRouter(Parts parts);
   EventRouter(const EventRouter&) = delete;
@@ -52,15 +53,15 @@ class EventRouter {
 
   void listen(Listener listener) { listeners_.push_back(std::move(listener)); }
 
-  // What the engine says.
+  // Handles an event from the engine.
   void on_event(const Event& event);
-  // A query that is for this agent, from the desk.
+  // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
-  // An ordered event in its place, or a gap.
+  // Handles an ordered event that is ready for delivery, or a gap.
   void on_ordered(const HandlerEvent& event) { publish(event, false); }
-  // What waits to be told together with more of its kind, now.
+  // Immediately delivers all events that are buffered for coalescing.
   void flush() { pipeline_.flush(); }
-  // After a reload.
+  // Replaces the handlers after a configuration reload.
   void set_handlers(const std::vector<std::string>& handlers);
   EventHandlers& handlers() { return handlers_; }
 
@@ -73,21 +74,21 @@ class EventRouter {
   void take(Instant at, const events::QueryDone& event);
   void take(Instant at, const events::Conflict& event);
   void take(Instant at, const events::Trace& event);
-  void take(Instant, const events::Done&) {}  // answers go to who asked
+  void take(Instant, const events::Done&) {}  // EngineRunner passes these to the caller
   void take(Instant, const events::Stats&) {}
   void take(Instant, const events::DeliveryReport&) {}
   void take(Instant, const events::DirectMessage& note) { parts_.ordered_broadcast.take(note); }
-  // How long what happens to this member is held back to be told with others; zero: as in Serf.
-  Duration wait_of(const events::Member& event, bool was_failed) const;
+  // Returns the coalescing delay for this event. Zero selects Serf's default periods.
+  Duration coalesce_delay(const events::Member& event, bool was_failed) const;
   void count_query(std::string_view name);
   EventHandlers::Options handler_options();
-  void publish(const HandlerEvent& event, bool coalesce);  // what has passed the pipeline
+  void publish(const HandlerEvent& event, bool coalesce);  // the pipeline's output
   void run_handlers(const HandlerEvent& event);
   bool is_still(MemberEventKind change, std::string_view name) const;
-  void on_report(const HandlerReport& report);  // a handler has ended
+  void on_report(const HandlerReport& report);  // called when a handler exits
 
   const Parts parts_;
-  const DetectTime detect_others_;  // of members that do not say it themselves
+  const DetectTime detect_others_;  // for members without a detect tag
   std::vector<Listener> listeners_;
   EventHandlers handlers_;
   DelayedEvents patient_;

@@ -1,8 +1,7 @@
-// Whether this agent works and may be given work, for those who restart it or send it something:
-// GET /healthz and /readyz, and systemd.
+// Liveness and readiness of the agent, as reported by GET /healthz, GET /readyz and to systemd.
 //
-// Never depends on other members: else a partition would have everybody restarted, and members that
-// wait for each other would never be ready. Owned by the agent, control thread only.
+// Neither depends on other members. Otherwise a partition would restart every agent, and members
+// that wait for each other would never become ready. Owned by the agent; control thread only.
 #pragma once
 
 #include <optional>
@@ -14,21 +13,21 @@ namespace starling::agent {
 
 class Health {
  public:
-  // The shards are asked every second.
+  // The agent is unhealthy if the shards, queried every second, do not respond for this long.
   static constexpr Duration answer_time_max = std::chrono::seconds(5);
-  // For how long the first tries to find others may keep the agent from being ready.
+  // Maximum time for which the first join attempts can delay readiness.
   static constexpr Duration join_time_max = std::chrono::seconds(10);
 
   explicit Health(Instant now) : answered_(now) {}
 
   void shards_answered(Instant now) { answered_ = now; }
   void started(Instant now) { started_ = now; }
-  void joins_tried() { joins_tried_ = true; }  // whether or not they reached anybody
+  void joins_tried() { joins_tried_ = true; }  // successfully or not
   void leaving() { leaving_ = true; }
 
-  // What is wrong, in words; empty: the agent works.
+  // Returns why the agent is unhealthy, or an empty string if it is healthy.
   std::string_view sickness(Instant now) const;
-  // The same, and what keeps it from taking part; empty: it is ready.
+  // Returns why the agent is not ready, or an empty string. An unhealthy agent is never ready.
   std::string_view unreadiness(Instant now) const;
 
  private:

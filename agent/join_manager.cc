@@ -120,8 +120,8 @@ void JoinManager::start_auto_rejoin() {
                                               });
 }
 
-void JoinManager::look(Instant now, std::size_t others) {
-  if (auto_rejoin_) auto_rejoin_->look(now, others);
+void JoinManager::tick(Instant now, std::size_t others) {
+  if (auto_rejoin_) auto_rejoin_->tick(now, others);
 }
 
 void JoinManager::remember(Instant now, const Endpoint& place) {

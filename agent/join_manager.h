@@ -1,9 +1,8 @@
-// How the agent finds its cluster, and finds it again: everything that dials others.
+// Coordinates all the ways in which the agent joins or rejoins its cluster.
 //
-// Joins that were configured, tried once or again and again; the members of an earlier life; those
-// that answer on the local network; and, when everybody is lost, all places that were ever known.
-// Each way is a class of its own; this one knows their order and what they are told. Owned by the
-// agent, control thread only.
+// These are configured joins (once or with retries), rejoin from the snapshot, mDNS discovery, and
+// auto-rejoin after isolation. Each has its own class; this one starts and configures them. Owned
+// by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -28,36 +27,36 @@ namespace starling::agent {
 
 class JoinManager {
  public:
-  // All outlive the finder.
+  // All references must outlive the manager.
   struct Parts {
     const Config& config;
     Log& log;
     const MembersMirror& members;
     EngineRunner& engine;
     Resolver& resolver;
-    Snapshot* snapshot;  // nullptr: none is kept
+    Snapshot* snapshot;  // nullptr if not configured
     Endpoint bind;
     Endpoint advertise;
     std::uint64_t seed = 0;
   };
-  // Begins to look for the members of an earlier life.
+  // Starts rejoining the members recorded in the snapshot, if any.
   explicit JoinManager(const Parts& parts);
   JoinManager(const JoinManager&) = delete;
   JoinManager& operator=(const JoinManager&) = delete;
 
   Joiner& joiner() { return joiner_; }
-  // If it is configured; the error says why this host has no multicast.
+  // Starts mDNS discovery if it is configured. Returns an error if multicast is unavailable.
   std::expected<void, std::string> start_mdns();
-  // `exhausted` is called when the last try has failed.
+  // `exhausted` is called when the last attempt has failed.
   void start_retry_join(std::function<void()> exhausted);
-  // Calls it as soon as each configured way has been tried once, whether or not it reached anybody.
+  // Calls `tried` once every configured join method has been attempted, successfully or not.
   void when_tried(std::function<void()> tried);
 
-  // To be called about once a second. `others`: living members that are not hosted here.
-  void look(Instant now, std::size_t others);
-  // A failed member has been forgotten by the engine.
+  // Call about once per second. `others` is the number of live members not hosted by this node.
+  void tick(Instant now, std::size_t others);
+  // Records the endpoint of a failed member that the engine has reaped.
   void remember(Instant now, const Endpoint& place);
-  // We leave: nobody is looked for any more.
+  // Stops auto-rejoin. Called when the agent leaves.
   void stop();
 
  private:
@@ -71,9 +70,9 @@ class JoinManager {
   std::unique_ptr<RetryJoin> retry_join_;
   std::unique_ptr<SnapshotRejoin> rejoin_;
   std::unique_ptr<Resolver> auto_rejoin_resolver_;
-  std::unique_ptr<AutoRejoin> auto_rejoin_;  // unless it is switched off
+  std::unique_ptr<AutoRejoin> auto_rejoin_;  // null if disabled
   std::unique_ptr<Mdns> mdns_;
-  // These have not ended their first round.
+  // True until the method's first attempt has finished.
   bool retry_join_open_ = false, rejoin_open_ = false;
   std::function<void()> tried_;
 };

@@ -1,7 +1,7 @@
 fmt = dependency('fmt')
 re2 = dependency('re2')
 nlohmann_json = dependency('nlohmann_json')
-resolv = meson.get_compiler('cpp').find_library('resolv')  # of the C library
+resolv = meson.get_compiler('cpp').find_library('resolv')  # part of the C library
 
 agent_arguments = ['-DSTARLING_VERSION="@0@"'.format(meson.project_version())]
 agent_sources = files(
@@ -104,10 +104,10 @@ agent_sources = files(
 agent_lib = static_library('starling_agent', agent_sources, include_directories: root,
   dependencies: [io, order, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
 
-# Libraries of their own, so that a change behind a door builds few files again where eight are one.
+# Separate libraries keep rebuilds small after a server change: unity builds compile 8 files as one.
 subdir('http')
 subdir('web')
-doors_lib = static_library('starling_doors', files('servers.cc', 'health.cc'), http_sources, page_source,
+servers_lib = static_library('starling_servers', files('servers.cc', 'health.cc'), http_sources, page_source,
   include_directories: root, dependencies: [io, order, fmt, re2, nlohmann_json, microhttpd, libcurl],
   cpp_args: agent_arguments)
 discovery_lib = static_library('starling_discovery',
@@ -122,7 +122,7 @@ discovery_lib = static_library('starling_discovery',
   'discovery/service_index.cc',
   'discovery/service_pages.cc',
   include_directories: root, dependencies: [io, fmt, nlohmann_json, libcurl])
-agent = declare_dependency(link_with: [agent_lib, doors_lib, discovery_lib], include_directories: root,
+agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib], include_directories: root,
   dependencies: [io, order, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
   compile_args: agent_arguments)
 
@@ -132,7 +132,7 @@ subdir('swarm')
 subdir('lab')
 subdir('cli')
 
-# Here, so that the program is build/agent/starling, and what it loads lies beside it.
+# Defined here so that the program is build/agent/starling, with the module that it loads beside it.
 dpdk_module = []
 if libdpdk.found()
   dpdk_module = [shared_module('starling_dpdk', link_whole: io_libraries, link_with: [io_lib],
@@ -141,7 +141,7 @@ if libdpdk.found()
 endif
 starling_program = executable('starling', 'cli/main.cc', dependencies: [cli], link_depends: dpdk_module, install: true)
 
-# What the program says of itself: manual pages and completion, from the tables that its help uses.
+# The program generates its manual pages and shell completion from the same tables as its help.
 custom_target('man1', output: 'man1', command: [starling_program, 'man', '-dir', '@OUTPUT@'],
   install: true, install_dir: get_option('mandir'))
 subdir('completion')

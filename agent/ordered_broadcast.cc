@@ -10,7 +10,7 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
       ordering_({.config = parts_.config,
                  .engine = parts_.engine,
                  .log = parts_.log,
-                 .sink = [this](const HandlerEvent& event) { tell(event); }},
+                 .sink = [this](const HandlerEvent& event) { deliver(event); }},
                 static_cast<std::uint16_t>(seeds_.next())),
       total_order_({.config = parts_.config,
                     .engine = parts_.engine,
@@ -35,12 +35,12 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
   }
 }
 
-// A member that starts again goes on in total order where it was.
-void OrderedBroadcast::tell(const HandlerEvent& event) {
+// Records total order positions in the snapshot, so that a restarted agent resumes from there.
+void OrderedBroadcast::deliver(const HandlerEvent& event) {
   const EventPosition& place = *event.place;
   const bool told = event.kind == HandlerEvent::Kind::user || event.kind == HandlerEvent::Kind::gap;
   if (parts_.snapshot != nullptr && told && place.order == to_text(Order::total)) {
-    // A gap ends before the next event.
+    // A gap's id is that of the first event after the gap.
     const bool gap = event.kind == HandlerEvent::Kind::gap;
     parts_.snapshot->on_ordered(place.topic, gap ? place.id - 1 : place.id);
   }
@@ -48,7 +48,7 @@ void OrderedBroadcast::tell(const HandlerEvent& event) {
 }
 
 void OrderedBroadcast::on_member(const events::Member& member) {
-  // Only the first time: what it misses in a partition is missing, whoever joins whom afterwards.
+  // Only the first peer counts as joining. Events missed in a later partition are still expected.
   if (!had_peers_ && member.status == MemberStatus::alive &&
       member.name != parts_.config.node_name && !parts_.is_hosted_member(member.name)) {
     had_peers_ = true;
@@ -63,7 +63,7 @@ void OrderedBroadcast::on_member(const events::Member& member) {
 void OrderedBroadcast::publish(const PublishRequest& asked, StopRule gossip,
                                Backend::PublishDone done) {
   PublishRequest request = asked;
-  if (request.topic == "@") request.topic = parts_.config.node_name;  // each sender has its own
+  if (request.topic == "@") request.topic = parts_.config.node_name;  // one topic per sender
   if (parse_order(request.order) == Order::total) {
     return total_order_.publish(request, gossip, std::move(done));
   }

@@ -1,7 +1,7 @@
-// Commons: what starlings have in common besides their members: ordered events, the shared map, and
-// the notes by which their agents talk about both.
+// The agent's extensions on top of gossip: ordered events, the KV store, and the direct messages
+// that both use.
 //
-// Owns these parts, and hands them what the engine says. Owned by the agent, control thread only.
+// Owns these components and routes engine events to them. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -19,22 +19,22 @@ namespace starling::agent {
 
 class OrderedBroadcast {
  public:
-  // All outlive it.
+  // All references must outlive this object.
   struct Parts {
     const Config& config;
     EngineRunner& engine;
     Log& log;
     const MembersMirror& members;
-    Snapshot* snapshot;                                         // nullptr: none is kept
-    std::function<void(const HandlerEvent& event)> on_ordered;  // an event in its place, or a gap
+    Snapshot* snapshot;                                         // nullptr: no snapshot
+    std::function<void(const HandlerEvent& event)> on_ordered;  // an ordered event or a gap
     KvManager::OnChange on_change;
-    std::function<bool(std::string_view name)> is_hosted_member;  // a member that this agent hosts
+    std::function<bool(std::string_view name)> is_hosted_member;  // hosted by this agent
     std::uint64_t seed = 0;
   };
   OrderedBroadcast(Parts parts, const Keyring& keyring, std::optional<order::MapFile> map);
 
   void on_member(const events::Member& member);
-  // False: it has no place among others.
+  // Returns false if the event has no valid stamp and must be handled as a plain user event.
   bool take(const events::User& event) { return !event.stamp.empty() && ordering_.take(event); }
   void take(const events::DirectMessage& note) { notes_.take(note); }
   void rekey(const Keyring& keyring) { total_order_.rekey(keyring); }
@@ -44,11 +44,11 @@ class OrderedBroadcast {
   KvManager& map() { return map_; }
   void on_claim(TotalOrder::Claim claim) { total_order_.on_claim(std::move(claim)); }
   void add_numbers(Tags& numbers) const;
-  // Writes what is not on the disk yet. Idempotent.
+  // Flushes the KV store to disk. Idempotent.
   void stop() { map_.stop(); }
 
  private:
-  void tell(const HandlerEvent& event);
+  void deliver(const HandlerEvent& event);
 
   const Parts parts_;
   Rng seeds_;

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::string_view metrics_type = "text/plain; version=0.0.4; charset=utf-8";
 
-// Why not, or `well`.
+// Returns 200 with `ok_text`, or 503 with the error.
 HttpAnswer health_answer(std::string_view problem, std::string_view well) {
   return {.status = problem.empty() ? 200U : 503U,
           .body = std::string(problem.empty() ? well : problem) + "\n",
@@ -55,7 +55,7 @@ std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& 
   return servers;
 }
 
-// Everything that is told by HTTP, in the order of GET /v1/.
+// Registers all HTTP routes, in the order in which GET /v1/ lists them.
 void Servers::add_routes() {
   add_page();
   add_health();
@@ -70,7 +70,7 @@ void Servers::add_routes() {
                         .pages = agent_pages_});
   routes_.add({.method = "GET",
                .path = "/v1/stream",
-               .sentence = "what happens, as it happens: server-sent events of ?topics=",
+               .sentence = "Streams server-sent events for ?topics=.",
                .handler = [this](const HttpRequest& request, const HttpDone& done) {
                  streams_.open(request, done);
                }});
@@ -78,11 +78,11 @@ void Servers::add_routes() {
   routes_.add_index();
 }
 
-// Everybody gets the page, which holds nothing: it asks for the token where one is needed.
+// The page is public because it contains no data. It prompts for the token if one is required.
 void Servers::add_page() {
   routes_.add({.method = "GET",
                .path = "/",
-               .sentence = "the web page",
+               .sentence = "Serves the web page.",
                .right = HttpRight::open,
                .handler = [](const HttpRequest&, const HttpDone& done) {
                  done({.body = std::string(page_html),
@@ -101,14 +101,14 @@ void Servers::add_page() {
 void Servers::add_metrics() {
   routes_.add({.method = "GET",
                .path = "/metrics",
-               .sentence = "counters and states for Prometheus; with ?names=serf those of Serf",
+               .sentence = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
                .right = HttpRight::open,
                .handler = [this](const HttpRequest& request, const HttpDone& done) {
                  if (request.argument("names") == "serf") {
                    return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
                  }
                  const auto& last = readings_.last();
-                 if (!last) return done(http_error(503, "the engine has not answered yet"));
+                 if (!last) return done(http_error(503, "statistics are not available yet"));
                  const AgentFacts& facts = parts_.facts;
                  done({.body = metrics_page(last->stats, changes_,
                                             {.version = program_version,
@@ -125,14 +125,14 @@ void Servers::add_metrics() {
 void Servers::add_health() {
   routes_.add({.method = "GET",
                .path = "/healthz",
-               .sentence = "ok, or 503 with the reason: whether the agent works by itself",
+               .sentence = "Liveness check: returns ok, or 503 with the reason.",
                .right = HttpRight::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
                  done(health_answer(parts_.health.sickness(EventLoop::now()), "ok"));
                }});
   routes_.add({.method = "GET",
                .path = "/readyz",
-               .sentence = "ready, or 503 with the reason: whether it takes part",
+               .sentence = "Readiness check: returns ready, or 503 with the reason.",
                .right = HttpRight::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
                  done(health_answer(parts_.health.unreadiness(EventLoop::now()), "ready"));
@@ -145,7 +145,8 @@ std::expected<std::string, std::string> Servers::http_token() const {
   if (!text) return std::unexpected("http_auth_file: " + text.error());
   std::string token(trim_space(*text));
   if (token.empty()) {
-    return std::unexpected("http_auth_file: " + parts_.config.http_auth_file + " holds no token");
+    return std::unexpected("http_auth_file: " + parts_.config.http_auth_file +
+                           " contains no token");
   }
   return token;
 }
@@ -158,7 +159,7 @@ std::expected<void, std::string> Servers::open_http() {
   const bool has_token = !token->empty();
   HttpServer::Options options{.clients_max = static_cast<std::size_t>(config.http_clients_max)};
   if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
-    return std::unexpected("http_tls_cert and http_tls_key belong together");
+    return std::unexpected("http_tls_cert and http_tls_key must be set together");
   }
   if (!config.http_tls_cert.empty()) {
     auto certificate = read_text_file(config.http_tls_cert);
@@ -175,7 +176,7 @@ std::expected<void, std::string> Servers::open_http() {
   http_ = std::move(*server);
   parts_.metrics.keep_totals();
   if (has_token && options.tls_key.empty() && !is_loopback(http_->bound().address)) {
-    parts_.log.warn("agent.http: Whoever sees the packets to {} can read the token in them",
+    parts_.log.warn("agent.http: HTTP on {} has no TLS: the auth token is sent in clear text",
                     config.http_addr);
   }
   return {};

@@ -1,7 +1,7 @@
-// What stands beside the RPC: HTTP, DNS and the checks of services.
+// The agent's servers other than RPC: HTTP, DNS and the service checks.
 //
-// Owns these doors and what they need in common, so that the agent has one member and a few calls.
-// A door is there only if it is configured. Owned by the agent, control thread only.
+// Owns the servers and their shared state behind one small interface. A server exists only if it is
+// configured. Owned by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -31,7 +31,7 @@ namespace starling::agent {
 
 class Servers {
  public:
-  // All outlive the doors.
+  // All references must outlive the servers.
   struct Parts {
     const Config& config;
     EventLoop& loop;
@@ -42,23 +42,24 @@ class Servers {
     Metrics& metrics;
     AgentFacts facts;
   };
-  // The error says which door cannot be opened, and why.
+  // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);
   Servers(const Servers&) = delete;
   Servers& operator=(const Servers&) = delete;
 
-  // nullptr: not configured.
+  // Each returns nullptr if the server is not configured.
   const HttpServer* http() const { return http_.get(); }
   const DnsServer* dns() const { return discovery_->dns(); }
-  // What can be asked; docs/reference/http-api.md has the same.
+  // The HTTP routes. They must match the table in docs/reference/http-api.md.
   const HttpRoutes& routes() const { return routes_; }
-  // What the agent tells them, whoever listens: an event of the engine, after everybody else has
-  // taken note of it; its numbers, once a second; an event as handlers are told it.
+  // The agent calls these whether or not clients are connected. on_event receives each engine event
+  // after the other components have processed it, on_stats the statistics once per second, and
+  // publish each event as it is delivered to handlers.
   void on_event(const Event& event) { accusations_.apply(event); }
   void on_stats(const starling::Stats& stats) { readings_.add(EventLoop::now(), stats); }
-  void publish(const HandlerEvent& event) { events_.tell(event); }
-  // SIGHUP: services and the token are read again, not the certificate. The error says which file
-  // is wrong; what it held before stays then.
+  void publish(const HandlerEvent& event) { events_.notify(event); }
+  // On SIGHUP, reloads the services and the auth token, but not the TLS certificate. On failure the
+  // error names the invalid file, and the previous value stays in effect.
   std::expected<void, std::string> reload();
 
  private:
@@ -80,9 +81,9 @@ class Servers {
   AgentPages agent_pages_;
   EventStreams streams_;
   Propagation propagation_;
-  std::unique_ptr<Discovery> discovery_;  // there from open() on
+  std::unique_ptr<Discovery> discovery_;  // set by open()
   HttpRoutes routes_;
-  std::unique_ptr<HttpServer> http_;  // reads the routes
+  std::unique_ptr<HttpServer> http_;  // refers to routes_
 };
 
 }  // namespace starling::agent

@@ -31,7 +31,7 @@ void StatsPoller::measure() {
     if (stats == nullptr) return;
     meter_.read_engine(*stats);
     if (parts_.on_stats) parts_.on_stats(*stats);
-    parts_.join_manager.look(EventLoop::now(), stats->members_alive - stats->hosted_alive);
+    parts_.join_manager.tick(EventLoop::now(), stats->members_alive - stats->hosted_alive);
   });
 }
 

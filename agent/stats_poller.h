@@ -1,8 +1,8 @@
-// Asks the engine for its numbers, again and again, and hands them to those who live by them.
+// Periodically requests the engine's statistics and passes them to their consumers.
 //
-// Every second to the metrics, which go to their servers, and to the finder, which wants to know
-// whether anybody else is alive; whenever the snapshot asks, its clocks to the snapshot. Owned by
-// the agent, control thread only.
+// Once per second they go to the metrics and their sinks, and to the JoinManager, which needs the
+// number of live peers. The snapshot receives the Lamport clocks on request. Owned by the agent;
+// control thread only.
 #pragma once
 
 #include <functional>
@@ -23,7 +23,7 @@ namespace starling::agent {
 
 class StatsPoller {
  public:
-  // All outlive the pulse.
+  // All references must outlive the poller.
   struct Parts {
     const Config& config;
     EventLoop& loop;
@@ -32,8 +32,8 @@ class StatsPoller {
     EngineRunner& engine;
     Resolver& resolver;
     JoinManager& join_manager;
-    Snapshot* snapshot;  // nullptr: none is kept
-    // What the engine has said; all shards have answered.
+    Snapshot* snapshot;  // nullptr if not configured
+    // Receives the engine's statistics once all shards have responded.
     std::function<void(const starling::Stats&)> on_stats = {};
   };
   explicit StatsPoller(const Parts& parts);
@@ -49,7 +49,7 @@ class StatsPoller {
   Meter meter_;
   std::vector<std::unique_ptr<StatsSink>> sinks_;
   EventLoop::TimerId timer_ = 0;
-  // The engine has been asked, and has not answered yet.
+  // True while the corresponding request to the engine is in flight.
   bool measuring_ = false, numbers_asked_ = false;
 };
 

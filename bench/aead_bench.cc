@@ -1,5 +1,5 @@
-// Sealing and opening a packet, by the best engine of this machine and by OpenSSL. The name after
-// the slash is the engine; in front of it stands the name in peers/codec.
+// Benchmarks packet encryption and decryption with the fastest cipher engine on this machine and
+// with OpenSSL. Benchmark names match peers/codec; the suffix "/openssl" selects OpenSSL.
 #include "bench/counters.h"
 #include "bench/samples.h"
 #include "core/base/rng.h"
@@ -22,7 +22,7 @@ Cipher cipher_of(const Case& one) {
   return Cipher(keyring, one.engine);
 }
 
-// A new nonce for each packet, as in a node.
+// Generates a nonce for each packet, as a node does.
 void seal(benchmark::State& state, const Case& one) {
   Cipher cipher = cipher_of(one);
   state.SetLabel(std::string(cipher.engine_name()));

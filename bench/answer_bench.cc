@@ -1,15 +1,16 @@
-// How many pings a second one shard answers over loopback: a node on io_uring and one on ordinary
-// sockets, beside a bare io_uring echo and a real memberlist node.
+// Measures how many pings per second one shard acks over loopback. Compares a node on io_uring, a
+// node on plain sockets, a bare io_uring echo and a real memberlist node.
 //
 //   answer_bench [--rounds N] [--seconds S] [--peers N] [--go PROGRAM] [--only KIND]
 //
-// Two processes: this one asks, from core 1, with 512 pings under way; the one that answers runs on
-// core 0 and is started anew for each figure. `echo` is a ring, a multishot receive into a buffer
-// ring and sends of the same bytes in batches of 64: what the kernel costs with the same buffers
-// and batches and no protocol at all. --peers (64) is the number of source addresses, in turns, so
-// that no two answers in a row go to one peer; with 1 all go to the same, and leave together where
-// the node groups its sends. --go names bench/peers/bin/node. Prints one JSON object; figures are
-// medians over the rounds, in each of which all kinds run one after the other.
+// This process sends pings from core 1 and keeps up to 512 in flight. The responder is a second
+// process on core 0, restarted for each measurement. `echo` uses a multishot receive into a buffer
+// ring and sends the same bytes back in batches of 64, which gives the kernel's cost without any
+// protocol. --peers (default 64) is the number of source addresses. They are used round-robin, so
+// consecutive acks go to different peers; with 1, a node that groups its sends can coalesce the
+// acks. --go is the path of bench/peers/bin/node.
+//
+// Each round runs all kinds in sequence. Prints one JSON object with the medians over the rounds.
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <sched.h>
@@ -58,7 +59,7 @@ void pin(int core) {
   ::sched_setaffinity(0, sizeof cores, &cores);
 }
 
-// Sends back whatever comes, for ever.
+// Echoes every datagram. Never returns.
 void run_echo(const io::BoundSockets& sockets) {
   constexpr std::size_t name_bytes = 32;
   constexpr std::size_t header_bytes = sizeof(io_uring_recvmsg_out) + name_bytes;
@@ -126,9 +127,9 @@ pid_t start_server(const std::string& kind, const Wanted& wanted) {
   CHECK(child >= 0);
   if (child > 0) return child;
   pin(0);
-  ::alarm(120);  // whatever happens to the parent
+  ::alarm(120);  // ends the child even if the parent dies
   if (kind == "go") {
-    // Its standard input never ends: it is killed.
+    // The Go node exits on EOF, so give it a pipe that stays open. It is killed instead.
     std::array<int, 2> pipe{};
     CHECK(::pipe(pipe.data()) == 0);
     ::dup2(pipe[0], 0);
@@ -159,7 +160,7 @@ double processor_seconds(pid_t process) {
   return (user + system) / static_cast<double>(::sysconf(_SC_CLK_TCK));
 }
 
-// Asks from many addresses through one socket.
+// Sends pings from many source addresses through one socket.
 class Asker {
  public:
   explicit Asker(std::uint32_t peers) {
@@ -220,8 +221,8 @@ class Asker {
 
 struct Rate {
   double answers_per_second = 0;
-  double microseconds_an_answer = 0;  // processor time of the one that answers
-  double lost = 0;                    // of a thousand
+  double microseconds_an_answer = 0;  // CPU time of the responder
+  double lost = 0;                    // lost pings per 1,000 acks
 };
 
 Rate ask(Asker& asker, pid_t server, double seconds) {
@@ -243,13 +244,13 @@ Rate ask(Asker& asker, pid_t server, double seconds) {
       asker.send(batch);
       sent += batch;
     } else if (now - heard_at > std::chrono::milliseconds(20)) {
-      lost = sent - answered;  // dropped by a full socket: go on without
+      lost = sent - answered;  // assume that a full socket dropped them
       heard_at = now;
     }
   };
   const auto length = std::chrono::nanoseconds(static_cast<std::int64_t>(seconds * 1e9));
   Instant heard_at = MonotonicClock::now();
-  // A quarter to get warm.
+  // Warm up for a quarter of the measurement time.
   for (Instant until = heard_at + length / 4; heard_at < until;)
     turn(MonotonicClock::now(), heard_at);
   const double processor_before = processor_seconds(server);
@@ -293,12 +294,12 @@ int run(const Wanted& wanted) {
       return median(std::move(values));
     };
     std::printf(
-        ",\n \"%s\": {\"answers_per_second\": %.0f, \"cpu_us_an_answer\": %.3f, "
-        "\"lost_per_mille\": %.2f}",
+        ",\n \"%s\": {\"acks_per_second\": %.0f, \"cpu_us_per_ack\": %.3f, \"lost_per_mille\": "
+        "%.2f}",
         kinds[kind].c_str(), of(&Rate::answers_per_second), of(&Rate::microseconds_an_answer),
         of(&Rate::lost));
   }
-  // Of one round each, so that a slow moment of the machine touches both.
+  // Ratios are taken within a round, so that a temporary slowdown affects both sides.
   const auto ratio = [&](std::size_t a, std::size_t b, double Rate::*field) {
     std::vector<double> values;
     for (std::size_t i = 0; i < rates[a].size(); ++i) {

@@ -1,13 +1,14 @@
-// What a node makes of gossip against a table of a million: packets of twenty alives, about members
-// it knows and about strangers, on one shard and on two shards with a thread each.
+// Measures how fast a node applies gossip to a table of a million members, with one shard and with
+// two shards on separate threads. Each packet holds 20 alive messages about known or new members.
 //
-//   apply_bench [--members N] [--strangers N] [--rounds N]
+//   apply_bench [--members N] [--new-members N] [--rounds N]
 //
-// Each shard is handed its share of the packets, as the kernel deals them out to the shards'
-// sockets; what belongs to the other shard goes there by mail, and a phase is over when that has
-// been applied as well. A third thread takes the events. The rate of a node is that of its busiest
-// shard's processor time (`per_core_second`), which other work on the machine does not touch, and
-// by the clock. Prints one JSON object: medians of the rounds, and the ratio of two shards to one.
+// Each shard receives an equal share of the packets, as it would from the kernel. It forwards
+// alives that belong to the other shard as shard messages, and a phase ends when those have been
+// applied too. A third thread drains the events. Rates are reported per second of the busiest
+// shard's CPU time (`per_core_second`), which other load does not affect, and per second of
+// wall-clock time. Prints one JSON object with the medians over the rounds and the ratio of two
+// shards to one.
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,16 +33,17 @@ using namespace std::chrono_literals;
 using io::MonotonicClock;
 
 constexpr std::uint32_t alives_per_packet = 20;
-// Fewer than what counts as being overrun, and half of their alives are no more mail than the other
-// shard takes in a turn.
+// Below the overload threshold. Half of the alives in this many packets also fit into the shard
+// messages that the other shard handles per poll.
 constexpr std::size_t packets_per_poll = 50;
-// How far a shard may be ahead of the other, so that no mail is lost when one is not running.
+// Limits how far one shard runs ahead, so that no shard messages are dropped while the other is
+// descheduled.
 constexpr std::uint64_t turns_ahead_max = 4;
 const Endpoint sender{IpAddress::v4(10, 0, 0, 1), 7946};
 
 struct Wanted {
   std::uint32_t members = 1'000'000;
-  std::uint32_t strangers = 200'000;
+  std::uint32_t new_members = 200'000;
   int rounds = 3;
 };
 
@@ -56,7 +58,7 @@ double median(std::vector<double> values) {
   return values.empty() ? 0 : values[values.size() / 2];
 }
 
-// Packets that name members first..first+count-1 once, in a random order.
+// Returns packets that name each of the members first..first+count-1 once, in random order.
 std::vector<ByteVector> packets_about(std::uint32_t first, std::uint32_t count) {
   std::vector<std::uint32_t> numbers = shuffled(count);
   for (std::uint32_t& number : numbers) number += first;
@@ -69,7 +71,7 @@ std::vector<ByteVector> packets_about(std::uint32_t first, std::uint32_t count) 
 }
 
 struct Rates {
-  double core = 0, clock = 0;  // alives a second
+  double core = 0, clock = 0;  // alives per second of CPU time and of wall-clock time
 };
 
 class ShardedBench {
@@ -109,7 +111,8 @@ class ShardedBench {
     return {.core = alives / *std::ranges::max_element(busy), .clock = alives / clock};
   }
 
-  // Nothing was lost and everything is there; the engine is of no use afterwards.
+  // Checks that no shard message was dropped and that the table holds `members` rows. The engine is
+  // unusable afterwards.
   void end_with(std::uint64_t members) {
     end();
     CHECK(engine_->commands().send({1, commands::Stats{}}));
@@ -153,19 +156,19 @@ class ShardedBench {
     options.swim.gossip_interval = Duration::zero();
     options.swim.push_pull_interval = Duration::zero();
     CapacityOptions& capacity = options.capacity;
-    capacity.members_max = wanted.members + wanted.strangers + 1;
+    capacity.members_max = wanted.members + wanted.new_members + 1;
     capacity.streams_max = 4;
     capacity.stream_frame_bytes_max = 1u << 20;
     capacity.queue_slab_bytes = 64u << 20;
-    // Each shard has been through its ring once before the strangers come: who has run for a while
-    // does not pay for fresh pages.
+    // Small enough that each shard has wrapped its ring before the new members arrive. A
+    // long-running node takes no page faults there.
     capacity.event_ring_bytes = 1u << 24;
     capacity.shard_queue_bytes = 1u << 22;
     return options;
   }
 
-  // The turns of one shard until all shards have had their packets and no mail is left; how long it
-  // was at work.
+  // Polls one shard until all shards have consumed their packets and no shard messages remain.
+  // Returns the CPU seconds spent in poll().
   double poll_shard_once(std::uint32_t me, std::span<const ByteVector> packets,
                          std::vector<std::atomic<std::uint64_t>>& turns,
                          std::vector<std::atomic<std::uint64_t>>& finished) {
@@ -204,7 +207,7 @@ class ShardedBench {
     }
     rx.clear();
     finished[me].store(1, std::memory_order_release);
-    // The others may still write to us until they have finished, too.
+    // Other shards can send shard messages to this one until they have finished too.
     for (;;) {
       const bool all = std::ranges::all_of(
           finished, [](const auto& of) { return of.load(std::memory_order_acquire) != 0; });
@@ -234,7 +237,7 @@ class ShardedBench {
 
 int run(const Wanted& wanted) {
   const std::vector<ByteVector> known = packets_about(0, wanted.members);
-  const std::vector<ByteVector> strangers = packets_about(wanted.members, wanted.strangers);
+  const std::vector<ByteVector> new_members = packets_about(wanted.members, wanted.new_members);
   struct Figures {
     std::vector<double> known_core, known_clock, new_core, new_clock;
   };
@@ -245,8 +248,8 @@ int run(const Wanted& wanted) {
       ShardedBench node(shards, wanted);
       node.receive(known);
       const Rates of_known = node.receive(known);
-      const Rates of_new = node.receive(strangers);
-      node.end_with(1 + wanted.members + wanted.strangers);
+      const Rates of_new = node.receive(new_members);
+      node.end_with(1 + wanted.members + wanted.new_members);
       Figures& of = figures[shards - 1];
       of.known_core.push_back(of_known.core);
       of.known_clock.push_back(of_known.clock);
@@ -256,13 +259,13 @@ int run(const Wanted& wanted) {
     ratio_known.push_back(figures[1].known_core.back() / figures[0].known_core.back());
     ratio_new.push_back(figures[1].new_core.back() / figures[0].new_core.back());
   }
-  std::printf("{\"members\": %u, \"strangers\": %u, \"rounds\": %d", wanted.members,
-              wanted.strangers, wanted.rounds);
+  std::printf("{\"members\": %u, \"new_members\": %u, \"rounds\": %d", wanted.members,
+              wanted.new_members, wanted.rounds);
   for (std::size_t i = 0; i < figures.size(); ++i) {
     const Figures& of = figures[i];
     std::printf(
-        ",\n \"shards_%zu\": {\"known_per_core_second\": %.0f, \"known_by_the_clock\": %.0f, "
-        "\"new_per_core_second\": %.0f, \"new_by_the_clock\": %.0f}",
+        ",\n \"shards_%zu\": {\"known_per_core_second\": %.0f, \"known_per_wall_second\": %.0f, "
+        "\"new_per_core_second\": %.0f, \"new_per_wall_second\": %.0f}",
         i + 1, median(of.known_core), median(of.known_clock), median(of.new_core),
         median(of.new_clock));
   }
@@ -277,7 +280,7 @@ int run(const Wanted& wanted) {
 
 int main(int argc, char** argv) {
   starling::bench::Wanted wanted;
-  // Whole turns for each shard.
+  // Round down so that each shard receives whole packets.
   const auto number = [](const char* text) {
     const auto asked = static_cast<std::uint32_t>(std::max(1L, std::strtol(text, nullptr, 10)));
     return std::max(40u, asked / 40 * 40);
@@ -285,7 +288,7 @@ int main(int argc, char** argv) {
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view flag = argv[i];
     if (flag == "--members") wanted.members = number(argv[i + 1]);
-    if (flag == "--strangers") wanted.strangers = number(argv[i + 1]);
+    if (flag == "--new-members") wanted.new_members = number(argv[i + 1]);
     if (flag == "--rounds") wanted.rounds = std::max(1, std::atoi(argv[i + 1]));
   }
   return starling::bench::run(wanted);

@@ -36,7 +36,8 @@ EngineOptions engine_options(const BenchNode::Options& wanted) {
   return options;
 }
 
-// Most of a node's memory is room for the largest states and never touched.
+// Zeroes only the resident pages. Most of a node's memory is reserved for the worst case and never
+// touched.
 void clear_touched_pages(MutableBytes memory) {
   const auto page_bytes = static_cast<std::size_t>(sysconf(_SC_PAGESIZE));
   std::vector<unsigned char> touched((memory.size() + page_bytes - 1) / page_bytes);

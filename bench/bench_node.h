@@ -1,9 +1,8 @@
-// A node without ports for the benchmarks: an engine on its own memory, with its timers off, and
-// the blank packets that a port would lend.
+// A node without a transport, for benchmarks: an engine with its own memory and tx buffers, and
+// with its periodic timers disabled.
 //
-// A node that has run for a while does not pay for fresh pages, and the time of the protocol is
-// what is measured: where a benchmark needs a node without history, it rehearses once and restarts
-// the node on the pages that the rehearsal has touched.
+// A long-running node takes no page faults, so the benchmarks exclude them. A benchmark that needs
+// an empty node runs once untimed and then calls restart(), which reuses the touched pages.
 #pragma once
 
 #include <optional>
@@ -18,29 +17,28 @@ class BenchNode {
   struct Options {
     std::uint32_t members_max = 1024;
     bool sealed = false;    // AES-128-GCM on every packet
-    bool compress = false;  // as agents do unless told otherwise
+    bool compress = false;  // the agent's default is true
   };
-  // The key of sealed nodes.
+  // Returns the key used with Options::sealed.
   static AesKey key();
 
   explicit BenchNode(const Options& options);
 
-  // Forgets everything; the memory keeps its pages.
+  // Discards all state. The pages stay resident.
   void restart();
 
-  // For a benchmark that turns the shard on a port of its own, with instants of its own.
+  // For benchmarks that poll the shard with their own transport and clock.
   Shard& shard() { return engine_->shard(); }
 
-  // One turn, a microsecond after the last; how many packets were answered with.
+  // Advances the clock by 1 us and polls once. Returns the number of packets sent.
   std::size_t poll(std::span<const RxPacket> rx);
-  // As a port would: an accepted stream, all bytes in pieces of 64 KiB, and then a reset.
+  // Simulate a transport's stream events: accept, input in chunks of 64 KiB, and reset.
   void accept_stream();
   void feed_stream(Bytes bytes);
   void reset_stream();
 
-  // Takes all events out of the ring, as the owner's thread would.
+  // Empties the event ring, as the application thread would.
   void drain_events();
-  // What the node says about itself.
   Stats stats();
 
   const TxPacket& answer(std::size_t i) const { return tx_buffers_[i]; }

@@ -1,4 +1,4 @@
-// Single messages and compounds, decoded and encoded. Names as in peers/codec.
+// Benchmarks encoding and decoding of single and compound messages. Names match peers/codec.
 #include "bench/counters.h"
 #include "bench/samples.h"
 #include "wire/base/check.h"

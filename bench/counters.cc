@@ -17,7 +17,8 @@ void report(benchmark::State& state, std::size_t items, std::uint64_t allocation
 
 }  // namespace
 
-// glibc's own entry points; a program may define malloc itself and every library then uses it.
+// glibc's internal allocator entry points. If a program defines malloc, every library uses that
+// definition.
 extern "C" {
 void* __libc_malloc(std::size_t bytes);
 void* __libc_calloc(std::size_t count, std::size_t bytes);

@@ -1,7 +1,7 @@
-// What every benchmark reports beside its time: the work items, and heap allocations per item.
+// Counters that every benchmark reports: items processed and heap allocations per item.
 //
-// Linking counters.cc puts a counter in front of malloc and its relatives, so that allocations are
-// seen wherever they come from: operator new, libraries, this code. The count is per thread.
+// Linking counters.cc interposes malloc and related functions, so allocations by operator new and
+// by libraries are counted too. The count is per thread.
 #pragma once
 
 #include <benchmark/benchmark.h>
@@ -10,16 +10,17 @@
 
 namespace starling::bench {
 
-// Allocations of this thread since the program started.
+// Returns the number of allocations that the calling thread has made.
 std::uint64_t allocations();
-// CPU time of this thread, in nanoseconds.
+// Returns the CPU time of the calling thread.
 std::int64_t cpu_nanoseconds();
 
-// Brackets the loop of a benchmark whose iterations can follow each other without preparation.
+// Measures a benchmark loop whose iterations need no setup. Counts from construction to
+// destruction.
 //   Meter meter(state, 20); for (auto _ : state) work();
 class Meter {
  public:
-  // `items` are done by one iteration.
+  // `items` is the number of items per iteration.
   Meter(benchmark::State& state, std::size_t items)
       : state_(state), items_(items), before_(allocations()) {}
   ~Meter();
@@ -32,8 +33,7 @@ class Meter {
   std::uint64_t before_;
 };
 
-// Times only a part of each iteration (UseManualTime): what stands before begin() and after end()
-// is preparation.
+// Times only the part of each iteration between begin() and end(). Requires UseManualTime().
 class PartMeter {
  public:
   PartMeter(benchmark::State& state, std::size_t items) : state_(state), items_(items) {}

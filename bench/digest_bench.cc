@@ -1,4 +1,4 @@
-// Digests of a million members: made anew, and kept while rows change.
+// Benchmarks the digest of a million members: full rebuilds and incremental updates.
 #include "bench/counters.h"
 #include "core/base/rng.h"
 #include "core/digest/digest_sum.h"
@@ -24,7 +24,7 @@ std::vector<DigestTerm> marks_of(std::uint32_t count) {
   return marks;
 }
 
-// Few enough to stay in the cache: what fetching rows costs is the table's affair.
+// Few enough rows to stay in the CPU cache. The cost of fetching rows belongs to the member table.
 constexpr std::uint32_t rows_max = 1024;
 
 struct Rows {
@@ -63,7 +63,7 @@ void digest_rebuild(benchmark::State& state) {
   }
 }
 
-// Only the hash of 32 bytes and the sums.
+// Measures only hashing 32 bytes per row and updating the sums.
 void digest_hash_32_bytes(benchmark::State& state) {
   const DigestKey key;
   Table table(0);
@@ -124,7 +124,7 @@ void digest_fold_512(benchmark::State& state) {
 }
 
 BENCHMARK(digest_rebuild)
-    ->ArgNames({"name", "meta", "cells"})
+    ->ArgNames({"name", "meta", "symbols"})
     ->Args({4, 0, 0})
     ->Args({16, 0, 0})
     ->Args({16, 32, 0})
@@ -133,7 +133,7 @@ BENCHMARK(digest_rebuild)
     ->Unit(benchmark::kMillisecond);
 BENCHMARK(digest_hash_32_bytes)->Unit(benchmark::kMillisecond);
 BENCHMARK(digest_term);
-BENCHMARK(digest_replace)->ArgName("cells")->Arg(0)->Arg(4096)->Arg(65'536);
+BENCHMARK(digest_replace)->ArgName("symbols")->Arg(0)->Arg(4096)->Arg(65'536);
 BENCHMARK(digest_fold_512);
 
 }  // namespace

@@ -1,12 +1,13 @@
-// What a ping and its ack cost over DPDK: a starling node against a bare echo, over the same wire.
+// Measures the cost of a ping and its ack over DPDK, for a starling node and for a bare echo on the
+// same link.
 //
-//   dpdk_bench [ROUNDS [ring|memif]]        one JSON object on standard output
+//   dpdk_bench [ROUNDS [ring|memif]]        prints one JSON object
 //
-// "ring": both ends of a net_ring pair in one thread, per second of its processor time. "memif":
-// two processes, a core each, over net_memif. The echo receives a burst, swaps the addresses in
-// place and sends it back: what the wire and the pinging end cost by themselves. The node is
-// DpdkDatagrams and a shard, clear and with AES-128-GCM. In each round all of them run one after
-// the other; ratios are of one round, figures are medians.
+// "ring" runs both ends of a net_ring pair in one thread and reports rates per CPU second. "memif"
+// runs two processes over net_memif, each on its own core. The echo receives a burst, swaps the
+// addresses in place and sends it back, which gives the cost of the link and the client alone. The
+// node is DpdkDatagrams plus a shard, measured unencrypted and with AES-128-GCM. Each round runs
+// all three in sequence. Ratios are taken within a round, and all results are medians.
 #include <rte_eth_ring.h>
 #include <rte_pause.h>
 #include <rte_ring.h>
@@ -63,7 +64,7 @@ ByteVector ping(std::uint32_t sequence, bool encrypted) {
   return out;
 }
 
-// The pinging end: finished frames copied into fresh mbufs, answers counted.
+// Sends pings by copying prebuilt frames into new mbufs, and counts the acks.
 class Client {
  public:
   Client(Device& device, Kind kind) : device_(&device) {
@@ -75,7 +76,7 @@ class Client {
     }
     address_to({});
   }
-  // The server's MAC is known from its first answer.
+  // Sets the destination MAC of all frames. The client learns it from the server's ARP reply.
   void address_to(const io::MacAddress& server) {
     for (ByteVector& frame : frames_) {
       io::write_headers(frame,
@@ -88,7 +89,7 @@ class Client {
                         io::Checksums::here);
     }
   }
-  // Asks for the server's MAC, which tells it ours.
+  // Sends an ARP request, from which the server also learns the client's MAC.
   void introduce() {
     rte_mbuf* mbuf = rte_pktmbuf_alloc(device_->pool());
     CHECK(mbuf != nullptr);
@@ -110,7 +111,7 @@ class Client {
     sent_ += sent;
     return sent;
   }
-  // How many answers came. Learns the server's MAC from its ARP answer.
+  // Returns the number of acks received. Learns the server's MAC from its ARP reply.
   std::size_t take() {
     std::array<rte_mbuf*, burst_max> mbufs;
     const std::size_t got = device_->receive(mbufs);
@@ -150,7 +151,7 @@ void swap_bytes(std::byte* a, std::byte* b) {
 class Echo {
  public:
   explicit Echo(Device device) : device_(std::move(device)) {}
-  void turn() {
+  void poll() {
     std::array<rte_mbuf*, burst_max> mbufs;
     const std::size_t got = device_.receive(mbufs);
     if (got == 0) return;
@@ -175,7 +176,7 @@ class Echo {
   Device device_;
 };
 
-// A node on its port, turned as run_shard() does.
+// A node on a DPDK transport, polled in the same way as by run_shard().
 class Server {
  public:
   Server(DeviceNumber device, bool encrypted) : node_({.sealed = encrypted}) {
@@ -188,19 +189,19 @@ class Server {
     for (TxPacket& tx_buffer : std::span(tx_).first(lent_)) tx_buffer.bytes = 0;
     port_->send(std::span(tx_).first(lent_));
   }
-  void turn() {
+  void poll() {
     held_ += port_->receive(std::span(rx_).subspan(held_));
     lent_ += port_->borrow(std::span(tx_).subspan(lent_));
-    const PollResult turn = node_.shard().poll(MonotonicClock::now(), std::span(rx_).first(held_),
-                                               std::span(tx_).first(lent_));
-    port_->send(std::span(tx_).first(turn.tx_count));
-    port_->release(std::span(rx_).first(turn.rx_consumed));
+    const PollResult result = node_.shard().poll(MonotonicClock::now(), std::span(rx_).first(held_),
+                                                 std::span(tx_).first(lent_));
+    port_->send(std::span(tx_).first(result.tx_count));
+    port_->release(std::span(rx_).first(result.rx_consumed));
     std::shift_left(tx_.begin(), tx_.begin() + static_cast<std::ptrdiff_t>(lent_),
-                    static_cast<std::ptrdiff_t>(turn.tx_count));
-    lent_ -= turn.tx_count;
+                    static_cast<std::ptrdiff_t>(result.tx_count));
+    lent_ -= result.tx_count;
     std::shift_left(rx_.begin(), rx_.begin() + static_cast<std::ptrdiff_t>(held_),
-                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
-    held_ -= turn.rx_consumed;
+                    static_cast<std::ptrdiff_t>(result.rx_consumed));
+    held_ -= result.rx_consumed;
   }
 
  private:
@@ -212,7 +213,7 @@ class Server {
   std::size_t held_ = 0, lent_ = 0;
 };
 
-// Calls turn(server) with an echo or a node.
+// Calls use(server) with an Echo or a Server, depending on `kind`.
 template <class Use>
 void with_server(DeviceNumber device, Kind kind, Use&& use) {
   if (kind == Kind::echo) {
@@ -226,17 +227,17 @@ void with_server(DeviceNumber device, Kind kind, Use&& use) {
   }
 }
 
-// This thread's processor time, which a busy machine does not distort.
+// Returns the calling thread's CPU time, which other load does not distort.
 Duration processor_time() {
   timespec time{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
   return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
 }
 
-// Which time a rate is per.
+// The time base of a rate.
 enum class Per : std::uint8_t { processor_second, second };
 
-// Ping-acks a second. `between` lets the other end work, where that is in the same thread.
+// Returns acks per second. `between` polls the server if it runs in the same thread.
 double measure(Client& client, std::size_t window, Per per, const std::function<void()>& between) {
   const auto reading = [&] {
     return per == Per::second ? MonotonicClock::now().time_since_epoch() : processor_time();
@@ -263,7 +264,7 @@ double measure(Client& client, std::size_t window, Per per, const std::function<
       if (got > 0) quiet = now;
     }
     now = MonotonicClock::now();
-    // What a full ring lost is not waited for.
+    // Stop waiting for pings that a full ring dropped.
     if (now - quiet > std::chrono::milliseconds(20)) under_way = 0, quiet = now;
     if (!warm && now - began > round_length / 8) {
       warm = true;
@@ -281,9 +282,9 @@ double ring_round(DeviceNumber client_device, DeviceNumber server_device, Kind k
   double rate = 0;
   with_server(server_device, kind, [&](auto& server) {
     Client client(*device, kind);
-    rate = measure(client, burst_max, Per::processor_second, [&] { server.turn(); });
-    // Leaves an empty wire.
-    for (int i = 0; i < 64; ++i) server.turn(), client.take();
+    rate = measure(client, burst_max, Per::processor_second, [&] { server.poll(); });
+    // Drain the rings for the next measurement.
+    for (int i = 0; i < 64; ++i) server.poll(), client.take();
   });
   return rate;
 }
@@ -329,18 +330,18 @@ DeviceNumber only_device() {
   return *device;
 }
 
-// In a process of its own; serves until it is killed.
+// Runs in a child process and serves until killed.
 [[noreturn]] void memif_server(const std::string& socket, Kind kind) {
   if (!io::start_eal(memif("server", socket))) ::_exit(1);
   pin(1);
   with_server(only_device(), kind, [](auto& server) {
-    for (;;) server.turn();
+    for (;;) server.poll();
   });
   ::_exit(1);
 }
 
 double memif_client(const std::string& socket, Kind kind) {
-  // The driver tries to connect once, when the device is started.
+  // Wait for the server, because the driver tries to connect only once, at device start.
   const Instant patience = MonotonicClock::now() + std::chrono::seconds(10);
   while (!std::filesystem::exists(socket)) {
     if (MonotonicClock::now() > patience) return 0;
@@ -354,7 +355,7 @@ double memif_client(const std::string& socket, Kind kind) {
   return measure(client, 256, Per::second, [] { rte_pause(); });
 }
 
-// Runs `work` in a process of its own and returns what it returns; 0 when it ends otherwise.
+// Runs `work` in a child process and returns its result, or 0 if the child fails.
 double in_a_process(const std::function<double()>& work) {
   std::array<int, 2> ends;
   CHECK(::pipe(ends.data()) == 0);
@@ -415,7 +416,7 @@ std::string json(const char* name, const Rates& rates) {
 
 int run(int rounds, std::string_view part) {
   std::string text;
-  // First, because it forks, which EAL does not survive.
+  // memif runs first because it forks, and an initialized EAL does not survive a fork.
   if (part != "ring") {
     Rates rates;
     memif_part(rounds, rates);
@@ -425,7 +426,7 @@ int run(int rounds, std::string_view part) {
     Rates rates;
     pin(0);
     if (!ring_part(rounds, rates)) {
-      std::fprintf(stderr, "dpdk_bench: no EAL, or no rings\n");
+      std::fprintf(stderr, "dpdk_bench: failed to initialize the EAL or the ring devices\n");
       return 77;
     }
     text = json("ring", rates) + (text.empty() ? "" : ", " + text);

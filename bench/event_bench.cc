@@ -1,10 +1,11 @@
-// What ids of user events save: the processor time of hearing of an event again, by its id and by
-// the event itself; and, with --members, what a hundred events a second cost a simulated cluster,
-// by `auto` and by memberlist's count.
+// Measures the savings from gossiping user events by id. First compares the CPU time to process a
+// duplicate id and a duplicate event. With --members, also compares the traffic of a simulated
+// cluster at 100 events/s under `auto` and under memberlist's retransmit limit.
 //
 //   event_bench [--rounds 15] [--members 1000] [--events 500]
 //
-// Both sides of a ratio come from the same run. Times are of this thread, medians of all rounds.
+// Both sides of a ratio come from the same run. Times are thread CPU time, as medians over the
+// rounds.
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -32,7 +33,7 @@ using std::chrono::seconds;
 
 struct Options {
   int rounds = 15;
-  std::size_t members = 0;  // of the simulated cluster; 0: none
+  std::size_t members = 0;  // size of the simulated cluster; 0 skips the simulation
   int events = 500;
 };
 
@@ -41,7 +42,7 @@ double middle(std::vector<double> values) {
   return values[values.size() / 2];
 }
 
-// ---- what is known already --------------------------------------------------------------------
+// ---- duplicates -------------------------------------------------------------------------------
 
 constexpr std::size_t packets_per_poll = 32;
 constexpr std::size_t payload_bytes = 90;
@@ -58,7 +59,7 @@ ByteVector event_message(const UserEvent& event) {
   return {out.written().begin(), out.written().end()};
 }
 
-// A turn's packets, each about `each` events: the events themselves, or their ids.
+// The packets for one poll. Each packet holds `each` events, or their ids.
 class Packets {
  public:
   Packets(std::size_t each, bool ids) {
@@ -98,7 +99,7 @@ double thread_nanoseconds() {
   return static_cast<double>(time.tv_sec) * 1e9 + static_cast<double>(time.tv_nsec);
 }
 
-// Of one event in such packets.
+// Returns the CPU nanoseconds per event in `packets`.
 double nanoseconds_each(BenchNode& node, const Packets& packets, std::size_t each) {
   constexpr int turns = 2'000;
   const double begin = thread_nanoseconds();
@@ -107,7 +108,7 @@ double nanoseconds_each(BenchNode& node, const Packets& packets, std::size_t eac
 }
 
 void compare_known(int rounds) {
-  std::printf("hearing again of an event of %zu bytes; medians of %d rounds\n",
+  std::printf("receiving a duplicate of a %zu-byte event; medians of %d rounds\n",
               payload_bytes + std::string_view("some-event").size(), rounds);
   for (const std::size_t each : {1, 10}) {
     const Packets events(each, false), ids(each, true);
@@ -123,7 +124,7 @@ void compare_known(int rounds) {
     const Counters counted = node.stats().counters;
     CHECK(counted.event_ids_duplicate > 0 && counted.user_events_requested == 0);
     CHECK(counted.user_events == packets_per_poll * each);
-    std::printf("%3zu in a packet   the event %5.0f ns   its id %5.1f ns   ratio %.2f\n", each,
+    std::printf("%3zu per packet   full event %5.0f ns   id %5.1f ns   ratio %.2f\n", each,
                 middle(of_events), middle(of_ids), middle(ratios));
   }
 }
@@ -132,7 +133,7 @@ void compare_known(int rounds) {
 
 class BusyCluster {
  public:
-  // memberlist as it is: nobody knows ids, or checksums.
+  // With `memberlist`, all nodes behave as Serf peers and use neither ids nor checksums.
   BusyCluster(std::size_t members, bool memberlist)
       : world_(options(members, memberlist)), busy_(memberlist ? seconds(80) : seconds(15)) {
     for (const sim::NodeId node : world_.all_nodes()) {
@@ -142,7 +143,7 @@ class BusyCluster {
     do {
       world_.run_until(world_.now() + milliseconds(500));
     } while (sim::disagreement(world_));
-    world_.run_until(world_.now() + seconds(10));  // what joining has left in the queues
+    world_.run_until(world_.now() + seconds(10));  // drains the join broadcasts
   }
 
   void run(int events, std::string_view name) {
@@ -151,11 +152,11 @@ class BusyCluster {
     const Counters quiet = counters();
     const std::size_t all = static_cast<std::size_t>(events) * world_.options().nodes;
     const Instant begin = world_.now();
-    std::vector<double> took;  // seconds, for each member and event
+    std::vector<double> took;  // delivery latency in seconds, per member and event
     world_.set_event_hook([&](Instant now, sim::NodeId, const Event& event) {
-      const auto* const told = event.as<events::User>();
-      if (told == nullptr) return;
-      const int number = std::atoi(std::string(told->name.substr(name_start.size())).c_str());
+      const auto* const user = event.as<events::User>();
+      if (user == nullptr) return;
+      const int number = std::atoi(std::string(user->name.substr(name_start.size())).c_str());
       took.push_back(std::chrono::duration<double>(now - begin - number * apart).count());
     });
     sim::Random random(3);
@@ -169,7 +170,7 @@ class BusyCluster {
     world_.run_until(begin + busy_);
     world_.set_event_hook({});
     const Counters after = counters();
-    // For each event and member, without what an idle cluster sends.
+    // Returns a counter's increase per event and member, minus the idle baseline.
     const auto more = [&](std::uint64_t Counters::*counter) {
       const double share = std::chrono::duration<double>(busy_) / idle;
       const double usual = share * static_cast<double>(quiet.*counter - first.*counter);
@@ -178,8 +179,8 @@ class BusyCluster {
     };
     const double bytes = more(&Counters::bytes_out) + 28 * more(&Counters::packets_out);
     std::printf(
-        "%-10s %6.0f bytes in %5.2f packets   %5.2f copies (%3.0f bytes)   %5.2f ids   "
-        "%4.2f asked   %5.3f lists   50 %% have it after %.2f s, 99.9 %% after %.2f s\n",
+        "%-10s %6.0f bytes in %5.2f packets   %5.2f copies (%3.0f bytes)   %5.2f ids   %4.2f "
+        "requests   %5.3f lists   50 %% reached in %.2f s, 99.9 %% in %.2f s\n",
         std::string(name).c_str(), bytes, more(&Counters::packets_out),
         more(&Counters::serf_messages_out), more(&Counters::serf_message_bytes_out),
         more(&Counters::event_ids_out), more(&Counters::user_events_requested),
@@ -194,7 +195,7 @@ class BusyCluster {
   static constexpr Duration idle = seconds(10), apart = milliseconds(10);
   static constexpr std::string_view name_start = "event-1";
 
-  // -1: never.
+  // Returns the time until `share` of all deliveries had happened, or -1 if they never did.
   static double after_share(std::vector<double>& took, std::size_t all, double share) {
     std::ranges::sort(took);
     const auto rank = static_cast<std::size_t>(share * static_cast<double>(all));
@@ -203,9 +204,9 @@ class BusyCluster {
 
   static sim::WorldOptions options(std::size_t members, bool memberlist) {
     sim::WorldOptions options = sim::probed_world({.nodes = members}, 1);
-    options.compress = false;  // the same letter again and again is no event
+    options.compress = false;  // the repetitive payload would compress unrealistically well
     options.short_polls = 0;
-    options.strangers = memberlist ? 1 : 0;
+    options.serf_share = memberlist ? 1 : 0;
     return options;
   }
 
@@ -232,12 +233,12 @@ class BusyCluster {
   }
 
   sim::World world_;
-  Duration busy_;  // until all has been said; memberlist's packets are full for a minute
+  Duration busy_;  // time until gossip ends; memberlist's packets stay full for a minute
   double bytes_ = 0;
 };
 
 void compare_busy(const Options& options) {
-  std::printf("\n%d events of %zu bytes, 100 a second, among %zu members; sent by each for one\n",
+  std::printf("\n%d events of %zu bytes at 100/s, %zu members; traffic per member and event\n",
               options.events, payload_bytes + std::string_view("event-1123").size(),
               options.members);
   std::array<double, 2> bytes{};

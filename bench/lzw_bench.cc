@@ -1,4 +1,4 @@
-// The compress wrapper around a piece of push/pull state. Names as in peers/codec.
+// Benchmarks the compress message on a piece of push/pull state. Names match peers/codec.
 #include <memory>
 
 #include "bench/counters.h"
@@ -9,13 +9,13 @@
 namespace starling::bench {
 namespace {
 
-// `bytes` of what follows the type byte of a push/pull.
+// Returns the first `bytes` bytes after the type byte of a push/pull.
 ByteVector plain_of(std::size_t bytes) {
   const ByteVector stream = push_pull_of(0, static_cast<std::uint32_t>(bytes / 80 + 1));
   return {stream.begin() + 1, stream.begin() + 1 + static_cast<std::ptrdiff_t>(bytes)};
 }
 
-// LZW and the message around it, as Go's function does both.
+// Runs LZW and encodes the enclosing message, because Go's compressPayload does both.
 std::size_t compress(LzwEncoder& encoder, Bytes plain, MutableBytes buffer, MutableBytes message) {
   const std::size_t packed = lzw_encode(encoder, plain, buffer);
   Writer out(message);

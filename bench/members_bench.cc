@@ -1,12 +1,15 @@
-// The agent's member list at ten thousand to a million members: what the mirror costs, and what a
-// `members` request costs while it is answered.
+// Benchmarks the agent's member mirror and `members` requests, with 10,000 to a million members.
 //
-// members_apply_N: one event that changes a row of the mirror. members_list_N and
-// members_filtered_N: one member of a request through an RpcSession, whose client takes 64 KiB at a
-// time; the filter names an expression for the name, the status and a tag, which all match.
-// members_http_N: one member of the list that GET /v1/members gives line by line.
-// Counters: `row_bytes`, the heap a member of the mirror takes, names and index included;
-// `buffered_bytes`, the most that a session held for its client.
+// Items:
+// - members_apply_N: an event that changes one row of the mirror.
+// - members_list_N, members_filtered_N: one member of a response through an RpcSession, whose
+//   client reads 64 KiB at a time. The filter has expressions for the name, the status and a tag,
+//   and all of them match.
+// - members_http_N: one line of the response to GET /v1/members.
+//
+// Counters:
+// - `row_bytes`: heap bytes per member in the mirror, including names and index.
+// - `buffered_bytes`: the most output that a session buffered for its client.
 #include <malloc.h>
 
 #include <memory>
@@ -73,7 +76,7 @@ void members_apply(benchmark::State& state, std::uint32_t members) {
   }
 }
 
-// Asks, and takes the answer in pieces; the most that waited.
+// Sends `request` and reads the response in chunks. Returns the peak size of the output buffer.
 std::size_t take_list(RpcSession& session, const std::string& request) {
   session.receive(request);
   std::size_t most = 0;
@@ -114,7 +117,7 @@ void members_filtered(benchmark::State& state, std::uint32_t members) {
   members_request(state, members, request);
 }
 
-// The whole list over HTTP: a member a line.
+// Reads the whole list over HTTP, one member per line.
 void members_http(benchmark::State& state, std::uint32_t members) {
   Crowd crowd(members);
   agent::MemberPages pages(crowd);

@@ -1,14 +1,15 @@
-// What ordered events cost, beside the bare machine or the same without order, in one run.
+// Measures the cost of ordered events against a baseline from the same run: the bare storage, or
+// unordered delivery.
 //
-//   order_bench [--part file|etcd|inbox|tokens|cluster] [--seconds 1] [--rounds 5]
+//   order_bench [--part file|etcd|holdback|tokens|cluster] [--seconds 1] [--rounds 5]
 //               [--publishers 64]
 //
-//   file, etcd   events that a sequencer marks, and how long each takes, with either journal
-//   inbox        putting events into their places
-//   tokens       proving that a sequencer has marked an event
-//   cluster      when eight members tell their users a thousand events a second
+//   file, etcd   throughput and latency of a sequencer with that journal
+//   holdback     CPU time per event in the hold-back queue
+//   tokens       CPU time to create and verify the proof that an event was sequenced
+//   cluster      delivery latency among eight members at 1,000 events/s
 //
-// Files lie in the temporary directory: TMPDIR chooses the disk. See README.md.
+// Files are created in the temporary directory, so TMPDIR selects the disk. See README.md.
 #include "bench/order_bench.h"
 
 #include <array>
@@ -24,7 +25,7 @@ struct Part {
   void (*run)(const OrderBenchOptions& options);
 };
 constexpr std::array parts{Part{"file", bench_file_journal}, Part{"etcd", bench_etcd_journal},
-                           Part{"inbox", bench_holdback}, Part{"tokens", bench_tokens},
+                           Part{"holdback", bench_holdback}, Part{"tokens", bench_tokens},
                            Part{"cluster", bench_ordered_cluster}};
 
 int run_parts(int count, char** values) {
@@ -48,7 +49,9 @@ int run_parts(int count, char** values) {
     std::fflush(stdout);
     any = true;
   }
-  if (!any) std::fprintf(stderr, "order_bench: there is no such part\n");
+  if (!any)
+    std::fprintf(stderr,
+                 "order_bench: unknown part; expected file, etcd, holdback, tokens or cluster\n");
   return any ? 0 : 2;
 }
 

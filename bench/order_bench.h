@@ -1,4 +1,4 @@
-// The parts of order_bench, and what they share.
+// The parts of order_bench and their shared helpers.
 #pragma once
 
 #include <ctime>
@@ -14,19 +14,19 @@
 namespace starling::bench {
 
 struct OrderBenchOptions {
-  double seconds = 1;  // of each measurement with a journal
+  double seconds = 1;  // duration of each journal measurement
   int rounds = 5;
   std::size_t publishers = 64;
 };
 
-// Each measures all that it compares once a round, one after the other, and prints medians.
+// Each part measures all its variants once per round, in sequence, and prints the medians.
 void bench_file_journal(const OrderBenchOptions& options);
 void bench_etcd_journal(const OrderBenchOptions& options);
 void bench_holdback(const OrderBenchOptions& options);
 void bench_tokens(const OrderBenchOptions& options);
 void bench_ordered_cluster(const OrderBenchOptions& options);
 
-// `share` 0.5: the median.
+// Returns the quantile `share` of `values`; 0.5 is the median.
 inline double quantile(std::vector<double> values, double share) {
   CHECK(!values.empty());
   std::ranges::sort(values);
@@ -34,12 +34,12 @@ inline double quantile(std::vector<double> values, double share) {
   return values[std::min(static_cast<std::size_t>(place), values.size() - 1)];
 }
 
-// What the rounds have brought, by name: each brings a figure of each name.
+// Named measurements. Each round adds one value under each name.
 class Figures {
  public:
   void add(const std::string& name, double value) { all_[name].push_back(value); }
   double median(const std::string& name) const { return quantile(all_.at(name), 0.5); }
-  // The median of each round's own ratio: other work that comes and goes slows both.
+  // Returns the median of the per-round ratios, since temporary load slows both sides of a round.
   double ratio(const std::string& name, const std::string& beside) const {
     std::vector<double> ratios = all_.at(name);
     const std::vector<double>& others = all_.at(beside);
@@ -52,8 +52,7 @@ class Figures {
   std::map<std::string, std::vector<double>> all_;
 };
 
-// Nanoseconds of a core for each of `count` times that `work(i)` is done: other work on the machine
-// does not count.
+// Calls work(i) for i in 0..count-1 and returns the thread's CPU nanoseconds per call.
 template <class Work>
 double core_ns(std::size_t count, Work work) {
   const auto spent = [] {

@@ -22,19 +22,19 @@ OrderExchange::OrderExchange(std::unique_ptr<order::Store> store, const Load& lo
 }
 
 std::vector<double> OrderExchange::run(Duration time) {
-  while (sequencer_.state() != order::Sequencer::State::serving) turn();
+  while (sequencer_.state() != order::Sequencer::State::serving) poll();
   const Instant start = MonotonicClock::now();
   for (const auto& sender : senders_) sender->pause(start);
   ms_.clear();
-  while (MonotonicClock::now() < start + time) turn();
+  while (MonotonicClock::now() < start + time) poll();
   return ms_;
 }
 
-void OrderExchange::answer(const ReplyTo& asker, Bytes note) {
-  answers_.push_back({asker.at.port, {note.begin(), note.end()}});
+void OrderExchange::answer(const ReplyTo& asker, Bytes message) {
+  answers_.push_back({asker.at.port, {message.begin(), message.end()}});
 }
 
-void OrderExchange::turn() {
+void OrderExchange::poll() {
   const Instant now = MonotonicClock::now();
   Instant wake = now + 1ms;
   for (const auto& sender : senders_) {
@@ -47,33 +47,34 @@ void OrderExchange::turn() {
     const ReplyTo asker{
         .at = {IpAddress::v4(127, 0, 0, 1), static_cast<std::uint16_t>(letter.publisher)},
         .proven = true};
-    sequencer_.on_direct_message(now, asker, letter.note);
+    sequencer_.on_direct_message(now, asker, letter.message);
   }
   const Hlc clock{static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
   sequencer_.turn(now, clock);
   const Duration wait = std::max<Duration>(wake - MonotonicClock::now(), 0ns);
   if (answers_.empty() && loop_.turn(wait)) sequencer_.turn(now, clock);
   for (; !answers_.empty(); answers_.pop_front()) {
-    senders_[answers_.front().publisher]->publisher.on_direct_message(now, answers_.front().note);
+    senders_[answers_.front().publisher]->publisher.on_direct_message(now,
+                                                                      answers_.front().message);
   }
 }
 
 OrderExchange::Sender::Sender(OrderExchange& all, std::size_t self)
     : exchange(&all), number(self), publisher({.self = "p" + std::to_string(self)}, *this, *this) {}
 
-void OrderExchange::Sender::send(std::string_view, Bytes note) {
-  exchange->submissions_.push_back({number, {note.begin(), note.end()}});
+void OrderExchange::Sender::send(std::string_view, Bytes message) {
+  exchange->submissions_.push_back({number, {message.begin(), message.end()}});
 }
 
 void OrderExchange::Sender::publish(Instant now) {
   for (; open < exchange->load_.events_each && next <= now; ++open) {
-    // The token says when its time had come, so that a late turn counts as waiting.
+    // The request id holds the time at which the event was due, so a late poll counts as latency.
     const auto taken =
         publisher.publish(now, {.token = static_cast<std::uint64_t>(next.time_since_epoch() / 1ns),
                                 .topic = "bench",
                                 .name = "event",
                                 .payload = as_bytes(exchange->payload_),
-                                .mark = Hlc{++mark},
+                                .mark = Hlc{++last_hlc},
                                 .timeout = 1min});
     CHECK(taken.has_value());
   }
@@ -95,7 +96,8 @@ void OrderExchange::Sender::on_sequenced(std::uint64_t token, const order::Stamp
 
 void OrderExchange::Sender::on_failure(std::uint64_t, order::Publisher::Failure,
                                        std::string_view why) {
-  std::fprintf(stderr, "an event was not marked: %.*s\n", static_cast<int>(why.size()), why.data());
+  std::fprintf(stderr, "failed to sequence an event: %.*s\n", static_cast<int>(why.size()),
+               why.data());
   --open;
 }
 

@@ -1,4 +1,4 @@
-// One sequencer and its publishers in one thread, joined by two queues instead of a network.
+// One sequencer and its publishers in one thread, connected by two queues instead of a network.
 //
 // Owned by a benchmark. The journal has its own thread, as in an agent.
 #pragma once
@@ -22,22 +22,22 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
 
   struct Load {
     std::size_t publishers = 1;
-    std::size_t events_each = 1;  // that wait at a time
-    // Between the answer to an event and the next one passes a random time, at most this: then
-    // publishers do not march in step with the journal.
+    std::size_t events_each = 1;  // events in flight per publisher
+    // Upper bound of a random pause between a response and the publisher's next event. The pause
+    // keeps publishers from synchronizing with the journal's batches.
     Duration pause_max = Duration::zero();
   };
   OrderExchange(std::unique_ptr<order::Store> store, const Load& load);
 
-  // For each event that is marked within this time, how long after its publication, in ms.
+  // Runs for `time`. Returns the latency in ms from publication to sequencing of each event.
   std::vector<double> run(Duration time);
-  std::uint64_t marked() const { return marked_; }
+  std::uint64_t sequenced() const { return marked_; }
 
  private:
   struct Sender final : order::DirectSender, order::Publisher::Delegate {
     Sender(OrderExchange& all, std::size_t number);
 
-    void send(std::string_view, Bytes note) override;
+    void send(std::string_view, Bytes message) override;
     void send_to_anybody(Bytes) override {}
     void answer(const order::ReplyTo&, Bytes) override {}
     std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
@@ -50,24 +50,24 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
     OrderExchange* exchange;
     std::size_t number;
     std::size_t open = 0;
-    Instant next{};  // event
-    std::uint64_t mark = 0;
+    Instant next{};  // when the next event is due
+    std::uint64_t last_hlc = 0;
     order::Publisher publisher;
   };
   struct Letter {
     std::size_t publisher = 0;
-    std::vector<std::byte> note;
+    std::vector<std::byte> message;
   };
 
   void send(std::string_view, Bytes) override {}
   void send_to_anybody(Bytes) override {}
-  void answer(const order::ReplyTo& asker, Bytes note) override;
+  void answer(const order::ReplyTo& asker, Bytes message) override;
   Duration spread_time() override { return std::chrono::seconds(1); }
   bool has(std::string_view, Hlc) override { return true; }
   void gossip(const order::StampedEvent&) override {}
   void on_state(order::Sequencer::State, std::string_view) override {}
 
-  void turn();
+  void poll();
 
   const Load load_;
   const std::string payload_ = std::string(event_bytes, 'x');

@@ -1,4 +1,4 @@
-// What putting events into their places costs a member, and what a sequencer's tokens cost.
+// Measures the CPU time of the hold-back queue and of the sequencer's tokens.
 #include "order/holdback_queue.h"
 
 #include <array>
@@ -19,16 +19,16 @@ using order::TokenKeys;
 
 constexpr std::size_t passing_events = 100'000;
 constexpr std::size_t senders = 64;
-// So many events of a chain come the wrong way round: all but one of them are held.
+// Number of consecutive events of a chain that arrive in reverse. All but one are held back.
 constexpr std::size_t swapped = 16;
 constexpr std::uint64_t first_mark = 1'700'000'000'000'000;
 constexpr std::uint64_t mark_step = 1'000;
 
-constexpr Hlc mark_of(std::size_t event) {
+constexpr Hlc hlc_of_event(std::size_t event) {
   return Hlc{first_mark + event * mark_step};
 }
 
-// What the users of a member are.
+// Stands in for a member's subscribers.
 class CountingReader final : public HoldbackQueue::Reader {
  public:
   void on_event(const order::OrderedEvent& event) override {
@@ -42,7 +42,8 @@ class CountingReader final : public HoldbackQueue::Reader {
   std::size_t events_ = 0, bytes_ = 0, gaps_ = 0;
 };
 
-// Stamps of events that 64 senders publish in turns, each after it has seen the last one.
+// Returns the stamps of events that 64 senders publish round-robin, each after delivering the
+// previous event.
 std::vector<std::vector<std::byte>> stamps_in(Order order) {
   const std::size_t chains = order == Order::total ? 1 : senders;
   constexpr std::array<std::byte, order::token_bytes> token{};
@@ -53,13 +54,13 @@ std::vector<std::vector<std::byte>> stamps_in(Order order) {
     Stamp stamp{.order = order,
                 .topic = "bench",
                 .sender = sender,
-                .mark = mark_of(i),
-                .before = i < chains ? Hlc{} : mark_of(i - chains),
-                .first = mark_of(i % chains),
-                .submitted = mark_of(i),
+                .mark = hlc_of_event(i),
+                .before = i < chains ? Hlc{} : hlc_of_event(i - chains),
+                .first = hlc_of_event(i % chains),
+                .submitted = hlc_of_event(i),
                 .token = token};
     if (order == Order::causal && i > 0) {
-      stamp.named[stamp.named_count++] = {last_chain, mark_of(i - 1)};
+      stamp.named[stamp.named_count++] = {last_chain, hlc_of_event(i - 1)};
     }
     last_chain = order::chain_of(stamp);
     std::array<std::byte, stamp_bytes_max> buffer;
@@ -71,7 +72,7 @@ std::vector<std::vector<std::byte>> stamps_in(Order order) {
   return all;
 }
 
-// In which order they come: turned round in parts of so many.
+// Returns an arrival order in which each run of `part` events is reversed.
 std::vector<std::size_t> turned(std::size_t part) {
   std::vector<std::size_t> all(passing_events);
   std::iota(all.begin(), all.end(), 0u);
@@ -86,9 +87,8 @@ std::vector<std::size_t> turned(std::size_t part) {
 
 void bench_holdback(const OrderBenchOptions& options) {
   const std::string payload(256, 'x');
-  std::printf("\nan event passes to its reader, ns of a core, medians of %d rounds\n",
-              options.rounds);
-  std::printf("  %-10s %14s %10s %10s\n", "", "without order", "in order", "held back");
+  std::printf("\ndelivering one event, CPU ns, medians of %d rounds\n", options.rounds);
+  std::printf("  %-10s %14s %10s %10s\n", "", "unordered", "in order", "held back");
   for (const Order order : {Order::fifo, Order::causal, Order::total}) {
     const auto stamps = stamps_in(order);
     const auto in_order = turned(1);
@@ -102,10 +102,10 @@ void bench_holdback(const OrderBenchOptions& options) {
     const auto through_holdback = [&](const std::vector<std::size_t>& arrivals) {
       CountingReader reader;
       HoldbackQueue holdback({}, reader);
-      // Long enough ago for every event to be expected.
+      // Join far enough in the past that the queue expects every event.
       holdback.joined(Hlc{first_mark - 3 * order::hlc_lead_max});
       const double ns = core_ns(passing_events, [&](std::size_t i) {
-        holdback.take(Instant{}, mark_of(i), event_at(arrivals[i]));
+        holdback.take(Instant{}, hlc_of_event(i), event_at(arrivals[i]));
       });
       CHECK(reader.has_all());
       return ns;
@@ -113,7 +113,8 @@ void bench_holdback(const OrderBenchOptions& options) {
     Figures figures;
     for (int round = 0; round < options.rounds; ++round) {
       CountingReader reader;
-      HoldbackQueue::Reader* volatile user = &reader;  // an inbox does not know its reader either
+      // forces a virtual call, as in the hold-back queue
+      HoldbackQueue::Reader* volatile user = &reader;
       figures.add("plain",
                   core_ns(passing_events, [&](std::size_t i) { user->on_event(event_at(i)); }));
       CHECK(reader.has_all());
@@ -161,12 +162,11 @@ void bench_tokens(const OrderBenchOptions& options) {
     measure("signature", signing, passing_events / 100);
   }
   std::printf("\nproofs for an event of 256 bytes, medians of %d rounds\n", options.rounds);
-  std::printf("  %-28s %8.2f us of a core\n", "SHA-256 of the bytes alone",
-              figures.median("hash") / 1'000);
+  std::printf("  %-28s %8.2f us CPU\n", "SHA-256 baseline", figures.median("hash") / 1'000);
   for (const char* const name :
        {"token made", "token checked", "signature made", "signature checked"}) {
-    std::printf("  %-28s %8.2f us of a core, %.1f times that\n", name, figures.median(name) / 1'000,
-                figures.ratio(name, "hash"));
+    std::printf("  %-28s %8.2f us CPU, %.1f times the baseline\n", name,
+                figures.median(name) / 1'000, figures.ratio(name, "hash"));
   }
 }
 

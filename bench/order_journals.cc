@@ -1,5 +1,5 @@
-// What a sequencer gets done with a journal, and how long an event takes, beside the same disk or
-// the same etcd without it.
+// Measures a sequencer's throughput and latency with a journal, against direct writes to the same
+// disk or etcd cluster.
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
@@ -29,15 +29,15 @@ using io::MonotonicClock;
 using order::Store;
 
 constexpr std::size_t event_bytes = OrderExchange::event_bytes;
-// Publishers that are measured for their waiting publish about a hundred events a second each.
+// In the latency measurement, each publisher sends about 100 events/s.
 constexpr Duration pause_max = std::chrono::milliseconds(20);
-constexpr std::size_t events_waiting = 8;  // always enough for the next datagram
+constexpr std::size_t events_waiting = 8;  // always enough to fill the next datagram
 
 struct Written {
   std::uint64_t batches = 0, bytes = 0;
 };
 
-// Counts what goes through it; to be read when the store is gone.
+// Counts appended batches and bytes. Read the counts only after the store is destroyed.
 class CountedStore final : public Store {
  public:
   CountedStore(std::unique_ptr<Store> store, Written& written)
@@ -56,15 +56,15 @@ class CountedStore final : public Store {
   Written& written_;
 };
 
-// Where a journal lies, and what the same place does for others.
+// A storage backend: how to open a journal on it, and how to write to it directly.
 struct Place {
   std::string name;
   std::string one_write;
   std::function<std::unique_ptr<Store>()> open;
   std::function<void()> clean;  // removes what was written
-  // One client writes so many bytes at a time, again and again: how long each takes, in ms.
+  // Writes `bytes` repeatedly from one client. Returns the latency of each write in ms.
   std::function<std::vector<double>(std::size_t bytes, Duration time)> write;
-  // So many clients at once write an event each. None: nobody compares with that.
+  // Writes single events from `clients` concurrent clients. Empty if this baseline does not apply.
   std::function<std::vector<double>(std::size_t clients, Duration time)> write_at_once;
 };
 
@@ -120,7 +120,8 @@ std::vector<double> put_at_once(const std::vector<std::string>& servers, std::si
 void compare(const Place& place, const OrderBenchOptions& options) {
   const Duration time(static_cast<std::int64_t>(options.seconds * 1e9));
   Figures figures;
-  std::map<std::string, std::vector<double>> all_ms;  // a round has too few for a p99
+  // all rounds pooled; one has too few for a p99
+  std::map<std::string, std::vector<double>> all_ms;
   const auto add = [&](const std::string& name, const std::vector<double>& ms,
                        double events_each = 1) {
     figures.add(name + ", rate", events_each * static_cast<double>(ms.size()) / options.seconds);
@@ -135,22 +136,23 @@ void compare(const Place& place, const OrderBenchOptions& options) {
       [&] { run("many", {.publishers = options.publishers, .pause_max = pause_max}); },
       [&] {
         Written written;
-        std::uint64_t marked = 0;
+        std::uint64_t sequenced = 0;
         {
           OrderExchange exchange(std::make_unique<CountedStore>(place.open(), written),
                                  {.publishers = options.publishers, .events_each = events_waiting});
           add("full", exchange.run(time));
-          marked = exchange.marked();
+          sequenced = exchange.sequenced();
         }
         place.clean();
-        const double batch = static_cast<double>(marked) / static_cast<double>(written.batches);
+        const double batch = static_cast<double>(sequenced) / static_cast<double>(written.batches);
         figures.add("batch", batch);
         add("batches", place.write(written.bytes / written.batches, time), batch);
       }};
   if (place.write_at_once) {
     measurements.push_back([&] { add("at once", place.write_at_once(options.publishers, time)); });
   }
-  // In another order each time: a disk may still be busy with what the one before has left behind.
+  // Shuffle the order in each round, because the disk may still be busy with the previous
+  // measurement.
   std::minstd_rand dice;
   for (int round = 0; round < options.rounds; ++round) {
     std::ranges::shuffle(measurements, dice);
@@ -168,26 +170,25 @@ void compare(const Place& place, const OrderBenchOptions& options) {
     std::printf("  %-46s %9.0f %8.2f %8.2f\n", text.c_str(), figures.median(name + ", rate"),
                 figures.median(name + ", p50"), quantile(all_ms.at(name), 0.99));
   };
-  line(place.one_write + " for each", "alone");
-  if (place.write_at_once) line("the same of " + crowd + " clients at once", "at once");
+  line(place.one_write + " per event", "alone");
+  if (place.write_at_once) line(place.one_write + " per event, " + crowd + " clients", "at once");
   char batches[64];
-  std::snprintf(batches, sizeof batches, "%s for each %.0f events", place.one_write.c_str(),
+  std::snprintf(batches, sizeof batches, "%s per %.0f events", place.one_write.c_str(),
                 figures.median("batch"));
   line(batches, "batches");
-  line("marked, 1 publisher, one after the other", "one");
-  line("marked, " + crowd + " publishers, now and then", "many");
-  line("marked, " + crowd + " publishers, as many as can be", "full");
+  line("sequenced, 1 publisher, serial", "one");
+  line("sequenced, " + crowd + " publishers, paced", "many");
+  line("sequenced, " + crowd + " publishers, saturated", "full");
 
-  std::printf("  as many as can be, beside one at a time: %.1f times",
+  std::printf("  saturated throughput vs. one write per event: %.1f times",
               figures.ratio("full, rate", "alone, rate"));
   if (place.write_at_once) {
-    std::printf("; beside %s clients: %.1f times", crowd.c_str(),
+    std::printf("; vs. %s clients: %.1f times", crowd.c_str(),
                 figures.ratio("full, rate", "at once, rate"));
   }
-  std::printf("; beside the same batches: %.2f times\n",
-              figures.ratio("full, rate", "batches, rate"));
+  std::printf("; vs. equal batches: %.2f times\n", figures.ratio("full, rate", "batches, rate"));
   const auto latency = [&](const std::string& publishers, const std::string& name) {
-    std::printf("  latency of %s, beside %s: p50 %.2f times, p99 %.2f times\n", publishers.c_str(),
+    std::printf("  latency of %s vs. %s: p50 %.2f times, p99 %.2f times\n", publishers.c_str(),
                 place.one_write.c_str(), figures.ratio(name + ", p50", "alone, p50"),
                 quantile(all_ms.at(name), 0.99) / quantile(all_ms.at("alone"), 0.99));
   };
@@ -200,7 +201,7 @@ void compare(const Place& place, const OrderBenchOptions& options) {
 void bench_file_journal(const OrderBenchOptions& options) {
   const test::TemporaryDirectory directory;
   const std::string journal = directory.path("journal"), plain = directory.path("plain");
-  compare({.name = "a journal in a file",
+  compare({.name = "file journal",
            .one_write = "write and fdatasync",
            .open =
                [&] {
@@ -220,18 +221,18 @@ void bench_file_journal(const OrderBenchOptions& options) {
 
 void bench_etcd_journal(const OrderBenchOptions& options) {
   if (!test::EtcdCluster::installed()) {
-    std::printf("\na journal in etcd: not measured, since there is no etcd (etcd-server)\n");
+    std::printf("\netcd journal: skipped, etcd is not installed (package etcd-server)\n");
     return;
   }
   const test::EtcdCluster cluster;
   const auto leader = cluster.leader();
   CHECK(leader.has_value());
-  // All clients ask the leader: it is the fastest for each.
+  // All clients connect to the leader, which is the fastest server.
   std::vector<std::string> servers = cluster.urls();
   std::swap(servers.front(), servers[*leader]);
   std::uint64_t groups = 0;
-  compare({.name = "a journal in three etcd servers",
-           .one_write = "a put",
+  compare({.name = "etcd journal, three servers",
+           .one_write = "put",
            .open =
                [&] {
                  ++groups;

@@ -1,16 +1,18 @@
-// How many members one core can watch: probes a second of one engine with a table of a million
-// others, how long it takes to ask all of them once, and how soon killed ones are suspected and
-// declared dead.
+// Measures how many members one core can probe. One engine holds a table of a million other
+// members. The results are probes per second, the time to probe every member once (a sweep), and
+// the time until killed members are suspected and declared dead. Prints one JSON object.
 //
-//   probe_bench [--port memory|uring|sockets] [--members N] [--hosted N] [--kills N] [--seconds S]
+//   probe_bench [--transport memory|uring|sockets] [--members N] [--hosted N] [--kills N]
+//               [--seconds S]
 //
-// An engine with H hosted members probes H members an interval of a second. All others answer from
-// one place. `memory`: a second thread behind a pair of rings, and time is the bench's own: it
-// advances by the spacing of the probes, whatever the machine does, so that what is measured is the
-// processor time that a second of so many probes takes. `uring` and `sockets`: a second process
-// with one UDP socket that stands for all members, each at an address of its own in 127.64.0.0/12
-// (it answers from the address that was asked, IP_PKTINFO), by the clock. Fallback pings over
-// streams are off: a killed member is one that does not answer. Prints one JSON object.
+// An engine with H hosted members sends H probes per one-second interval. A single responder acks
+// for all other members:
+// - `memory`: the responder is a second thread behind a pair of rings. Time is virtual and advances
+//   by the probe spacing, so the result is the CPU time needed for one second of probes.
+// - `uring`, `sockets`: the responder is a second process with one UDP socket, and time is real.
+//   Each member has its own address in 127.64.0.0/12, and IP_PKTINFO sets the ack's source.
+//
+// TCP fallback pings are disabled. A killed member simply stops responding.
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -49,11 +51,11 @@ using io::MonotonicClock;
 const Endpoint own{IpAddress::v4(127, 100, 0, 1), 7947};
 
 struct Wanted {
-  std::string port = "memory";
+  std::string transport = "memory";
   std::uint32_t members = 1'000'000;
   std::uint32_t hosted = 100'000;
   std::uint32_t kills = 100;
-  double seconds = 50;  // at the most, after the first sweep
+  double seconds = 50;  // time limit after the first sweep
 };
 
 EngineOptions options_of(const Wanted& wanted) {
@@ -69,8 +71,8 @@ EngineOptions options_of(const Wanted& wanted) {
   options.capacity.members_max = wanted.members + wanted.hosted + 1;
   options.capacity.hosted_max = wanted.hosted;
   options.capacity.event_ring_bytes = 1u << 26;
-  // News of a million joins would ride on every ping for minutes; a cluster that is watched has
-  // none.
+  // Keep the broadcast queue small. Otherwise a million joins would be piggybacked on every ping
+  // for minutes, unlike in a stable cluster.
   options.capacity.queue_slab_bytes = 1u << 20;
   for (std::uint32_t i = 1; i < wanted.hosted; ++i) {
     std::array<char, 32> name;
@@ -97,7 +99,7 @@ double percentile(std::vector<double>& values, double part) {
                          static_cast<std::size_t>(part * static_cast<double>(values.size())))];
 }
 
-// The engine, its table, and what is heard from it.
+// The probing engine and the detection times collected from its events.
 class Watcher {
  public:
   Watcher(const Wanted& wanted, Shared& shared)
@@ -117,7 +119,7 @@ class Watcher {
     }
   }
 
-  // Tells the engine of all members, at one instant: no timer runs meanwhile.
+  // Adds all members to the table at a single instant, so that no timer fires meanwhile.
   void fill(Instant now) {
     std::vector<RxPacket> rx;
     std::vector<ByteVector> packets;
@@ -182,9 +184,9 @@ class Watcher {
 
   void print_detection() {
     std::printf(
-        ",\n \"killed\": %zu, \"suspected\": %zu, \"suspected_after_s\": {\"p50\": %.2f, \"last\": "
-        "%.2f},\n \"declared_dead\": %zu, \"dead_after_s\": {\"p50\": %.2f, \"last\": %.2f}, "
-        "\"false_alarms\": %zu",
+        ",\n \"killed\": %zu, \"suspected\": %zu, \"suspected_after_s\": {\"p50\": %.2f, \"max\": "
+        "%.2f},\n \"declared_dead\": %zu, \"dead_after_s\": {\"p50\": %.2f, \"max\": %.2f}, "
+        "\"false_positives\": %zu",
         victims_.size(), suspected_after_.size(), percentile(suspected_after_, 0.5),
         percentile(suspected_after_, 1), dead_after_.size(), percentile(dead_after_, 0.5),
         percentile(dead_after_, 1), false_alarms_);
@@ -198,15 +200,16 @@ class Watcher {
   std::optional<Engine> engine_;
   std::vector<std::byte> buffers_;
   std::vector<TxPacket> tx_buffers_;
-  std::unordered_map<std::string, bool> victims_;  // whether declared dead
+  std::unordered_map<std::string, bool> victims_;  // true once declared dead
   Instant killed_at_{};
   std::vector<double> suspected_after_, dead_after_;
   std::size_t false_alarms_ = 0;
 };
 
-// ---- through rings ------------------------------------------------------------------------------
+// ---- memory transport ---------------------------------------------------------------------------
 
-// Steps of about sixty probes: a shard's usual burst, and less than what counts as being overrun.
+// Advances time in steps of about 60 probes, a typical burst that stays below the overload
+// threshold.
 int run_memory(const Wanted& wanted, Shared& shared) {
   io::MappedMemory memory =
       std::move(*io::MappedMemory::map({.bytes = 2 * ring_footprint(1u << 22) + 4096}));
@@ -226,12 +229,12 @@ int run_memory(const Wanted& wanted, Shared& shared) {
   std::vector<RxPacket> rx;
   const auto turn = [&] {
     now += step;
-    // What was sent two steps ago has been answered by now, as on a fast network.
-    while (under_way > 2 * burst && link.answered.second.empty()) std::this_thread::yield();
+    // Wait for the responses to packets sent two steps ago, as on a fast network.
+    while (under_way > 2 * burst && link.responses.second.empty()) std::this_thread::yield();
     do {
       rx.clear();
       std::size_t used = 0;
-      under_way -= link.answered.second.drain(burst, [&](Bytes record) {
+      under_way -= link.responses.second.drain(burst, [&](Bytes record) {
         if (record.size() == sizeof(std::uint32_t)) return;
         std::uint32_t number = 0;
         std::memcpy(&number, record.data(), sizeof number);
@@ -245,38 +248,38 @@ int run_memory(const Wanted& wanted, Shared& shared) {
       CHECK(result.rx_consumed == rx.size());
       for (const TxPacket& packet : watcher.tx_buffers().first(result.tx_count)) {
         const std::uint32_t number = number_of(packet.to.address.bytes());
-        const MutableBytes buffer = link.asked.first.claim(sizeof number + packet.bytes);
+        const MutableBytes buffer = link.requests.first.claim(sizeof number + packet.bytes);
         CHECK(!buffer.empty());
         std::memcpy(buffer.data(), &number, sizeof number);
         std::memcpy(buffer.data() + sizeof number, packet.buffer.data(), packet.bytes);
-        link.asked.first.commit();
+        link.requests.first.commit();
         ++under_way;
         ++sent;
       }
       watcher.drain(now);
     } while (under_way > 4 * burst);
   };
-  // The sweep begins with the first probe. The first two intervals let the queue of news run dry.
+  // The sweep starts with the first probe. The first two intervals drain the broadcast queue.
   const Instant began = now;
   while (now - began < 2s) turn();
   const Instant warm = now;
   const double engine_before = engine_seconds;
   const std::uint64_t sent_before = sent;
   const Instant clock_before = MonotonicClock::now();
-  while (shared.asked.load(std::memory_order_relaxed) < wanted.members && now - began < 300s) {
+  while (shared.probed.load(std::memory_order_relaxed) < wanted.members && now - began < 300s) {
     turn();
   }
   const double seconds = seconds_of(now - warm);
   const double cpu = engine_seconds - engine_before;
   const auto probes = static_cast<double>(sent - sent_before);
   std::printf(
-      "{\"port\": \"memory\", \"members\": %u, \"hosted\": %u,\n \"probes_a_second\": %.0f, "
-      "\"engine_seconds_a_second\": %.3f, \"engine_ns_a_probe\": %.0f, "
-      "\"probes_a_second_of_a_core\": %.0f, "
-      "\"by_the_clock\": %.0f,\n \"sweep_s\": %.2f, \"asked\": %u",
+      "{\"transport\": \"memory\", \"members\": %u, \"hosted\": %u,\n \"probes_per_second\": %.0f, "
+      "\"engine_seconds_per_second\": %.3f, \"engine_ns_per_probe\": %.0f, "
+      "\"probes_per_core_second\": %.0f, \"probes_per_wall_second\": %.0f,\n \"sweep_s\": %.2f, "
+      "\"probed\": %u",
       wanted.members, wanted.hosted, probes / seconds, cpu / seconds, cpu * 1e9 / probes,
       probes / cpu, probes / seconds_of(MonotonicClock::now() - clock_before),
-      seconds_of(now - began), shared.asked.load());
+      seconds_of(now - began), shared.probed.load());
   watcher.kill_some(now);
   const Instant killed_at = now;
   while (!watcher.all_found() && seconds_of(now - killed_at) < wanted.seconds) turn();
@@ -287,7 +290,7 @@ int run_memory(const Wanted& wanted, Shared& shared) {
   return 0;
 }
 
-// ---- through the kernel -------------------------------------------------------------------------
+// ---- kernel transports --------------------------------------------------------------------------
 
 int run_sockets(const Wanted& wanted, Shared& shared) {
   const pid_t child = ::fork();
@@ -299,8 +302,8 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
   Watcher watcher(wanted, shared);
   auto opened =
       io::open_transport({.bind = own,
-                          .choice = wanted.port == "uring" ? io::TransportChoice::uring
-                                                           : io::TransportChoice::sockets});
+                          .choice = wanted.transport == "uring" ? io::TransportChoice::uring
+                                                                : io::TransportChoice::sockets});
   if (!opened) {
     std::fprintf(stderr, "probe_bench: %s\n", opened.error().c_str());
     ::kill(child, SIGKILL);
@@ -313,7 +316,7 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
     std::uint64_t pings;
     double cpu;
   };
-  // Everything below runs in the shard's thread, after its turns.
+  // Everything below runs on the shard's thread, after each poll.
   const auto lap = [&] {
     return Lap{MonotonicClock::now(), shared.pings.load(std::memory_order_relaxed),
                thread_seconds()};
@@ -326,7 +329,7 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
       opened->transport->wake();
     }
   });
-  // Wrapped, so that the laps are looked at although nothing is reported.
+  // Wraps the shard so that progress is checked after every poll, even one that reports no event.
   struct Driven {
     Shard& shard;
     std::function<void(Instant)> after;
@@ -345,9 +348,9 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
              if (!warm && now - began.at > 2s) {
                warm = lap();
              }
-             const std::uint32_t asked = shared.asked.load(std::memory_order_relaxed);
+             const std::uint32_t probed = shared.probed.load(std::memory_order_relaxed);
              const bool late = now - began.at > 120s;
-             if (warm && !swept && (asked >= wanted.members || late)) {
+             if (warm && !swept && (probed >= wanted.members || late)) {
                swept = lap();
                watcher.kill_some(now);
              }
@@ -361,10 +364,11 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
   const auto probes = static_cast<double>(swept->pings - warm->pings);
   const double cpu = swept->cpu - warm->cpu;
   std::printf(
-      "{\"port\": \"%s\", \"members\": %u, \"hosted\": %u,\n \"probes_a_second\": %.0f, "
-      "\"core_seconds_a_second\": %.3f, \"cpu_us_a_probe\": %.2f, \"sweep_s\": %.2f, \"asked\": %u",
-      wanted.port.c_str(), wanted.members, wanted.hosted, probes / seconds, cpu / seconds,
-      cpu * 1e6 / probes, seconds_of(swept->at - began.at), shared.asked.load());
+      "{\"transport\": \"%s\", \"members\": %u, \"hosted\": %u,\n \"probes_per_second\": %.0f, "
+      "\"core_seconds_per_second\": %.3f, \"cpu_us_per_probe\": %.2f, \"sweep_s\": %.2f, "
+      "\"probed\": %u",
+      wanted.transport.c_str(), wanted.members, wanted.hosted, probes / seconds, cpu / seconds,
+      cpu * 1e6 / probes, seconds_of(swept->at - began.at), shared.probed.load());
   watcher.print_detection();
   std::printf("}\n");
   ::kill(child, SIGKILL);
@@ -384,7 +388,7 @@ int main(int argc, char** argv) {
   };
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view flag = argv[i];
-    if (flag == "--port") wanted.port = argv[i + 1];
+    if (flag == "--transport") wanted.transport = argv[i + 1];
     if (flag == "--members") wanted.members = std::min(members_limit, number(argv[i + 1]));
     if (flag == "--hosted") wanted.hosted = number(argv[i + 1]);
     if (flag == "--kills") wanted.kills = number(argv[i + 1]);
@@ -395,5 +399,5 @@ int main(int argc, char** argv) {
       ::mmap(nullptr, sizeof(Shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   CHECK(place != MAP_FAILED);
   Shared& shared = *new (place) Shared;
-  return wanted.port == "memory" ? run_memory(wanted, shared) : run_sockets(wanted, shared);
+  return wanted.transport == "memory" ? run_memory(wanted, shared) : run_sockets(wanted, shared);
 }

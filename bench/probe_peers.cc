@@ -17,13 +17,13 @@ namespace starling::bench {
 
 namespace {
 
-// All members but the engine's own: one at a time.
+// Responds on behalf of every member that the engine does not host, one datagram at a time.
 class Answerer {
  public:
   explicit Answerer(Shared& shared)
       : shared_(shared), workspace_(EnvelopeDecoder::workspace_bytes({})) {}
 
-  // What member `number` says to this datagram, into `room`; 0 bytes: nothing.
+  // Writes the response of member `number` to `buffer`. Returns its size, or 0 for no response.
   std::size_t answer(std::uint32_t number, Bytes datagram, MutableBytes buffer) {
     if (number >= members_limit || dead(number)) {
       note(number);
@@ -44,7 +44,7 @@ class Answerer {
         break;
       }
       if (type == MessageType::indirect_ping) {
-        // The target's answer, without a further datagram.
+        // Respond for the target directly, without relaying a ping.
         const auto ping = decode_indirect_ping(part.subspan(1), scratch);
         CHECK(ping.has_value());
         if (!dead(number_of(ping->target))) {
@@ -59,14 +59,14 @@ class Answerer {
   }
 
  private:
-  // One writer, so plain loads and stores do.
+  // There is a single writer, so no atomic read-modify-write is needed.
   void note(std::uint32_t number) {
     shared_.pings.store(shared_.pings.load(std::memory_order_relaxed) + 1,
                         std::memory_order_relaxed);
     if (number >= members_limit || shared_.seen[number].load(std::memory_order_relaxed)) return;
     shared_.seen[number].store(1, std::memory_order_relaxed);
-    shared_.asked.store(shared_.asked.load(std::memory_order_relaxed) + 1,
-                        std::memory_order_relaxed);
+    shared_.probed.store(shared_.probed.load(std::memory_order_relaxed) + 1,
+                         std::memory_order_relaxed);
   }
   bool dead(std::uint32_t number) const {
     return shared_.killed[number].load(std::memory_order_relaxed) != 0;
@@ -90,23 +90,23 @@ std::uint32_t number_of(Bytes address) {
          static_cast<std::uint32_t>(address[2]) << 8 | static_cast<std::uint32_t>(address[3]);
 }
 
-// Every datagram gets one record back; an empty answer is one byte long.
+// Every datagram gets one record back. An empty response holds only the member's number.
 void answer_through(RingLink& link, Shared& shared) {
   Answerer answerer(shared);
   while (!shared.stop.load(std::memory_order_relaxed)) {
-    const std::size_t taken = link.asked.second.drain(64, [&](Bytes record) {
+    const std::size_t taken = link.requests.second.drain(64, [&](Bytes record) {
       std::uint32_t number = 0;
       std::memcpy(&number, record.data(), sizeof number);
-      MutableBytes buffer = link.answered.first.claim(256);
+      MutableBytes buffer = link.responses.first.claim(256);
       while (buffer.empty()) {
         std::this_thread::yield();
         if (shared.stop.load(std::memory_order_relaxed)) return;
-        buffer = link.answered.first.claim(256);
+        buffer = link.responses.first.claim(256);
       }
       std::memcpy(buffer.data(), &number, sizeof number);
       const std::size_t bytes =
           answerer.answer(number, record.subspan(sizeof number), buffer.subspan(sizeof number));
-      link.answered.first.commit(sizeof number + bytes);
+      link.responses.first.commit(sizeof number + bytes);
     });
     if (taken == 0) std::this_thread::yield();
   }
@@ -124,7 +124,8 @@ void answer_socket(Shared& shared) {
   any.sin_family = AF_INET;
   any.sin_port = htons(member_port);
   if (::bind(socket, reinterpret_cast<const sockaddr*>(&any), sizeof any) != 0) {
-    std::perror("probe_bench: 0.0.0.0:7946 (run it in a network namespace: unshare -n)");
+    std::perror(
+        "probe_bench: failed to bind 0.0.0.0:7946 (run it in a network namespace: unshare -n)");
     ::_exit(1);
   }
   constexpr std::size_t control_bytes = CMSG_SPACE(sizeof(in_pktinfo));
@@ -158,12 +159,12 @@ void answer_socket(Shared& shared) {
       if (control == nullptr || control->cmsg_type != IP_PKTINFO) continue;
       in_pktinfo info;
       std::memcpy(&info, CMSG_DATA(control), sizeof info);
-      std::array<std::byte, 4> asked;
-      std::memcpy(asked.data(), &info.ipi_addr, asked.size());
+      std::array<std::byte, 4> destination;
+      std::memcpy(destination.data(), &info.ipi_addr, destination.size());
       const std::size_t bytes = answerer.answer(
-          number_of(asked), Bytes(in_buffers[i]).first(in[i].msg_len), out_buffers[i]);
+          number_of(destination), Bytes(in_buffers[i]).first(in[i].msg_len), out_buffers[i]);
       if (bytes == 0) continue;
-      // From the address that was asked.
+      // Respond from the address that the ping was sent to.
       info = {.ipi_ifindex = 0, .ipi_spec_dst = info.ipi_addr, .ipi_addr = {}};
       std::memcpy(CMSG_DATA(control), &info, sizeof info);
       out_vectors[answers] = {out_buffers[i].data(), bytes};

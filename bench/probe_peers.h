@@ -1,7 +1,7 @@
-// The other side of probe_bench: all members that its engine watches, in one place.
+// The responder of probe_bench, which stands in for all the members that the engine probes.
 //
-// They answer pings, unless they were killed, and know nothing else. Their thread or process is not
-// the engine's.
+// Members ack pings unless they have been killed, and keep no other state. The responder runs in
+// its own thread or process.
 #pragma once
 
 #include <array>
@@ -18,28 +18,29 @@ namespace starling::bench {
 inline constexpr std::uint32_t members_limit = 1u << 20;
 inline constexpr std::uint16_t member_port = 7946;
 
-// What the two sides share, in memory that survives a fork.
+// State shared by the engine's side and the responder, in memory that stays shared after a fork.
 struct Shared {
   std::atomic<std::uint64_t> pings{0};
-  std::atomic<std::uint32_t> asked{0};  // different members so far
+  std::atomic<std::uint32_t> probed{0};  // distinct members probed so far
   std::atomic<bool> stop{false};
   std::array<std::atomic<std::uint8_t>, members_limit> seen{};
   std::array<std::atomic<std::uint8_t>, members_limit> killed{};
 };
 
-// Where a member is: 127.64.0.0/12 has an address for each.
+// Convert between a member's number and its address in 127.64.0.0/12.
 IpAddress address_of(std::uint32_t number);
 std::uint32_t number_of(Bytes address);
 
 struct RingLink {
   explicit RingLink(Arena& arena)
-      : asked(make_ring(arena, 1u << 22)), answered(make_ring(arena, 1u << 22)) {}
-  std::pair<RingWriter, RingReader> asked, answered;
+      : requests(make_ring(arena, 1u << 22)), responses(make_ring(arena, 1u << 22)) {}
+  std::pair<RingWriter, RingReader> requests, responses;
 };
 
-// Answers what comes through the rings until `stop` is set.
+// Responds to the datagrams in the rings until `stop` is set.
 void answer_through(RingLink& link, Shared& shared);
-// The same with one socket for all members, in a process of its own: until its parent has ended.
+// Responds on one socket for all members. Call in a child process; exits when the parent has
+// exited.
 [[noreturn]] void answer_socket(Shared& shared);
 
 }  // namespace starling::bench

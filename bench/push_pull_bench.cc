@@ -1,7 +1,8 @@
-// Push/pull states, alone and merged into an engine, as time per node. Names as in peers/codec.
+// Benchmarks encoding, decoding and merging of push/pull state, as time per node. Names match
+// peers/codec.
 //
-// The merges go through Shard::on_stream, in pieces of 64 KiB, all but the last byte of the state:
-// the answer, which carries our own state, would follow it and is no part of this.
+// Merges feed the state to Shard::on_stream in chunks of 64 KiB. The last byte is withheld, because
+// it would trigger the response with the local state, which is not being measured.
 #include "bench/bench_node.h"
 #include "bench/counters.h"
 #include "bench/samples.h"
@@ -50,7 +51,7 @@ void decode_per_node(benchmark::State& state) {
   }
 }
 
-// A state as it is fed to a node.
+// A serialized remote state.
 struct State {
   std::uint32_t nodes;
   ByteVector stream;
@@ -102,7 +103,7 @@ void named(const char* what, void (*function)(benchmark::State&), bool manual) {
     const std::string name = "push_pull_" + std::to_string(nodes) + "_" + what;
     auto* benchmark = benchmark::RegisterBenchmark(name.c_str(), function)->Arg(nodes);
     if (manual) benchmark->UseManualTime();
-    // Preparing a merge takes longer than the merge: bound how often it is done.
+    // Setup takes longer than the merge itself, so limit the iterations.
     if (manual) benchmark->Iterations(nodes == 1000 ? 50 : 5);
   }
 }

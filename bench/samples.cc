@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view meta = "mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmm";
 const std::array<std::byte, 6> versions = encode_versions(Versions{});
-// One encoded node state, generously.
+// A generous upper bound for one encoded node state.
 constexpr std::size_t state_bytes_max = 192;
 
 std::string name_of(std::uint32_t number) {

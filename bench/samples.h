@@ -1,7 +1,7 @@
-// The members, messages and states that the benchmarks work on: the same as in peers/codec.
+// Sample members, messages and states for the benchmarks. They match those in peers/codec.
 //
-// Members are numbered; each has a short name, an IPv4 address and 32 bytes of metadata. Views live
-// as long as the Sample they came from.
+// Members are numbered. Each has a short name, an IPv4 address and 32 bytes of metadata. Returned
+// views are valid for the lifetime of their Sample.
 #pragma once
 
 #include <string>
@@ -25,7 +25,7 @@ class Sample {
   std::array<std::byte, 4> address_;
 };
 
-// One encoded message, type byte first.
+// Returns the encoded message, including its type byte.
 template <class Message>
 ByteVector encoded(const Message& message) {
   std::array<std::byte, 4096> buffer;
@@ -34,13 +34,13 @@ ByteVector encoded(const Message& message) {
   return {out.written().begin(), out.written().end()};
 }
 
-// Alive messages about these members in one compound.
+// Returns one compound message with an alive message for each of `numbers`.
 ByteVector compound_of_alives(std::span<const std::uint32_t> numbers, std::uint32_t incarnation);
 
-// A push/pull with members first..first+count-1, type byte first, without user state.
+// Returns a push/pull of members first..first+count-1, with its type byte and without user state.
 ByteVector push_pull_of(std::uint32_t first, std::uint32_t count);
 
-// 0..count-1 in an order that no cache foresees, the same in every run.
+// Returns a fixed random permutation of 0..count-1, which defeats prefetching.
 std::vector<std::uint32_t> shuffled(std::uint32_t count);
 
 }  // namespace starling::bench

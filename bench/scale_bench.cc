@@ -1,12 +1,12 @@
-// What grows with the number of members, at ten thousand, a hundred thousand and a million.
+// Benchmarks the operations whose cost grows with the table, at 10,000 to a million members.
 //
 //   meson configure build -Dbench=true; ninja -C build bench/scale_bench; build/bench/scale_bench
 //
-// Works on a Node as a shard has it, on fresh memory, with the ring drained as an owner would.
-// Members have names of 16 bytes and one of eight sets of tags of 32 bytes. Beside the time:
-//   B_a_member    resident memory of the whole node divided by the members (/proc/self/statm), with
-//                 the fixed parts: event ring, queue of broadcasts
-//   longest_us    the longest single turn of what is measured: how long a shard does nothing else
+// Works directly on a ShardState in untouched memory and drains the event ring as an application
+// would. Members have 16-byte names and one of eight 32-byte tag sets. Counters:
+//   B_per_member  resident memory of the whole node (/proc/self/statm) divided by the members,
+//                 including the fixed parts such as the event ring and the broadcast queue
+//   longest_us    the longest single step of the operation, during which the shard is blocked
 #include <unistd.h>
 
 #include <fstream>
@@ -41,7 +41,7 @@ double microseconds(std::int64_t began) {
   return static_cast<double>(cpu_nanoseconds() - began) / 1000;
 }
 
-// The number of a member as its name, address and tags.
+// A member whose name, address and tags are derived from its number.
 class Member {
  public:
   explicit Member(std::uint32_t number) {
@@ -93,7 +93,7 @@ class World {
   ShardState& operator*() { return *node_; }
   ShardState* operator->() { return node_.get(); }
 
-  // As the beginning of a turn: blank packets, and the owner has drained the ring.
+  // Simulates the start of a poll: tx buffers are available and the event ring has been drained.
   void begin_turn() {
     node_->out.lend(tx_buffers_);
     while (reader_->drain(100'000, [](const Event&) {}) > 0) {
@@ -111,9 +111,9 @@ class World {
   void kill(std::uint32_t members) {
     for (std::uint32_t i = 0; i < members; ++i) {
       if (i % 1024 == 0) begin_turn();
-      apply_dead(*node_, now,
-                 {.incarnation = Incarnation{1}, .node = Member(i).name(), .from = "somebody else"},
-                 0);
+      apply_dead(
+          *node_, now,
+          {.incarnation = Incarnation{1}, .node = Member(i).name(), .from = "another-member"}, 0);
     }
     begin_turn();
   }
@@ -164,7 +164,7 @@ void insert(benchmark::State& state) {
     world.fill(members_of(state));
     meter.end();
     state.counters["resident_MB"] = static_cast<double>(world.resident()) / 1e6;
-    state.counters["B_a_member"] =
+    state.counters["B_per_member"] =
         static_cast<double>(world.resident()) / static_cast<double>(members_of(state));
     state.counters["B_budget"] = static_cast<double>(world.budget_member_bytes());
   }
@@ -176,7 +176,7 @@ void counting(benchmark::State& state) {
   for (auto _ : state) benchmark::DoNotOptimize(world->serf.counts());
 }
 
-// One of 4096 buckets after the other, as a digest would be made.
+// Scans the 4096 buckets one at a time, as building a digest would.
 void bucket_scan(benchmark::State& state) {
   World world(members_of(state) + 1);
   world.fill(members_of(state));
@@ -230,7 +230,8 @@ void probe_turns(benchmark::State& state) {
   state.counters["longest_us"] = longest;
 }
 
-// All members are dead and overdue, in both layers: node list, Serf's lists and rows go.
+// Reaps a table whose members are all dead and expired in both layers. This empties the node list,
+// Serf's lists and the rows.
 void reap_all(benchmark::State& state) {
   double longest_node_list = 0, longest_serf = 0;
   PartMeter meter(state, members_of(state));
@@ -261,12 +262,12 @@ void reap_all(benchmark::State& state) {
   state.counters["longest_us"] = std::max(longest_node_list, longest_serf);
 }
 
-// A thousand updates a second for a minute of virtual time: how many wait after each ten seconds.
+// Applies 1,000 updates/s for a minute of virtual time. Reports the queue length every 10 s.
 void churn(benchmark::State& state) {
   for (auto _ : state) {
     World world(members_of(state) + 1);
     world.fill(members_of(state));
-    // Begins with an empty queue: what filling left in it is another matter.
+    // Start with an empty queue, without the broadcasts left by fill().
     world->broadcasts.prune(0);
     Rng rng(5);
     double longest = 0;
@@ -319,9 +320,9 @@ const bool registered = [] {
   sized("counting", counting, 0, false);
   sized("bucket_scan", bucket_scan, 3, true);
   sized("erase", erase, 1, true);
-  sized("probe_turns", probe_turns, 2'000'000, false);
+  sized("probe_ticks", probe_turns, 2'000'000, false);
   sized("reap_all", reap_all, 1, true);
-  sized("churn_1000_a_second", churn, 1, false);
+  sized("churn_1000_per_second", churn, 1, false);
   return true;
 }();
 

@@ -1,7 +1,7 @@
-// A shard's turns: 32 packets in, judged, applied and answered. Names as in peers/codec.
+// Benchmarks Shard::poll with 32 received packets per call. Names match peers/codec.
 //
-// Everything a node does with a packet is in here except the system calls: the envelope, decoding,
-// the tables, the queue of broadcasts, the answers.
+// Covers all packet processing except the system calls: the envelope, decoding, the tables, the
+// broadcast queue and the responses.
 #include <cstring>
 
 #include "bench/bench_node.h"
@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t packets_per_poll = 32;
 constexpr std::uint32_t alives_per_packet = 20;
-constexpr std::uint32_t incarnation_wide = 0x10000;  // the smallest one written in four bytes
+constexpr std::uint32_t incarnation_wide = 0x10000;  // the smallest value encoded in four bytes
 
 const Endpoint sender{IpAddress::v4(10, 0, 0, 1), 7946};
 
@@ -38,7 +38,7 @@ void pings(benchmark::State& state, bool encrypted, bool compress = false) {
              .source = {.address = source.alive(1).address, .port = 7946, .node = source.name()}});
     packets.push_back(encrypted ? sealed(ping) : ping);
   }
-  // Opening a packet overwrites it, so a port's buffers are filled anew each turn.
+  // Decryption overwrites the packet, so the receive buffers are refilled before each poll.
   std::vector<ByteVector> buffers = packets;
   std::vector<RxPacket> rx;
   for (const ByteVector& buffer : buffers) {
@@ -53,17 +53,17 @@ void pings(benchmark::State& state, bool encrypted, bool compress = false) {
   }
 }
 
-void shard_turn_32_pings_per_packet(benchmark::State& state) {
+void shard_poll_32_pings_per_packet(benchmark::State& state) {
   pings(state, false);
 }
-void shard_turn_32_pings_compressing(benchmark::State& state) {
+void shard_poll_32_pings_compressing(benchmark::State& state) {
   pings(state, false, true);
 }
-void shard_turn_32_pings_sealed_per_packet(benchmark::State& state) {
+void shard_poll_32_pings_sealed_per_packet(benchmark::State& state) {
   pings(state, true);
 }
 
-// Packets of 20 alives that together name members first..first+count-1 once, in a random order.
+// Packets of 20 alives that name each of the members first..first+count-1 once, in random order.
 class AlivePackets {
  public:
   AlivePackets(std::uint32_t first, std::uint32_t count, std::uint32_t incarnation)
@@ -87,7 +87,7 @@ class AlivePackets {
     return std::span(rx_).subspan(i * packets_per_poll, packets_per_poll);
   }
 
-  // Makes the alives of a turn newer than all before; only for packets with incarnation_wide.
+  // Gives the alives of batch `i` a higher incarnation than any before. Requires incarnation_wide.
   void renew(std::size_t i) {
     ++incarnation_;
     for (std::size_t p = i * packets_per_poll; p < (i + 1) * packets_per_poll; ++p) {
@@ -121,7 +121,7 @@ void receive_all(BenchNode& node, const AlivePackets& packets) {
   node.drain_events();
 }
 
-// Duplicates: what most gossip is.
+// Duplicates, which make up most gossip.
 void alives_known(benchmark::State& state, std::uint32_t members) {
   BenchNode node({.members_max = members + 1});
   const AlivePackets packets(0, members, incarnation_wide);
@@ -135,7 +135,7 @@ void alives_known(benchmark::State& state, std::uint32_t members) {
   }
 }
 
-// News about known members: judged, stored, queued to be passed on.
+// Updates of known members, which are applied and queued for gossip.
 void alives_newer(benchmark::State& state, std::uint32_t members) {
   BenchNode node({.members_max = members + 1});
   AlivePackets packets(0, members, incarnation_wide);
@@ -154,23 +154,24 @@ void alives_newer(benchmark::State& state, std::uint32_t members) {
         turns * packets_per_poll * alives_per_packet);
 }
 
-// As many strangers as there are members.
+// New members, as many as the table already holds.
 void alives_new(benchmark::State& state, std::uint32_t members) {
   const AlivePackets known(0, members, 1);
-  const AlivePackets strangers(members, members, 1);
-  const std::size_t joining = strangers.turns() * packets_per_poll * alives_per_packet;
+  const AlivePackets new_members(members, members, 1);
+  const std::size_t joining = new_members.turns() * packets_per_poll * alives_per_packet;
   BenchNode node({.members_max = 2 * members + 1});
-  const auto meet_strangers = [&] {
-    for (std::size_t turn = 0; turn < strangers.turns(); ++turn) node.poll(strangers.turn(turn));
+  const auto add_new_members = [&] {
+    for (std::size_t turn = 0; turn < new_members.turns(); ++turn)
+      node.poll(new_members.turn(turn));
   };
   receive_all(node, known);
-  meet_strangers();
+  add_new_members();
   PartMeter meter(state, joining);
   for (auto _ : state) {
     node.restart();
     receive_all(node, known);
     meter.begin();
-    meet_strangers();
+    add_new_members();
     meter.end();
     CHECK(node.stats().nodes == 1 + members + joining);
   }
@@ -205,9 +206,9 @@ void alives_new_100000(benchmark::State& state) {
   alives_new(state, 100'000);
 }
 
-BENCHMARK(shard_turn_32_pings_per_packet);
-BENCHMARK(shard_turn_32_pings_compressing)->Name("shard_turn_32_pings_per_packet/compress");
-BENCHMARK(shard_turn_32_pings_sealed_per_packet);
+BENCHMARK(shard_poll_32_pings_per_packet);
+BENCHMARK(shard_poll_32_pings_compressing)->Name("shard_poll_32_pings_per_packet/compress");
+BENCHMARK(shard_poll_32_pings_sealed_per_packet);
 BENCHMARK(compound_20_alives_decode_and_apply_known);
 BENCHMARK(alives_known_10000);
 BENCHMARK(alives_known_100000);

@@ -1,16 +1,15 @@
-// What keeping a snapshot of a large cluster costs, and whom it keeps waiting.
+// Measures the cost of a large cluster's snapshot and the latency that compaction adds.
 //
 //     snapshot_bench [--members N] [--rounds N] [--directory PATH]
 //
-// A round, all of it on the disk under PATH (default "."), with N members (default a million):
-//   lines       N joins through Snapshot and its writer's thread, to the disk
-//   compaction  of a file that has grown to twice what its members need, while they come and go,
-//               one with each turn of the loop; beside it a live engine that a thread pings
-//   recovery    of the file that the compaction has left
-// Each is divided by the time that plain sequential writing of as many bytes takes, with one sync
-// at the end, in the same round. Printed are medians of the rounds (default 5) and the worst of the
-// waits: of a ping for its ack, and of a call for the control thread's loop, without and with a
-// compaction.
+// Each round uses N members (default a million) and the disk under PATH (default "."):
+//   lines       writes N joins to disk through Snapshot and its writer thread
+//   compaction  compacts a file of twice the needed size, while one member fails or rejoins per
+//               loop iteration and a thread pings a live engine
+//   recovery    loads the compacted file
+// Each time is also divided by a baseline from the same round: a sequential write of as many bytes
+// with one final sync. Prints the medians over the rounds (default 5). Also prints the latency of
+// acks and of calls posted to the control thread's loop, without and with a running compaction.
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
@@ -60,7 +59,7 @@ std::size_t status_kib(std::string_view field) {
   }
   return 0;
 }
-// From now on VmHWM is the peak since now; what was freed before does not hide what is taken.
+// Resets VmHWM. Trims the heap first, so that reuse of freed memory does not hide new allocations.
 void forget_peak() {
   malloc_trim(0);
   std::ofstream("/proc/self/clear_refs") << "5";
@@ -70,7 +69,7 @@ struct Members {
   explicit Members(std::uint32_t count) {
     for (std::uint32_t number = 0; number < count; ++number) samples.emplace_back(number);
   }
-  // The name must not outlive the members.
+  // The event's name is valid for the lifetime of this object.
   events::Member event(std::uint32_t number, MemberEventKind change) const {
     events::Member event;
     event.name = samples[number].name();
@@ -86,7 +85,7 @@ struct Members {
   std::vector<Sample> samples;
 };
 
-// Seconds to write `bytes` of lines, piece by piece, and to have them on the disk.
+// Returns the seconds needed to write `bytes` in chunks and fsync them.
 double write_plainly(const std::string& path, std::size_t bytes) {
   const std::string piece(piece_bytes, 'x');
   const io::File file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
@@ -108,7 +107,7 @@ double median(std::vector<double> values) {
   return values.empty() ? 0 : values[values.size() / 2];
 }
 
-// ---- waits ----
+// ---- latency ----
 
 struct Waits {
   std::vector<double> ms;
@@ -121,8 +120,8 @@ struct Waits {
   }
 };
 
-// Asks a node for acks and a loop for calls, every millisecond, from a thread of its own. What it
-// found goes to the place that is set when the question is asked.
+// Pings a node and posts a call to a loop every millisecond, from its own thread. Records each
+// latency under the phase that was current when the request was sent.
 class Asker {
  public:
   enum class Place : std::uint8_t { before, during };
@@ -130,13 +129,13 @@ class Asker {
       : loop_(loop), node_(node), thread_([this] { run(); }) {}
   ~Asker() { stop(); }
   void stop() {
-    stopping_.store(true, std::memory_order_relaxed);  // nothing is published by it
+    stopping_.store(true, std::memory_order_relaxed);  // publishes no other data
     if (thread_.joinable()) thread_.join();
   }
   void set_place(Place place) { place_.store(place, std::memory_order_relaxed); }
-  // The loop's thread, and after stop().
+  // Written by the loop's thread. Read on that thread, after stop().
   std::array<Waits, 2> calls;
-  // After stop().
+  // Read only after stop().
   std::array<Waits, 2> acks;
   std::size_t lost = 0;
 
@@ -170,7 +169,7 @@ class Asker {
 
   EventLoop& loop_;
   Endpoint node_;
-  std::atomic<Place> place_{Place::before};  // read alone: pairs with nothing
+  std::atomic<Place> place_{Place::before};  // relaxed: publishes no other data
   std::atomic<bool> stopping_{false};
   std::thread thread_;
 };
@@ -237,7 +236,7 @@ class Rounds {
     return std::move(*snapshot);
   }
 
-  // The loop's thread formats, the writer's writes; as fast as the writer takes it.
+  // The loop's thread formats lines as fast as the writer thread can write them.
   void measure_lines(Round& round) {
     ::unlink(path_.c_str());
     EventLoop loop;
@@ -256,10 +255,11 @@ class Rounds {
     round.lines_plain = write_plainly(plain_, round.lines_bytes);
   }
 
-  // Joins of the same members again and again, until it is time for a compaction.
+  // Repeats the joins of the same members until the file reaches the compaction threshold.
   void grow_file() {
     std::ofstream file(path_, std::ios::trunc);
-    // Those of the earlier life that the agent would try are counted as well.
+    // The threshold also counts the members from the previous run that the agent would try to
+    // rejoin.
     const std::size_t rows = options_.members + agent::RecoveryOptions{}.nodes_max;
     const std::size_t wanted = 256 * rows + 1;
     std::size_t bytes = 0;
@@ -332,7 +332,7 @@ class Rounds {
     round.recovery_seconds = seconds_since(start);
     CHECK(recovered.has_value());
     round.recovered = recovered->alive;
-    CHECK(round.recovered == round.alive);  // what was written while members came and went
+    CHECK(round.recovered == round.alive);  // includes the changes made during compaction
     round.recovery_plain = write_plainly(plain_, size_of_file());
   }
 
@@ -359,9 +359,8 @@ void print(const Options& options, const std::vector<Round>& rounds) {
     return median(values);
   };
   const double members = options.members;
-  fmt::print(
-      "{} members, medians of {} rounds; times plain writing of as many bytes in the same round\n",
-      options.members, rounds.size());
+  fmt::print("{} members, medians of {} rounds; ratios are to a plain write of as many bytes\n",
+             options.members, rounds.size());
   fmt::print("lines       {:8.3f} s {:7.1f} MB {:6.2f} times   {:.2f} M lines/s\n",
              of(&Round::lines_seconds), of(&Round::lines_bytes) / 1e6,
              ratio(&Round::lines_seconds, &Round::lines_plain),
@@ -386,13 +385,13 @@ void print(const Options& options, const std::vector<Round>& rounds) {
         worst.push_back(waits.at(1));
         count += waits.ms.size();
       }
-      fmt::print("{} {}  p50 {:.2f} ms, p99 {:.2f} ms, the last {:.2f} ms ({} in all)\n", name,
-                 place == 0 ? "without" : "with   ", median(halves), median(worst_hundredths),
-                 median(worst), count);
+      fmt::print("{} {}  p50 {:.2f} ms, p99 {:.2f} ms, max {:.2f} ms ({} samples)\n", name,
+                 place == 0 ? "without compaction" : "with compaction   ", median(halves),
+                 median(worst_hundredths), median(worst), count);
     }
   };
-  wait("an ack,  compaction", &Round::acks);
-  wait("a call,  compaction", &Round::calls);
+  wait("ack latency, ", &Round::acks);
+  wait("call latency,", &Round::calls);
 }
 
 }  // namespace

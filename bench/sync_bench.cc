@@ -1,8 +1,9 @@
-// Two tables of a million members made equal: bytes, messages, round trips and computing time.
+// Benchmarks the reconciliation of two tables of a million members: bytes, messages, round trips
+// and CPU time.
 //
-// Half of the differing rows are newer at the initiator, half at the responder. `names`: 1 plain
-// names that share most of their letters, 0 names that share nothing. Time is that of both sides
-// together, without a network.
+// Half of the differing rows are newer at the initiator and half at the responder. With `names` 1,
+// names share most of their characters; with 0, they share none. The time covers both sides and no
+// network.
 #include "bench/counters.h"
 #include "tests/support/sync_link.h"
 #include "wire/push_pull.h"
@@ -66,7 +67,7 @@ void sync_1000000(benchmark::State& state) {
   state.counters["converged"] = converged;
 }
 
-// memberlist sends the whole table both ways, whatever differs.
+// memberlist sends the whole table in both directions, however little differs.
 void full_push_pull_1000000(benchmark::State& state) {
   const bool plain_names = state.range(0) == 1;
   std::uint64_t bytes = 0;
@@ -96,7 +97,7 @@ void full_push_pull_1000000(benchmark::State& state) {
 
 BENCHMARK(full_push_pull_1000000)->ArgName("names")->Arg(0)->Arg(1)->Iterations(1);
 BENCHMARK(sync_1000000)
-    ->ArgNames({"differing", "names", "cells"})
+    ->ArgNames({"differing", "names", "symbols"})
     ->ArgsProduct({{0, 1, 10, 100, 1000, 10'000, 100'000}, {0, 1}, {65'536}})
     ->ArgsProduct({{0, 1, 10, 100, 1000, 10'000}, {1}, {4096}})
     ->UseManualTime()

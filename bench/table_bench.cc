@@ -1,4 +1,5 @@
-// The member table at a million members, against memberlist's map of pointers.
+// Benchmarks the member table at a million members, for comparison with memberlist's map of
+// pointers.
 #include <cstring>
 #include <memory>
 
@@ -16,7 +17,7 @@ namespace {
 constexpr std::uint32_t members = 1'000'000;
 constexpr std::size_t slab_bytes = std::size_t{members} * 64;
 
-// A table on memory that has been touched before.
+// A table whose pages are already resident.
 class Table {
  public:
   Table() {
@@ -59,7 +60,7 @@ void table_insert_1000000(benchmark::State& state) {
 
 constexpr std::size_t finds_per_iteration = 1024;
 
-// Names are asked for in another order than they came in.
+// Looks up names in a different order than they were inserted.
 struct Lookups {
   Table table;
   std::vector<std::string> names;

@@ -1,5 +1,5 @@
-# The C library: the core behind starling.h, and nothing visible but its functions. See
-# docs/guides/embedding.md. The C++ headers that core/engine/engine.h needs are installed beside it.
+# The C library: the core behind starling.h, exporting only the C functions. See docs/guides/embedding.md. The C++
+# headers that core/engine/engine.h needs are installed with it.
 libstarling = both_libraries('starling', files('starling.cc'), version: '0.1.0', soversion: '0',
   dependencies: [core, xxhash], link_whole: [core_lib, wire_lib],
   cpp_args: ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],
@@ -14,4 +14,4 @@ foreach header : run_command('public_headers.py', check: true).stdout().strip().
 endforeach
 import('pkgconfig').generate(libstarling, name: 'starling', subdirs: ['.', 'starling'],
   libraries_private: ['-lstdc++', '-lm'],
-  description: 'Cluster membership and failure detection, built into your program')
+  description: 'Embeddable library for cluster membership and failure detection')

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the headers that core/engine/engine.h includes, and those that they include, one a line."""
+"""Prints core/engine/engine.h and the headers that it includes transitively, one per line."""
 import pathlib
 import re
 

@@ -1,9 +1,10 @@
-// SharedTable: what the owner has been told of members, for other cores to read without locks.
+// SharedTable: a copy of the member states reported to the application, readable without locks.
 //
-// One thread writes, the one that reads the engine's events; any number of threads read. A row is
-// read again when it changed meanwhile, so that nobody sees half of an old and half of a new one.
-// All lies in the caller's memory. Bounds: a row for each member number, and as many changes are
-// remembered; who comes later looks through all rows that were ever used.
+// The thread that reads the engine's events is the only writer; any number of threads may read.
+// Each row is a seqlock: a reader retries if the row changed during the read, so it never sees a
+// torn row. The table is stored in the caller's memory. It has one row per member index and a
+// change log of at least the same length. A reader that falls more than half the log behind scans
+// all rows that were ever used.
 #pragma once
 
 #include <array>
@@ -30,7 +31,7 @@ class SharedTable {
     return sum.total();
   }
 
-  // By the writer.
+  // Updates a row and logs the change. Writer thread only. Ignores an index that is out of range.
   void set(std::uint32_t number, starling_state state, const starling_address& address) {
     if (number >= rows_.size()) return;
     const std::uint64_t change = changes_.load(std::memory_order_relaxed) + 1;
@@ -40,7 +41,7 @@ class SharedTable {
     Row& row = rows_[number];
     const std::uint32_t version = row.version;
     shared(row.version).store(version + 1, std::memory_order_relaxed);
-    // Each store is a release, so that nobody sees it without the odd version before it.
+    // Release stores ensure that a reader that sees a new word also sees the odd version.
     for (std::size_t i = 0; i < words.size(); ++i) {
       shared(row.words[i]).store(words[i], std::memory_order_release);
     }
@@ -53,7 +54,7 @@ class SharedTable {
     changes_.store(change, std::memory_order_release);
   }
 
-  // False: nobody has this number.
+  // Copies a row to `out`. Returns false if no member has this index.
   bool read(std::uint32_t number, starling_member_info& out) const {
     out = {};
     if (number >= rows_.size()) return false;
@@ -73,7 +74,7 @@ class SharedTable {
     return out.state != STARLING_STATE_NONE;
   }
 
-  // The rows that have changed since the cursor, which goes on.
+  // Copies the rows changed since `cursor` to `out`, advances `cursor`, and returns the count.
   std::size_t changes(starling_cursor& cursor, std::span<starling_member_info> out) const {
     std::size_t count = 0;
     while (count < out.size()) {
@@ -82,7 +83,7 @@ class SharedTable {
         cursor = {.change = latest, .next = 0, .all = 1};
       }
       if (cursor.all != 0) {
-        // Who was forgotten meanwhile is among them: the reader may still have him.
+        // Includes reaped members, which the reader may still hold.
         if (cursor.next < used_end_.load(std::memory_order_relaxed)) {
           Row& row = rows_[cursor.next];
           const bool ever = shared(row.version).load(std::memory_order_relaxed) != 0;
@@ -95,7 +96,7 @@ class SharedTable {
       if (cursor.change == latest) break;
       const std::uint32_t number =
           shared(changed_[(cursor.change + 1) % changed_.size()]).load(std::memory_order_acquire);
-      // Written over while we looked: the next round notices.
+      // The log entry may have been overwritten; the next iteration then starts a full scan.
       if (changes_.load(std::memory_order_acquire) - cursor.change >= changed_.size()) continue;
       ++cursor.change;
       read(number, out[count]);
@@ -108,7 +109,7 @@ class SharedTable {
   using Words = std::array<std::uint64_t, 4>;
   static_assert(sizeof(starling_address) == 3 * sizeof(std::uint64_t));
   struct Row {
-    std::uint32_t version;  // odd while it is written
+    std::uint32_t version;  // odd during a write
     Words words;
   };
   template <class T>
@@ -117,9 +118,9 @@ class SharedTable {
   }
 
   std::span<Row> rows_;
-  std::span<std::uint32_t> changed_;  // numbers, by change
+  std::span<std::uint32_t> changed_;  // change log: a ring of member indexes
   std::atomic<std::uint64_t> changes_{0};
-  std::atomic<std::uint32_t> used_end_{0};  // one past the highest number so far
+  std::atomic<std::uint32_t> used_end_{0};  // one past the highest index used so far
 };
 
 }  // namespace starling

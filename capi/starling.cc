@@ -1,4 +1,5 @@
-// The C interface: starling.h over Engine and Shard. No thread, clock, socket or global state.
+// Implements the C API (starling.h) on top of Engine and Shard. Uses no thread, clock, socket or
+// global state.
 #include "capi/starling.h"
 
 #include <algorithm>
@@ -22,15 +23,17 @@
 #define STARLING_VERSION "0"
 #endif
 
-using namespace starling;  // NOLINT: the whole file is about both
+using namespace starling;  // NOLINT: the whole file wraps this namespace
 
 namespace {
 
+// Request ids of the commands whose results become events.
 constexpr std::uint64_t joining = 1, leaving = 2, counting = 3;
 constexpr std::size_t burst = Shard::burst_wanted;
-// Shards have news for each other, and nobody wakes one up.
+// Maximum poll interval with several shards. Shards exchange messages, and the C API has no way to
+// wake a shard.
 constexpr std::uint64_t between_shards_ns = 1'000'000;
-// Name and payload of the largest event that Serf sends, each with the byte that ends a text.
+// Size of the name and payload of Serf's largest user event, plus a terminating NUL for each.
 constexpr std::size_t text_bytes = user_event_bytes_sane + 2;
 
 IpAddress ip_of(const starling_address& address) {
@@ -51,8 +54,8 @@ starling_address address_of(const Endpoint& endpoint) {
   return address;
 }
 
-// The caller's clock may begin anywhere, near its end as well. The engine takes small instants for
-// none, so its own begins with an hour.
+// The caller's clock may start at any value, even near its maximum. The engine treats small
+// instants as unset, so the engine's clock starts at one hour.
 constexpr Instant first_instant{std::chrono::hours(1)};
 Instant instant_of(std::uint64_t now_ns, std::uint64_t start_ns) {
   return first_instant + Duration(static_cast<Duration::rep>(now_ns - start_ns));
@@ -63,7 +66,7 @@ std::uint64_t nanoseconds_of(Instant at, std::uint64_t start_ns) {
   return start_ns + static_cast<std::uint64_t>((due - first_instant).count());
 }
 
-// The fields that the caller's header knows, and defaults for the others.
+// Returns the fields that the caller's version of the header has, and defaults for the rest.
 starling_options whole(const starling_options* given) {
   starling_options options;
   starling_options_init(&options, sizeof options);
@@ -75,7 +78,7 @@ std::string detect_text(const starling_options& options) {
   return options.detect_ms == 0 ? "" : std::to_string(options.detect_ms) + "ms";
 }
 
-// Tags as members know them, in `room`; empty: too long.
+// Encodes `tags` as member metadata in `buffer`. Returns an empty view if they do not fit.
 using MetaBuffer = std::array<std::byte, meta_bytes_max>;
 std::string_view meta_of(std::span<Tag> tags, MetaBuffer& buffer) {
   const auto meta = write_tags(tags, 5, buffer);
@@ -99,18 +102,19 @@ EngineOptions engine_options(const starling_options& options) {
     const auto key = AesKey::from(std::as_bytes(std::span(options.key, options.key_bytes)));
     if (key) static_cast<void>(engine.keyring.add(*key));
   }
-  // An appliance has few members and little memory.
+  // Embedded nodes typically have small clusters and little memory.
   engine.capacity.queue_slab_bytes = 1u << 19;
   engine.capacity.event_slab_bytes = 1u << 18;
   engine.capacity.event_ring_bytes = 1u << 20;
   engine.capacity.command_ring_bytes = 1u << 17;
   engine.capacity.streams_max = engine.swim.streams ? 8 : 4;
   engine.capacity.stream_compress_bytes_max = 1u << 16;
-  // An encrypted state must be there as a whole before it is read.
+  // An encrypted push/pull state must be buffered completely before it can be decrypted.
   const std::size_t state = (std::size_t{options.members_max} + 256) * 1'024;
   engine.capacity.stream_frame_bytes_max = std::min(state, engine.capacity.stream_frame_bytes_max);
   if (!engine.swim.streams) {
-    // No state comes or goes, and in huge pages untouched memory costs as much as any.
+    // Without streams no push/pull state is exchanged, and with huge pages even untouched memory is
+    // resident.
     engine.capacity.stream_frame_bytes_max = engine.state_limits.bytes_max = 1u << 16;
   }
   engine.capacity.stream_frames_bytes_max = 2 * engine.capacity.stream_frame_bytes_max;
@@ -133,18 +137,17 @@ std::size_t footprint_of(const EngineOptions& options) {
 std::string problem_of(const starling_options& options) {
   if (options.key != nullptr && options.key_bytes != 16 && options.key_bytes != 24 &&
       options.key_bytes != 32) {
-    return "the key must have 16, 24 or 32 bytes";
+    return "key_bytes must be 16, 24 or 32";
   }
-  if (options.key == nullptr && options.key_bytes != 0)
-    return "key_bytes is set, and there is no key";
+  if (options.key == nullptr && options.key_bytes != 0) return "key_bytes is set but key is NULL";
   if ((options.flags & ~std::uint32_t{STARLING_NO_STREAMS}) != 0) {
-    return "flags has one that this library does not know";
+    return "flags contains an unknown flag";
   }
   const IpAddress own = ip_of(options.advertise);
   if (std::ranges::all_of(own.bytes(), [](std::byte each) { return each == std::byte{}; })) {
-    return "advertise must be an address at which others reach this member";
+    return "advertise must be a specific address that peers can reach";
   }
-  if (options.detect_ms > 60'000) return "detect_ms is above a minute";
+  if (options.detect_ms > 60'000) return "detect_ms must be at most 60000";
   return validate(engine_options(options)).value_or("");
 }
 
@@ -188,13 +191,14 @@ struct starling_node {
   std::size_t tx_buffer_size;
   std::uint64_t start_ns;
   bool streams;
-  bool met = false;                 // others: a join has succeeded
-  std::span<const StreamOp> ops{};  // of the last turn or stream event
+  bool met = false;                 // a join has succeeded
+  std::span<const StreamOp> ops{};  // from the last poll or stream event
   std::size_t ops_taken = 0;
-  std::array<char, text_bytes> texts{};                    // of the last event
-  std::array<starling_counter, counter_count> counters{};  // the same
+  std::array<char, text_bytes> texts{};  // name and payload of the last event
+  // payload of the last STARLING_COUNTERS event
+  std::array<starling_counter, counter_count> counters{};
 
-  // A copy that ends with 0, behind `used` bytes; cut where it does not fit.
+  // Appends a NUL-terminated copy of `text` at offset `used` of `texts`, truncated to fit.
   const char* keep(std::string_view text, std::size_t& used) {
     if (used == texts.size()) return &texts.back();
     const std::size_t bytes = std::min(text.size(), texts.size() - used - 1);
@@ -205,7 +209,7 @@ struct starling_node {
     return copy;
   }
 
-  // False: it is none that the caller is told of.
+  // Converts `event` to `out` and updates the table. Returns false if the C API omits this event.
   bool tell(const Event& event, starling_event& out) {
     std::size_t used = 0;
     if (const auto* member = event.as<events::Member>()) {
@@ -220,7 +224,7 @@ struct starling_node {
       return true;
     }
     if (const auto* user = event.as<events::User>()) {
-      // The engine takes whatever a datagram unfolds to, as Serf does.
+      // Like Serf, the engine accepts events of any size that a datagram decompresses to.
       if (user->name.size() + user->payload.size() > user_event_bytes_sane) return false;
       out.kind = STARLING_USER_EVENT;
       out.name = keep(user->name, used);
@@ -243,10 +247,12 @@ struct starling_node {
     const auto* done = event.as<events::Done>();
     if (done == nullptr || done->request_id == 0) return false;
     const bool ok = done->result == CommandResult::ok;
-    // Who leaves twice is told of the end once.
+    // A second starling_leave() during a leave produces no second completion event.
     if (done->result == CommandResult::leave_in_progress) return false;
     met |= done->request_id == joining && ok;
-    out.kind = done->request_id == leaving ? STARLING_LEAVE_COMPLETE : ok ? STARLING_JOIN_COMPLETE : STARLING_JOIN_FAILED;
+    out.kind = done->request_id == leaving ? STARLING_LEAVE_COMPLETE
+               : ok                        ? STARLING_JOIN_COMPLETE
+                                           : STARLING_JOIN_FAILED;
     out.name = keep(done->text.empty() ? to_text(done->result) : done->text, used);
     return true;
   }
@@ -260,10 +266,11 @@ void starling_options_init(starling_options* options, size_t size) {
   std::memcpy(options, &defaults, defaults.size);
 }
 
-size_t starling_options_validate(const starling_options* options, char* buffer, size_t buffer_bytes) {
+size_t starling_options_validate(const starling_options* options, char* buffer,
+                                 size_t buffer_size) {
   const std::string problem = problem_of(whole(options));
-  if (buffer_bytes > 0) {
-    const std::size_t bytes = std::min(problem.size(), buffer_bytes - 1);
+  if (buffer_size > 0) {
+    const std::size_t bytes = std::min(problem.size(), buffer_size - 1);
     std::memcpy(buffer, problem.data(), bytes);
     buffer[bytes] = 0;
   }
@@ -276,9 +283,9 @@ size_t starling_footprint(const starling_options* options) {
 }
 
 int starling_create(const starling_options* options, void* memory, size_t bytes, uint64_t now_ns,
-                    starling_node** member) try {
-  if (member == nullptr) return STARLING_EINVAL;
-  *member = nullptr;
+                    starling_node** node) try {
+  if (node == nullptr) return STARLING_EINVAL;
+  *node = nullptr;
   const starling_options all = whole(options);
   if (all.key != nullptr && all.entropy == nullptr) return STARLING_ENOENTROPY;
   if (!problem_of(all).empty()) return STARLING_EINVAL;
@@ -288,39 +295,39 @@ int starling_create(const starling_options* options, void* memory, size_t bytes,
   Arena arena({static_cast<std::byte*>(memory), bytes});
   auto engine = Engine::create(settings, arena.bytes(Engine::footprint(settings)), first_instant);
   if (!engine) return STARLING_EINVAL;
-  *member = new starling_node{.engine = std::move(*engine),
-                                .table = {arena, Engine::numbers_end(settings)},
-                                .detect = detect_text(all),
-                                .tx_buffer_size = settings.tx_buffer_bytes(),
-                                .start_ns = now_ns,
-                                .streams = settings.swim.streams};
+  *node = new starling_node{.engine = std::move(*engine),
+                            .table = {arena, Engine::numbers_end(settings)},
+                            .detect = detect_text(all),
+                            .tx_buffer_size = settings.tx_buffer_bytes(),
+                            .start_ns = now_ns,
+                            .streams = settings.swim.streams};
   return STARLING_OK;
 } catch (const std::bad_alloc&) {
-  return STARLING_ENOMEM;  // the engine's own small objects come from the heap
+  return STARLING_ENOMEM;  // the engine allocates a few small objects on the heap
 }
 
-void starling_destroy(starling_node* member) {
-  delete member;
+void starling_destroy(starling_node* node) {
+  delete node;
 }
 
-size_t starling_tx_buffer_size(const starling_node* member) {
-  return member->tx_buffer_size;
+size_t starling_tx_buffer_size(const starling_node* node) {
+  return node->tx_buffer_size;
 }
 
-int starling_poll(starling_node* member, uint32_t shard, uint64_t now_ns, const starling_rx* rx,
-                  size_t rx_count, starling_tx* tx, size_t tx_count, starling_poll_result* turn) {
-  return starling_poll_budget(member, shard, now_ns, rx, rx_count, tx, tx_count, nullptr, turn);
+int starling_poll(starling_node* node, uint32_t shard, uint64_t now_ns, const starling_rx* rx,
+                  size_t rx_count, starling_tx* tx, size_t tx_count, starling_poll_result* result) {
+  return starling_poll_budget(node, shard, now_ns, rx, rx_count, tx, tx_count, nullptr, result);
 }
 
-int starling_poll_budget(starling_node* member, uint32_t shard, uint64_t now_ns,
+int starling_poll_budget(starling_node* node, uint32_t shard, uint64_t now_ns,
                          const starling_rx* rx, size_t rx_count, starling_tx* tx, size_t tx_count,
-                         const starling_budget* budget, starling_poll_result* turn) {
-  const std::span<Shard> shards = member->engine.shards();
-  if (turn == nullptr) return STARLING_EINVAL;
-  *turn = {.rx_consumed = 0, .tx_count = 0, .deadline_ns = now_ns};
-  // With fewer rooms timers would wait for ever.
+                         const starling_budget* budget, starling_poll_result* result) {
+  const std::span<Shard> shards = node->engine.shards();
+  if (result == nullptr) return STARLING_EINVAL;
+  *result = {.rx_consumed = 0, .tx_count = 0, .deadline_ns = now_ns};
+  // With fewer buffers, timers would never fire.
   if (shard >= shards.size() || tx_count < Shard::tx_buffers_min) return STARLING_EINVAL;
-  if (shard == 0 && member->ops_taken < member->ops.size()) return STARLING_EBUSY;
+  if (shard == 0 && node->ops_taken < node->ops.size()) return STARLING_EBUSY;
   Budget time;
   if (budget != nullptr) {
     if (budget->size < sizeof *budget) return STARLING_EINVAL;
@@ -335,36 +342,39 @@ int starling_poll_budget(starling_node* member, uint32_t shard, uint64_t now_ns,
                    .user_data = i};
   }
   for (std::size_t i = 0; i < lent; ++i) {
-    tx_buffers[i] = {
-        .to = {}, .buffer = {static_cast<std::byte*>(tx[i].buffer), member->tx_buffer_size}, .user_data = i};
+    tx_buffers[i] = {.to = {},
+                     .buffer = {static_cast<std::byte*>(tx[i].buffer), node->tx_buffer_size},
+                     .user_data = i};
   }
-  const PollResult result =
-      shards[shard].poll(instant_of(now_ns, member->start_ns), std::span(received).first(offered),
-                       std::span(tx_buffers).first(lent), time);
-  for (std::size_t i = 0; i < result.tx_count; ++i) {
+  const PollResult polled =
+      shards[shard].poll(instant_of(now_ns, node->start_ns), std::span(received).first(offered),
+                         std::span(tx_buffers).first(lent), time);
+  for (std::size_t i = 0; i < polled.tx_count; ++i) {
     tx[i].to = address_of(tx_buffers[i].to);
     tx[i].length = tx_buffers[i].bytes;
   }
   if (shard == 0) {
-    member->ops = shards[0].take_stream_ops();
-    member->ops_taken = 0;
+    node->ops = shards[0].take_stream_ops();
+    node->ops_taken = 0;
   }
-  *turn = {.rx_consumed = result.rx_consumed,
-           .tx_count = result.tx_count,
-           .deadline_ns = nanoseconds_of(result.next_due, member->start_ns)};
-  if (shards.size() > 1) turn->deadline_ns = std::min(turn->deadline_ns, now_ns + between_shards_ns);
-  // Datagrams beyond one burst wait for the next turn.
-  if (rx_count > result.rx_consumed) turn->deadline_ns = now_ns;
+  *result = {.rx_consumed = polled.rx_consumed,
+             .tx_count = polled.tx_count,
+             .deadline_ns = nanoseconds_of(polled.next_due, node->start_ns)};
+  if (shards.size() > 1)
+    result->deadline_ns = std::min(result->deadline_ns, now_ns + between_shards_ns);
+  // Unconsumed datagrams need another poll immediately.
+  if (rx_count > polled.rx_consumed) result->deadline_ns = now_ns;
   return STARLING_OK;
 }
 
-int starling_next_event(starling_node* member, starling_event* event) {
-  if (event == nullptr || event->size < offsetof(starling_event, member_index)) return STARLING_EINVAL;
+int starling_next_event(starling_node* node, starling_event* event) {
+  if (event == nullptr || event->size < offsetof(starling_event, member_index))
+    return STARLING_EINVAL;
   starling_event out{};
   out.size = std::min(event->size, sizeof out);
   bool told = false;
-  const auto tell = [&](const Event& one) { told = member->tell(one, out); };
-  while (!told && member->engine.events().drain(1, tell) != 0) {
+  const auto tell = [&](const Event& one) { told = node->tell(one, out); };
+  while (!told && node->engine.events().drain(1, tell) != 0) {
   }
   std::memcpy(event, &out, out.size);
   return told ? 1 : 0;
@@ -372,33 +382,34 @@ int starling_next_event(starling_node* member, starling_event* event) {
 
 namespace {
 
-int send(starling_node* member, std::uint64_t request_id, const commands::Any& what) {
-  return member->engine.commands().send({.request_id = request_id, .what = what}) ? STARLING_OK
-                                                                        : STARLING_EBUSY;
+int send(starling_node* node, std::uint64_t request_id, const commands::Any& what) {
+  return node->engine.commands().send({.request_id = request_id, .what = what}) ? STARLING_OK
+                                                                                : STARLING_EBUSY;
 }
 
 }  // namespace
 
-int starling_join(starling_node* member, const starling_address* through) {
-  if (through == nullptr || through->port == 0) return STARLING_EINVAL;
+int starling_join(starling_node* node, const starling_address* seed_address) {
+  if (seed_address == nullptr || seed_address->port == 0) return STARLING_EINVAL;
   return send(
-      member, joining,
-      commands::Join{.at = endpoint_of(*through), .announce = true, .ignore_old = !member->met});
+      node, joining,
+      commands::Join{.at = endpoint_of(*seed_address), .announce = true, .ignore_old = !node->met});
 }
 
-int starling_leave(starling_node* member) {
-  return send(member, leaving, commands::Leave{});
+int starling_leave(starling_node* node) {
+  return send(node, leaving, commands::Leave{});
 }
 
-int starling_set_tags(starling_node* member, const char* const* texts, size_t count) {
+int starling_set_tags(starling_node* node, const char* const* keys_and_values, size_t count) {
   constexpr std::size_t tags_max = 64;
-  if (count >= tags_max || (texts == nullptr && count > 0)) return STARLING_EINVAL;
+  if (count >= tags_max || (keys_and_values == nullptr && count > 0)) return STARLING_EINVAL;
   std::array<Tag, tags_max> tags;
   std::size_t used = 0;
-  if (!member->detect.empty()) tags[used++] = {detect_tag, member->detect};
+  if (!node->detect.empty()) tags[used++] = {detect_tag, node->detect};
   for (std::size_t i = 0; i < count; ++i) {
-    if (texts[2 * i] == nullptr || texts[2 * i + 1] == nullptr) return STARLING_EINVAL;
-    const Tag tag{texts[2 * i], texts[2 * i + 1]};
+    if (keys_and_values[2 * i] == nullptr || keys_and_values[2 * i + 1] == nullptr)
+      return STARLING_EINVAL;
+    const Tag tag{keys_and_values[2 * i], keys_and_values[2 * i + 1]};
     std::size_t place = 0;
     while (place < used && tags[place].key != tag.key) ++place;
     tags[place] = tag;
@@ -407,48 +418,47 @@ int starling_set_tags(starling_node* member, const char* const* texts, size_t co
   MetaBuffer buffer;
   const std::string_view meta = meta_of(std::span(tags).first(used), buffer);
   if (meta.empty()) return STARLING_ETOOLARGE;
-  return send(member, 0, commands::SetMeta{.name = {}, .meta = as_bytes(meta)});
+  return send(node, 0, commands::SetMeta{.name = {}, .meta = as_bytes(meta)});
 }
 
-int starling_send_event(starling_node* member, const char* name, const void* payload, size_t bytes) {
+int starling_send_event(starling_node* node, const char* name, const void* payload, size_t bytes) {
   if (name == nullptr || (payload == nullptr && bytes > 0)) return STARLING_EINVAL;
   const std::string_view text(name);
-  constexpr LamportTime latest{UINT64_MAX};  // so that it fits at any time
+  constexpr LamportTime latest{UINT64_MAX};  // longest encoding, so the event fits at any time
   if (encoded_bytes({text.size(), bytes, latest}) > user_event_bytes_default) {
     return STARLING_ETOOLARGE;
   }
-  return send(member, 0,
+  return send(node, 0,
               commands::UserEvent{.name = text,
                                   .payload = {static_cast<const std::byte*>(payload), bytes}});
 }
 
-int starling_request_counters(starling_node* member) {
-  return send(member, counting, commands::Stats{});
+int starling_request_counters(starling_node* node) {
+  return send(node, counting, commands::Stats{});
 }
 
-int starling_on_stream(starling_node* member, uint64_t now_ns,
-                       const starling_stream_event* event) {
-  if (!member->streams) return STARLING_EINVAL;
+int starling_on_stream(starling_node* node, uint64_t now_ns, const starling_stream_event* event) {
+  if (!node->streams) return STARLING_EINVAL;
   if (event == nullptr || event->change > STARLING_STREAM_FAILED) return STARLING_EINVAL;
   const bool accepted = event->change == STARLING_STREAM_ACCEPTED;
   if (accepted && !is_accepted(StreamId{event->stream})) return STARLING_EINVAL;
-  Shard& shard = member->engine.shard();
-  if (member->ops_taken < member->ops.size() || !shard.wants_streams()) return STARLING_EBUSY;
+  Shard& shard = node->engine.shard();
+  if (node->ops_taken < node->ops.size() || !shard.wants_streams()) return STARLING_EBUSY;
   const StreamEvent given{.kind = static_cast<StreamEvent::Kind>(event->change),
                           .stream = StreamId{event->stream},
                           .peer = endpoint_of(event->peer),
                           .bytes = {static_cast<const std::byte*>(event->bytes), event->length},
                           .error_number = event->error_number};
-  const bool taken = shard.on_stream(instant_of(now_ns, member->start_ns), given);
-  member->ops = shard.take_stream_ops();
-  member->ops_taken = 0;
+  const bool taken = shard.on_stream(instant_of(now_ns, node->start_ns), given);
+  node->ops = shard.take_stream_ops();
+  node->ops_taken = 0;
   return taken ? STARLING_OK : STARLING_EBUSY;
 }
 
-int starling_next_stream_op(starling_node* member, starling_stream_op* op) {
+int starling_next_stream_op(starling_node* node, starling_stream_op* op) {
   if (op == nullptr) return STARLING_EINVAL;
-  if (member->ops_taken == member->ops.size()) return 0;
-  const StreamOp& next = member->ops[member->ops_taken++];
+  if (node->ops_taken == node->ops.size()) return 0;
+  const StreamOp& next = node->ops[node->ops_taken++];
   *op = {.action = static_cast<starling_stream_action>(next.kind),
          .stream = static_cast<std::uint32_t>(next.stream),
          .to = address_of(next.to),
@@ -457,33 +467,34 @@ int starling_next_stream_op(starling_node* member, starling_stream_op* op) {
   return 1;
 }
 
-int starling_tag(const starling_event* event, const char* key, char* buffer, size_t buffer_bytes) {
+int starling_tag(const starling_event* event, const char* key, char* buffer, size_t buffer_size) {
   if (event == nullptr || key == nullptr || event->kind > STARLING_MEMBER_REAP) return -1;
   int length = -1;
   const Bytes meta{static_cast<const std::byte*>(event->payload), event->payload_bytes};
   for_each_tag(meta, [&](const Tag& tag) {
     if (tag.key != key) return;
     length = static_cast<int>(tag.value.size());
-    if (buffer_bytes == 0) return;
-    const std::size_t bytes = std::min(tag.value.size(), buffer_bytes - 1);
+    if (buffer_size == 0) return;
+    const std::size_t bytes = std::min(tag.value.size(), buffer_size - 1);
     std::memcpy(buffer, tag.value.data(), bytes);
     buffer[bytes] = 0;
   });
   return length;
 }
 
-uint32_t starling_member_index_limit(const starling_node* member) {
-  return member->engine.numbers_end();
+uint32_t starling_member_index_limit(const starling_node* node) {
+  return node->engine.numbers_end();
 }
 
-int starling_get_member(const starling_node* member, uint32_t number, starling_member_info* row) {
-  return row != nullptr && member->table.read(number, *row) ? 1 : 0;
+int starling_get_member(const starling_node* node, uint32_t member_index,
+                        starling_member_info* info) {
+  return info != nullptr && node->table.read(member_index, *info) ? 1 : 0;
 }
 
-size_t starling_get_member_changes(const starling_node* member, starling_cursor* cursor, starling_member_info* rows,
-                        size_t rows_max) {
-  if (cursor == nullptr || rows == nullptr) return 0;
-  return member->table.changes(*cursor, {rows, rows_max});
+size_t starling_get_member_changes(const starling_node* node, starling_cursor* cursor,
+                                   starling_member_info* infos, size_t infos_max) {
+  if (cursor == nullptr || infos == nullptr) return 0;
+  return node->table.changes(*cursor, {infos, infos_max});
 }
 
 int starling_address_parse(const char* text, starling_address* address) {
@@ -512,17 +523,17 @@ const char* starling_strerror(int error) {
     case STARLING_OK:
       return "ok";
     case STARLING_EINVAL:
-      return "an option or argument cannot be";
+      return "invalid argument";
     case STARLING_ENOMEM:
-      return "too little memory, or not at a multiple of 64";
+      return "not enough memory, or memory not 64-byte aligned";
     case STARLING_EBUSY:
-      return "too much is under way: poll, then try again";
+      return "busy: poll and retry";
     case STARLING_ETOOLARGE:
-      return "a name, tags or a payload are too long";
+      return "name, tags or payload too large";
     case STARLING_ENOENTROPY:
-      return "a key needs 32 random bytes besides";
+      return "encryption key requires 32 bytes of entropy";
     default:
-      return "no such error";
+      return "unknown error";
   }
 }
 

@@ -1,9 +1,10 @@
-// BackEnds: those of dpdk_balancer.cc by member number, and which of them each flow goes to.
+// BackEnds: the back ends of dpdk_balancer.cc by member index, and the mapping of flows to them.
 //
-// Flows fall into classes, and for each class every back end has a bid that depends on nothing but
-// the two: the highest wins (rendezvous hashing). So who comes or goes moves only the flows that it
-// gets or had, and several balancers in front of the same back ends agree. Packets wait while the
-// table changes, so only the bids that can matter are made: about one for each class.
+// Uses rendezvous (highest random weight) hashing. Flows are hashed into classes. Each back end has
+// a bid for each class that depends only on the pair, and the highest bid wins. Adding or removing
+// a back end therefore moves only its own flows, and several balancers with the same back ends
+// agree. Packets wait while the table changes, so an update computes only the bids that can matter:
+// about one per class.
 #pragma once
 
 #include <array>
@@ -15,7 +16,7 @@
 
 namespace starling::example {
 
-// Spreads 64 bits evenly (the last steps of splitmix64).
+// Mixes 64 bits (the splitmix64 finalizer).
 constexpr std::uint64_t mixed(std::uint64_t bits) {
   bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
   bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
@@ -29,8 +30,8 @@ inline std::uint64_t hash_of(const Endpoint& endpoint) {
 }
 
 struct BackEnd {
-  Endpoint at;                        // port 0: it is none
-  std::optional<io::MacAddress> mac;  // none: not found yet
+  Endpoint at;                        // port 0: not a back end
+  std::optional<io::MacAddress> mac;  // nullopt: not resolved yet
 };
 
 class BackEnds {
@@ -39,10 +40,10 @@ class BackEnds {
     bidders_.reserve(numbers_end);
   }
 
-  // nullptr: there is none.
+  // Returns the back end for `client`, or nullptr if there is none.
   const BackEnd* of(const Endpoint& client) const { return winners_[hash_of(client) % classes]; }
 
-  // Where a member serves from now on. It gets flows once find_macs() has found it.
+  // Sets a member's service endpoint. The member receives flows once find_macs() has resolved it.
   void put(std::uint32_t number, const Endpoint& at) {
     BackEnd& row = rows_[number];
     if (row.at == at) return;
@@ -56,7 +57,8 @@ class BackEnds {
     }
   }
 
-  // Asks `mac_of` for all, and lets a few new ones bid. False: some are left for another time.
+  // Resolves all back ends with `mac_of` and activates up to `added_max` new ones. Returns false if
+  // any remain for a later call.
   template <class MacOf>
   bool find_macs(MacOf&& mac_of) {
     bool complete = true;
@@ -64,7 +66,7 @@ class BackEnds {
     for (BackEnd& row : rows_) {
       if (row.at.port == 0) continue;
       const bool fresh = !row.mac;
-      if (const auto mac = mac_of(row.at)) row.mac = mac;  // else the one that it had
+      if (const auto mac = mac_of(row.at)) row.mac = mac;  // otherwise keep the previous MAC
       complete &= row.mac.has_value();
       if (!fresh || !row.mac) continue;
       bidders_.push_back(&row);
@@ -77,7 +79,7 @@ class BackEnds {
 
  private:
   static constexpr std::size_t classes = 4096;
-  static constexpr std::size_t added_max = 8;  // some microseconds each
+  static constexpr std::size_t added_max = 8;  // each takes a few microseconds
 
   void bid(const BackEnd& row, std::uint64_t hash, std::size_t of_class) {
     const std::uint64_t amount = mixed(hash + of_class);

@@ -1,21 +1,20 @@
-// A load balancer for UDP (layer 4) in one DPDK loop, whose back ends are members of a cluster.
+// A layer-4 UDP load balancer in one DPDK loop, whose back ends are members of a cluster.
 //
 //   dpdk_balancer [EAL ARGUMENT...] -- OWN VIRTUAL:PORT SEED
 //   dpdk_balancer --vdev=net_af_packet0,iface=eth0 -- 10.0.0.1 10.0.0.9:53 10.0.0.11
 //
-// A back end is a machine on the same link with an agent that says where it serves:
+// A back end is a machine on the same link whose agent advertises its service port:
 //
 //   starling agent -tag backend=5300 -tag detect=1s
 //
-// What clients send to the virtual address goes to one of the back ends that are alive, always the
-// same for a flow. A new back end takes over its share of the flows, and those of one that has left
-// or failed are spread over the rest; all others stay where they are. With detect=1s a machine that
-// dies gets nothing any more after a second. Answers do not come back this way: a back end sends
-// them itself, from the virtual address (direct server return).
+// The balancer forwards each flow for the virtual address to one live back end. A new back end
+// takes over its share of the flows. The flows of a back end that leaves or fails are spread over
+// the rest, and no other flow moves. With detect=1s, a failed machine stops receiving traffic
+// within a second. Back ends respond directly from the virtual address (direct server return).
 //
-// The program owns the device, and nobody else answers for its addresses. It ends by SIGTERM, and
-// prints a line of JSON. With a number of seconds in place of the addresses it runs alone, between
-// clients and back ends of its own (ring_lan.h): a test, and a measurement.
+// The program owns the device and answers ARP for its addresses. On SIGTERM it prints a line of
+// JSON and exits. Given a number of seconds instead of the addresses, it runs as a self-contained
+// test and benchmark against simulated clients and back ends (ring_lan.h).
 #include <rte_cycles.h>
 #include <rte_eal.h>
 #include <rte_ethdev.h>
@@ -41,12 +40,13 @@ constexpr Instant never = Instant::max();
 constexpr io::FrameKind datagram = io::FrameKind::datagram;
 
 struct Settings {
-  Endpoint own;      // the member's
+  Endpoint own;      // the balancer's gossip address
   Endpoint service;  // the virtual address
-  Endpoint seed;     // a member
+  Endpoint seed;     // the member to join through
 };
 
-// Where a member serves by its tags; nowhere once it is leaving.
+// Returns the service endpoint from a member's tags, or an empty endpoint unless the member is
+// alive.
 Endpoint served_by(const events::Member& member) {
   Endpoint at{unmapped(member.endpoint.address), 0};
   if (member.status != MemberStatus::alive || at.address.bytes().size() != 4) return {};
@@ -76,7 +76,7 @@ class Balancer {
     mac_ = io::mac_at(std::as_bytes(std::span(address.addr_bytes)), 0);
     member_ = io::LocalAddress::from(mac_, settings.own);
     service_ = io::LocalAddress::from(mac_, settings.service);
-    // Who sends to us asks for our MAC now and then, and so tells its own.
+    // Peers that send to this address repeat their ARP requests, which refreshes their own MACs.
     auto neighbours =
         io::Neighbours::create({.local = member_, .believed_max = std::chrono::hours(1)});
     CHECK(neighbours.has_value());
@@ -92,8 +92,8 @@ class Balancer {
     command({.request_id = leave_token, .what = commands::Leave{}});
   }
 
-  // The loop's body. False: nothing had come.
-  bool turn(Instant now) {
+  // Runs one iteration of the loop. Returns false if no packet was received.
+  bool run_once(Instant now) {
     const std::uint64_t began = rte_rdtsc();
     const bool came = receive(now);
     if (now >= join_at_ && mac_of(now, settings_.seed)) {
@@ -129,12 +129,12 @@ class Balancer {
 
  private:
   static constexpr std::uint64_t join_token = 1, leave_token = 2;
-  static constexpr std::size_t events_max = 8;      // in a turn: each may change the table
-  static constexpr std::uint64_t poll_us_max = 20;  // 300 of the smallest frames at 10 Gbit/s
+  static constexpr std::size_t events_max = 8;      // per poll; each may change the table
+  static constexpr std::uint64_t poll_us_max = 20;  // 300 minimum-size frames at 10 Gbit/s
   static constexpr Duration between_looks = std::chrono::milliseconds(10);
 
   bool receive(Instant now) {
-    if (received_.size() > burst_max) return true;  // the shard has more than enough
+    if (received_.size() > burst_max) return true;  // the shard has a backlog
     std::array<rte_mbuf*, burst_max> mbufs, onward;
     const std::uint16_t got = rte_eth_rx_burst(device_, 0, mbufs.data(), burst_max);
     std::size_t redirected = 0;
@@ -158,7 +158,7 @@ class Balancer {
     send(std::span(onward).first(redirected));
     return got > 0;
   }
-  // Makes a request one to its back end. False: there is none.
+  // Rewrites a request for its back end. Returns false if there is no back end.
   bool redirect(rte_mbuf* mbuf, const io::Frame& request) const {
     const BackEnd* const to = back_ends_.of(request.from);
     if (to == nullptr) return false;
@@ -177,9 +177,10 @@ class Balancer {
     io::change_udp_checksum(bytes, udp + 6, port);
     return true;
   }
-  // ARP, for both of our addresses.
+  // Handles ARP for the gossip address and the virtual address.
   void answer(Instant now, Bytes frame) {
-    refresh_at_ = std::min(refresh_at_, now + between_looks);  // a back end may have told its MAC
+    // the frame may reveal a back end's MAC
+    refresh_at_ = std::min(refresh_at_, now + between_looks);
     std::array<std::byte, io::discovery_bytes_max> buffer;
     std::size_t bytes = neighbours_->on_discovery(now, frame, buffer);
     const io::Neighbour service{settings_.service.address, mac_};
@@ -190,7 +191,7 @@ class Balancer {
     if (bytes > 0) send(Bytes(buffer).first(bytes));
   }
 
-  // The shard's turn: what came for the member, and blanks to fill.
+  // Polls the shard with the received gossip and fresh tx buffers, then handles its events.
   void poll(Instant now) {
     const std::size_t tx_buffers = tx_buffers_.size();
     tx_buffers_.resize(Shard::tx_buffers_preferred);
@@ -198,14 +199,14 @@ class Balancer {
                        io::lend_mbufs(pool_, std::span(tx_buffers_).subspan(tx_buffers)));
     const Budget budget{.clock = [](void*) -> std::uint64_t { return rte_rdtsc(); },
                         .until = rte_rdtsc() + rte_get_tsc_hz() * poll_us_max / 1'000'000};
-    const PollResult turn = engine_.shard().poll(now, received_, tx_buffers_, budget);
-    poll_at_ = turn.next_due;
-    for (const TxPacket& packet : std::span(tx_buffers_).first(turn.tx_count)) send(now, packet);
-    tx_buffers_.erase(tx_buffers_.begin(), tx_buffers_.begin() + turn.tx_count);
-    for (const RxPacket& packet : std::span(received_).first(turn.rx_consumed)) {
+    const PollResult result = engine_.shard().poll(now, received_, tx_buffers_, budget);
+    poll_at_ = result.next_due;
+    for (const TxPacket& packet : std::span(tx_buffers_).first(result.tx_count)) send(now, packet);
+    tx_buffers_.erase(tx_buffers_.begin(), tx_buffers_.begin() + result.tx_count);
+    for (const RxPacket& packet : std::span(received_).first(result.rx_consumed)) {
       rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
-    received_.erase(received_.begin(), received_.begin() + turn.rx_consumed);
+    received_.erase(received_.begin(), received_.begin() + result.rx_consumed);
     const auto on_event = [&](const Event& event) { hear(now, event); };
     if (engine_.events().drain(events_max, on_event) == events_max) poll_at_ = now;
   }
@@ -225,7 +226,7 @@ class Balancer {
     poll_at_ = {};
   }
 
-  // None: not found yet, or not on this link.
+  // Returns nullopt if the address is not resolved yet or is not on this link.
   std::optional<io::MacAddress> mac_of(Instant now, const Endpoint& to) {
     const io::Neighbours::Found found = neighbours_->find(now, to.address);
     if (found.answer != io::Neighbours::Answer::known) return std::nullopt;
@@ -235,7 +236,7 @@ class Balancer {
   void send(Instant now, const TxPacket& gossip) {
     const Endpoint to{unmapped(gossip.to.address), gossip.to.port};
     const auto mac = mac_of(now, to);
-    if (!mac) return rte_pktmbuf_free(io::mbuf_of(gossip.user_data));  // gossip bears losses
+    if (!mac) return rte_pktmbuf_free(io::mbuf_of(gossip.user_data));  // gossip tolerates loss
     rte_mbuf* mbuf = io::finish_datagram(gossip, {.source_mac = mac_,
                                                   .destination_mac = *mac,
                                                   .source = settings_.own.address,
@@ -266,7 +267,7 @@ class Balancer {
   io::MacAddress mac_;
   io::LocalAddress member_, service_;
   std::optional<io::Neighbours> neighbours_;
-  std::vector<RxPacket> received_;  // for the shard
+  std::vector<RxPacket> received_;  // waiting for the shard
   std::vector<TxPacket> tx_buffers_;
   Instant poll_at_{}, join_at_{}, refresh_at_ = never;
   bool leaving_ = false, left_ = false;
@@ -275,18 +276,18 @@ class Balancer {
 
 EngineOptions member(const Endpoint& own) {
   EngineOptions options;
-  options.name = "balancer-" + io::to_text(own);  // there may be several
+  options.name = "balancer-" + io::to_text(own);  // unique per balancer
   options.seed = hash_of(own);
   options.advertise = own;
   options.meta = tags_of({{"detect", "1s"}});
-  options.swim.streams = false;  // there is no TCP here
+  options.swim.streams = false;  // this program has no TCP stack
   options.capacity.members_max = 1024;
-  // Needed with a keyring, and without one it keeps strangers out of what they should not ask.
+  // Required with a keyring. Without one, it prevents untrusted senders from forging cookies.
   CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
   return options;
 }
 
-// Nothing when the words are no addresses.
+// Returns nullopt unless the arguments are three IPv4 endpoints.
 std::optional<Settings> settings_from(std::span<char*> words) {
   if (words.size() != 3) return std::nullopt;
   const auto own = io::endpoint_from(words[0], 7946), service = io::endpoint_from(words[1], 0),
@@ -311,7 +312,7 @@ int run(int argc, char** argv) {
   const auto settings = alone ? std::optional(on_rings) : settings_from(words);
   if (taken < 0 || !settings || (!alone && rte_eth_dev_count_avail() == 0)) {
     std::fprintf(stderr, "dpdk_balancer [EAL ARGUMENT...] -- OWN VIRTUAL:PORT SEED\n");
-    return taken < 0 || settings ? 77 : 2;  // no DPDK or no device here; a mistake
+    return taken < 0 || settings ? 77 : 2;  // 77: DPDK or device unavailable; 2: usage error
   }
   std::signal(SIGTERM, [](int) { stopped = 1; });
   std::signal(SIGINT, [](int) { stopped = 1; });
@@ -334,10 +335,10 @@ int run(int argc, char** argv) {
   Balancer balancer(static_cast<std::uint16_t>(device), pool, *settings, std::move(*engine));
   for (unsigned idle = 0; !balancer.left();) {
     const Instant real = io::MonotonicClock::now(), now = lan ? lan->time_at(real) : real;
-    if (lan) lan->turn(now, balancer.mac());
+    if (lan) lan->run_once(now, balancer.mac());
     if (stopped || (lan && lan->over(now))) balancer.leave();
-    idle = balancer.turn(now) ? 0 : idle + 1;
-    if (idle > 1000 && !lan) rte_delay_us_sleep(50);  // a core of its own would go on turning
+    idle = balancer.run_once(now) ? 0 : idle + 1;
+    if (idle > 1000 && !lan) rte_delay_us_sleep(50);  // a dedicated core would keep spinning
   }
   balancer.print();
   return lan && !lan->judge() ? 1 : 0;

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""The balancer between a hundred flows of requests and three machines with an agent each. One machine dies, and one stands still.
+"""Runs the balancer between 100 client flows and three back ends with one agent each. One agent is killed and one is paused.
 
     dpdk_balancer_test.py STARLING BALANCER
 
-Every machine is a network namespace, all on one bridge. This program is the clients and, on the back ends, the service: so it
-knows of every request where it has come to. Needs root; ends with 77 and the reason where the machine lacks something.
+Each machine is a network namespace on one bridge. This script plays both the clients and the service on the back ends, so it
+knows where every request arrived. Requires root. Exits with 77 and a reason if a prerequisite is missing.
 """
 import contextlib
 import ctypes
@@ -20,22 +20,22 @@ import time
 
 STARLING, BALANCER = sys.argv[1:]
 NET, SERVICE = "10.79.0", ("10.79.0.9", 53)
-BACK_ENDS = {"back-1": 11, "back-2": 12, "back-3": 13}  # the last number of the address
+BACK_ENDS = {"back-1": 11, "back-2": 12, "back-3": 13}  # last octet of the address
 FLOWS = 100
 DETECT_SECONDS = 1.0
-# What a busy machine may add to a time that is judged.
+# Allowance for a busy machine in timing checks.
 SLOW_SECONDS = 3.0
-# Watchers judge nobody who has never answered them, and begin to look a second after their start.
+# Observers start one second after startup, and only fail members that have acked at least once.
 ACQUAINTED_SECONDS = 3.0
 TRIES_MAX = 3
 
 
 class Skip(Exception):
-    """This machine lacks what the test needs."""
+    """A prerequisite of the test is missing."""
 
 
 class Wrong(Exception):
-    """The balancer, or time, did something else than expected."""
+    """The balancer's behavior or timing was not as expected."""
 
 
 def expect(condition, text):
@@ -44,7 +44,7 @@ def expect(condition, text):
 
 
 class Space:
-    """A network namespace; gone with `undo`."""
+    """A network namespace that `undo` deletes."""
 
     def __init__(self, undo, name):
         self.name = f"starling-{secrets.token_hex(3)}-{name}"
@@ -65,7 +65,7 @@ class Space:
         return process
 
     def udp(self, address, port):
-        """A socket in there. It keeps its namespace; the thread goes back to its own."""
+        """Returns a UDP socket in this namespace. The calling thread returns to its own namespace."""
         libc = ctypes.CDLL(None, use_errno=True)
         with open("/proc/self/ns/net") as home, open(f"/run/netns/{self.name}") as there:
             expect(libc.setns(there.fileno(), 0) == 0, "setns")
@@ -73,7 +73,7 @@ class Space:
                 made = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
             finally:
                 expect(libc.setns(home.fileno(), 0) == 0, "setns back")
-        made.setsockopt(socket.SOL_SOCKET, 33, 4 << 20)  # SO_RCVBUFFORCE: this program may stand still as well
+        made.setsockopt(socket.SOL_SOCKET, 33, 4 << 20)  # SO_RCVBUFFORCE, in case this script stalls
         made.setblocking(False)
         made.bind((address, port))
         return made
@@ -86,7 +86,7 @@ def must(*command):
 
 
 class Lan:
-    """The bridge with the clients on it, a cable to the balancer and one to each back end."""
+    """A bridge with the clients on it, and a veth pair to the balancer and to each back end."""
 
     def __init__(self, undo):
         self.middle = Space(undo, "bridge")
@@ -94,13 +94,13 @@ class Lan:
         self.middle.ip(f"addr add {NET}.77/24 dev bridge")
         self.middle.ip("link set bridge up")
         self.balancer = self.machine(undo, "balancer")
-        # A packet socket is handed what has no checksum yet, and the balancer only changes checksums.
+        # With checksum offload a packet socket sees no checksum, and the balancer only updates existing checksums.
         self.middle.run("ethtool", "-K", "balancer", "tx", "off")
         self.back_ends = {}
         for name, number in BACK_ENDS.items():
             space = self.back_ends[name] = self.machine(undo, name)
             space.ip(f"addr add {NET}.{number}/24 dev eth0")
-            # Answers come from the virtual address, which nobody is to look for here.
+            # Responses use the virtual address as their source, but back ends must not answer ARP for it.
             space.run("sysctl", "-qw", "net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")
             space.ip(f"addr add {SERVICE[0]}/32 dev lo")
 
@@ -113,17 +113,17 @@ class Lan:
 
 
 class Traffic:
-    """Requests on all flows, and where each has come to. A request is its flow and its number."""
+    """Sends requests on all flows and records where each arrives. A request holds its flow and a sequence number."""
 
     def __init__(self, undo, lan):
         self.alive = set(BACK_ENDS)
-        self.came = {name: {} for name in BACK_ENDS}  # request -> when
+        self.came = {name: {} for name in BACK_ENDS}  # request -> arrival time
         self.answered = set()
         self.sent = {}
         self.selector = undo.enter_context(selectors.DefaultSelector())
         self.clients = [undo.enter_context(lan.middle.udp(f"{NET}.77", 20000 + flow)) for flow in range(FLOWS)]
         for client in self.clients:
-            client.connect(SERVICE)  # hears answers from there only
+            client.connect(SERVICE)  # accept responses only from the virtual address
             self.selector.register(client, selectors.EVENT_READ, self.answer)
         for name, space in lan.back_ends.items():
             service = undo.enter_context(space.udp(f"{NET}.{BACK_ENDS[name]}", 5300))
@@ -140,7 +140,7 @@ class Traffic:
         self.answered.add(sock.recv(100))
 
     def run(self, seconds, until=lambda: False):
-        """A request on each flow ten times a second."""
+        """Sends ten requests per second on each flow."""
         end = time.monotonic() + seconds
         while time.monotonic() < end and not until():
             following = time.monotonic() + 0.1
@@ -148,14 +148,14 @@ class Traffic:
                 request = f"{flow} {len(self.sent)}".encode()
                 self.sent[request] = time.monotonic()
                 client.send(request)
-            # All that has come is read, however late this program is: silence is judged.
+            # Read all pending packets even if this script is late, because the test measures the absence of traffic.
             while ready := self.selector.select(following - time.monotonic()):
                 for key, _ in ready:
                     key.data(key.fileobj)
         return until()
 
     def begin(self):
-        """Forgets what was."""
+        """Clears the recorded traffic."""
         self.settle()
         self.sent.clear()
         self.answered.clear()
@@ -163,13 +163,13 @@ class Traffic:
             came.clear()
 
     def settle(self):
-        """Until nothing has been on its way for half a second."""
+        """Waits until no packet has arrived for half a second."""
         while ready := self.selector.select(0.5):
             for key, _ in ready:
                 key.data(key.fileobj)
 
     def homes(self, since=0.0):
-        """flow -> the back ends it went to."""
+        """Returns the back ends that each flow reached."""
         homes = {}
         for name, came in self.came.items():
             for request, when in came.items():
@@ -180,13 +180,13 @@ class Traffic:
     def expect_none_lost(self):
         self.settle()
         missing = set(self.sent).difference(*self.came.values())
-        expect(not missing, f"{len(missing)} of {len(self.sent)} requests came to no back end")
+        expect(not missing, f"{len(missing)} of {len(self.sent)} requests reached no back end")
         unanswered = set(self.sent) - self.answered - {request for name in set(BACK_ENDS) - self.alive for request in self.came[name]}
-        expect(not unanswered, f"{len(unanswered)} requests have no answer")
+        expect(not unanswered, f"{len(unanswered)} requests got no response")
 
 
 def without(traffic, name, act):
-    """The back end goes. Returns after how many seconds it got its last request."""
+    """Removes a back end with `act`. Returns the seconds until it received its last request."""
     traffic.run(1)
     traffic.expect_none_lost()
     before = traffic.homes()
@@ -201,7 +201,7 @@ def without(traffic, name, act):
     traffic.expect_none_lost()
     after = traffic.homes(since=last())
     for flow, homes in before.items():
-        expect(len(homes) == 1, f"flow {flow} went to {homes} while nothing happened")
+        expect(len(homes) == 1, f"flow {flow} went to {homes} while membership was stable")
         expect(after.get(flow) == homes or homes == {name}, f"flow {flow} went from {homes} to {after.get(flow)} when {name} failed")
     took = last() - start
     traffic.begin()
@@ -209,9 +209,9 @@ def without(traffic, name, act):
 
 
 def expect_no_crash(balancer):
-    """A busy machine is no excuse for one, so there is no further try."""
+    """Exits without a retry if the balancer crashed, which load cannot explain."""
     if balancer.poll() not in (None, 0, 77):
-        sys.exit(f"the balancer ended with {balancer.returncode}")
+        sys.exit(f"the balancer exited with status {balancer.returncode}")
 
 
 def attempt():
@@ -231,26 +231,26 @@ def attempt():
         traffic = Traffic(undo, lan)
         formed = traffic.run(30, lambda: all(traffic.came.values()) or balancer.poll() is not None)
         if balancer.poll() == 77:
-            raise Skip("DPDK has no device here")
-        expect(formed, f"requests came to {[name for name, came in traffic.came.items() if came]} only")
+            raise Skip("no DPDK device available")
+        expect(formed, f"requests reached only {[name for name, came in traffic.came.items() if came]}")
         traffic.begin()
         traffic.run(ACQUAINTED_SECONDS)
         killed = without(traffic, "back-1", agents["back-1"].kill)
         stopped = without(traffic, "back-2", lambda: agents["back-2"].send_signal(signal.SIGSTOP))
         balancer.terminate()
-        said = json.loads(balancer.communicate(timeout=30)[0].splitlines()[-1])
-        print(f"killed: the last request after {killed:.3f} s; stopped: after {stopped:.3f} s; {said}")
+        output = json.loads(balancer.communicate(timeout=30)[0].splitlines()[-1])
+        print(f"killed: the last request after {killed:.3f} s; stopped: after {stopped:.3f} s; {output}")
 
 
 def main():
     if os.geteuid() != 0:
         raise Skip("network namespaces need root")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # by way of what undoes everything
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # runs the cleanup callbacks
     for left in reversed(range(TRIES_MAX)):
         try:
             return attempt()
         except Wrong as wrong:
-            # A member that gets no time is rightly taken for dead.
+            # On a busy machine, a starved member is correctly marked failed.
             print(f"{wrong}; {left} more tries", flush=True)
     sys.exit(1)
 

@@ -1,15 +1,15 @@
-// A DPDK application that runs a starling member inside its own packet loop.
+// A DPDK application that runs a starling node inside its own packet loop.
 //
 //   dpdk_loop [EAL ARGUMENT...] [-- SECONDS]
 //
-// The application owns everything: EAL, the device, the pool, the loop. Starling is a library that
-// is handed packets: once per turn of the loop it gets what arrived for its port and blanks to
-// fill, and what it filled is sent. No thread, socket or clock of starling's takes part.
+// The application owns the EAL, the device, the mbuf pool and the loop. In each iteration it passes
+// received gossip and empty tx buffers to Shard::poll(), and sends the filled buffers. starling
+// uses no thread, socket or clock.
 //
-// To be complete on any machine the device is one end of a wire made of rings, and at the other end
-// stands a tiny member that sends pings and counts the acks. It prints one line of JSON and ends
-// with 0 if every ping that was received got its ack. An application with a real device drops Wire
-// and asks its own tables for MACs.
+// So that the example runs on any machine, the device is backed by rings. A minimal peer at the
+// other end sends pings and counts acks. The program prints one line of JSON, and exits with 0 if
+// every ping was acked. An application with a real device would drop Wire and look up MACs in its
+// own tables.
 #include <rte_cycles.h>
 #include <rte_eal.h>
 #include <rte_eth_ring.h>
@@ -36,7 +36,7 @@ constexpr std::size_t burst_max = 32;
 const Endpoint own{IpAddress::v4(10, 0, 0, 1), 7946};
 const Endpoint peer{IpAddress::v4(10, 0, 0, 2), 7946};
 
-// The rest of the cluster: one member that only pings.
+// Simulates the rest of the cluster: one peer that only sends pings.
 class Wire {
  public:
   explicit Wire(rte_mempool* pool) : pool_(pool) {
@@ -109,19 +109,19 @@ class Application {
 
   const io::MacAddress& mac() const { return mac_; }
 
-  // The loop's body; an application does its own work beside this.
-  void turn() {
+  // Runs one iteration of the loop. A real application would add its own work here.
+  void run_once() {
     receive();
     lent_ += io::lend_mbufs(pool_, std::span(tx_buffers_).subspan(lent_));
-    const PollResult turn = engine_.shard().poll(now(), std::span(received_).first(held_),
-                                                 std::span(tx_buffers_).first(lent_));
-    send(turn.tx_count);
-    for (const RxPacket& packet : std::span(received_).first(turn.rx_consumed)) {
+    const PollResult result = engine_.shard().poll(now(), std::span(received_).first(held_),
+                                                   std::span(tx_buffers_).first(lent_));
+    send(result.tx_count);
+    for (const RxPacket& packet : std::span(received_).first(result.rx_consumed)) {
       rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
     std::shift_left(received_.begin(), received_.begin() + static_cast<std::ptrdiff_t>(held_),
-                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
-    held_ -= turn.rx_consumed;
+                    static_cast<std::ptrdiff_t>(result.rx_consumed));
+    held_ -= result.rx_consumed;
     answer_streams();
     engine_.events().drain(100, [](const Event&) {});
   }
@@ -136,7 +136,7 @@ class Application {
       if (frame.kind == io::FrameKind::datagram) {
         received_[held_++] = io::received(mbuf, frame);
       } else {
-        rte_pktmbuf_free(mbuf);  // here the application's own traffic would go on
+        rte_pktmbuf_free(mbuf);  // a real application would handle its own traffic here
       }
     }
   }
@@ -144,7 +144,7 @@ class Application {
     std::array<rte_mbuf*, 2 * Shard::tx_buffers_preferred> mbufs;
     std::uint16_t count = 0;
     for (const TxPacket& packet : std::span(tx_buffers_).first(filled)) {
-      // Anybody can ask for an answer at an IPv6 address, and this device has none.
+      // A sender can request a reply at an IPv6 address, but this device has only IPv4.
       const IpAddress to = unmapped(packet.to.address);
       if (to.bytes().size() != own.address.bytes().size()) {
         rte_pktmbuf_free(io::mbuf_of(packet.user_data));
@@ -163,7 +163,7 @@ class Application {
                     static_cast<std::ptrdiff_t>(filled));
     lent_ -= filled;
   }
-  // An application with a TCP stack carries these out; this one has none and says so.
+  // An application with a TCP stack would perform these operations. This one fails every connect.
   void answer_streams() {
     for (const StreamOp& op : engine_.shard().take_stream_ops()) {
       if (op.kind != StreamOp::Kind::connect) continue;
@@ -193,7 +193,7 @@ EngineOptions member() {
   EngineOptions options;
   options.name = "embedded";
   options.advertise = own;
-  // Needed with a keyring, and without one it keeps strangers out of what they should not ask.
+  // Required with a keyring. Without one, it prevents untrusted senders from forging cookies.
   if (::getentropy(options.entropy.data(), options.entropy.size()) != 0) std::abort();
   options.capacity.members_max = 1024;
   return options;
@@ -202,7 +202,7 @@ EngineOptions member() {
 int run(int argc, char** argv) {
   const int taken = rte_eal_init(argc, argv);
   if (taken < 0) {
-    std::fprintf(stderr, "dpdk_loop: EAL does not start with these arguments\n");
+    std::fprintf(stderr, "dpdk_loop: failed to initialize the EAL with these arguments\n");
     return 77;
   }
   const double seconds = argc > taken + 1 ? std::atof(argv[taken + 1]) : 1.0;
@@ -213,7 +213,7 @@ int run(int argc, char** argv) {
   const int device = wire.make_device();
   CHECK(device >= 0);
 
-  // Zeroed memory of the application's choice; huge pages would do as well.
+  // The application provides the zeroed memory; huge pages also work.
   const EngineOptions options = member();
   const std::size_t bytes = (Engine::footprint(options) + 63) / 64 * 64;
   void* const memory = std::aligned_alloc(64, bytes);
@@ -227,7 +227,7 @@ int run(int argc, char** argv) {
         now() + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
     while (now() < end) {
       wire.send_pings(application.mac());
-      application.turn();
+      application.run_once();
       wire.take_acks();
     }
   }

@@ -1,10 +1,10 @@
-// A member of a cluster inside another program: it joins, prints what it hears, and leaves when
-// somebody sends the event "stop".
+// Embeds a cluster member in a C++ program. It joins, prints member and user events, and leaves
+// when it receives the user event "stop".
 //
 //   member NAME ADDRESS SEED        member lamp 127.0.0.13 127.0.0.11
 //
-// The ports are starling's own sockets, and run_shard() is the loop. A program with packets and a
-// loop of its own does as dpdk_loop.cc.
+// It uses starling's own transport, with run_shard() as the loop. For a program that has its own
+// packet loop, see dpdk_loop.cc.
 #include <sys/random.h>
 
 #include <atomic>
@@ -25,7 +25,7 @@ namespace {
 
 starling::Endpoint endpoint_of(const char* text) {
   const auto found = starling::io::endpoint_from(text, 7946);
-  if (!found) fail(std::string(text) + " is no address");
+  if (!found) fail(std::string(text) + " is not a valid address");
   return found->endpoint;
 }
 
@@ -48,7 +48,7 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
   options.name = name;
   options.advertise = own;
   options.meta = "\xff\x80";  // no tags
-  if (getentropy(options.entropy.data(), options.entropy.size()) != 0) fail("no entropy");
+  if (getentropy(options.entropy.data(), options.entropy.size()) != 0) fail("getentropy failed");
 
   auto transport = io::open_transport({.bind = own, .tx_buffer_bytes = options.tx_buffer_bytes()});
   if (!transport) fail(transport.error());
@@ -57,7 +57,7 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
   auto engine = Engine::create(options, memory->bytes(), io::MonotonicClock::now());
   if (!engine) fail(engine.error());
 
-  constexpr std::uint64_t joining = 1, leaving = 2;  // come back with what became of the command
+  constexpr std::uint64_t joining = 1, leaving = 2;  // request ids, echoed in events::Done
   std::atomic<bool> stop = false;
   Instant join_at{};
   const auto on_event = [&](const Event& event) {
@@ -70,7 +70,8 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
     if (done == nullptr) return;
     if (done->request_id == leaving) stop = true;
     if (done->request_id == joining && done->result != CommandResult::ok) {
-      join_at = io::MonotonicClock::now() + std::chrono::seconds(1);  // nobody was there, or busy
+      // seed unreachable or busy: retry
+      join_at = io::MonotonicClock::now() + std::chrono::seconds(1);
     }
   };
   const auto on_news = [&] {
@@ -89,6 +90,6 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 4) fail("NAME ADDRESS SEED, please");
+  if (argc != 4) fail("usage: member NAME ADDRESS SEED");
   run(argv[1], endpoint_of(argv[2]), endpoint_of(argv[3]));
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The example joins a starling agent that starts after it, hears an event, and leaves when it is told to.
+"""Checks that the example joins an agent that starts later, receives the event "stop", and leaves.
 
     member_test.py STARLING MEMBER
 """
@@ -17,7 +17,7 @@ def until(condition, what):
     deadline = time.monotonic() + 120
     while not condition():
         if time.monotonic() > deadline:
-            sys.exit(f"after two minutes still not so: {what}")
+            sys.exit(f"timed out after two minutes waiting until {what}")
         time.sleep(0.1)
 
 
@@ -28,15 +28,15 @@ def command(*words):
 agent = None
 example = subprocess.Popen([member, "lamp", f"{net}.2", agent_address], stdout=subprocess.PIPE, text=True)
 try:
-    time.sleep(1.5)  # it finds nobody yet, and tries again
+    time.sleep(1.5)  # the first join fails, so the example must retry
     agent = subprocess.Popen([starling, "agent", "-node=agent", f"-bind={agent_address}", rpc], stdout=subprocess.DEVNULL)
-    until(lambda: "agent" in command("members"), "the agent answers")
+    until(lambda: "agent" in command("members"), "the agent responds")
     until(lambda: "lamp" in command("members", "-status=alive"), "the example is a member")
     command("event", "-coalesce=false", "stop")
-    said = example.communicate(timeout=60)[0].splitlines()
-    until(lambda: "lamp" in command("members", "-status=left"), "it has left")
-    if example.returncode != 0 or not {"member-join lamp", "member-join agent", "event stop"} <= set(said):
-        sys.exit(f"status {example.returncode}, output {said}")
+    output = example.communicate(timeout=60)[0].splitlines()
+    until(lambda: "lamp" in command("members", "-status=left"), "the example has left")
+    if example.returncode != 0 or not {"member-join lamp", "member-join agent", "event stop"} <= set(output):
+        sys.exit(f"status {example.returncode}, output {output}")
 finally:
     for process in (agent, example):
         if process is not None:

@@ -1,12 +1,12 @@
-# Programs that show how starling is built into others. They are run as tests where tests are built.
+# Examples of embedding starling. They also run as tests if tests are enabled.
 member = executable('member', files('member.cc'), dependencies: [core, io])
 if get_option('tests')
-  # Alone: a member that gets no time is taken for dead.
+  # Not parallel: a member starved of CPU is marked failed.
   test('example_member', import('python').find_installation('python3'), suite: 'examples', timeout: 240,
     is_parallel: false,
     args: [files('member_test.py'), starling_program, member])
 endif
-# Mixed clusters try it, see tests/interop/embedded.py.
+# Tested in mixed clusters by tests/interop/embedded.py.
 executable('appliance', files('appliance.c'), dependencies: capi)
 if libdpdk.found()
   dpdk_loop = executable('dpdk_loop', files('dpdk_loop.cc'), dependencies: [core, libdpdk,
@@ -20,7 +20,7 @@ if libdpdk.found()
   if get_option('tests')
     test('example_dpdk_balancer_alone', dpdk_balancer, suite: 'examples', timeout: 120,
       args: ['--no-huge', '--no-shconf', '--no-pci', '--no-telemetry', '-m', '64', '-l', '0', '--', '5'])
-    # Alone, as above.
+    # Not parallel, for the same reason as example_member.
     test('example_dpdk_balancer', import('python').find_installation('python3'), suite: 'examples', timeout: 240,
       is_parallel: false,
       args: [files('dpdk_balancer_test.py'), starling_program, dpdk_balancer])

@@ -1,9 +1,9 @@
-// RingLan: the network of dpdk_balancer.cc on a machine that has none, made of rings.
+// RingLan: a simulated network for dpdk_balancer.cc, backed by DPDK rings.
 //
-// On it are three back ends, which are members, and clients that send as much as the balancer
-// takes. Halfway one of the back ends dies. It looks at every packet: whether its checksums are
-// right, whether it came to where the packets before it went, and whether it came at all. Driven by
-// the balancer's thread, a burst at a time.
+// It contains three back ends, which are cluster members, and clients that send as fast as the
+// balancer accepts. One back end fails halfway through. RingLan checks that every packet arrives,
+// has valid checksums, and reaches the same back end as the rest of its flow. The balancer's thread
+// drives it, one burst at a time.
 #pragma once
 
 #include <rte_eth_ring.h>
@@ -43,7 +43,7 @@ class RingLan {
         rte_ring_create("from_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
     CHECK(to_device_ != nullptr && from_device_ != nullptr);
 
-    // One engine hosts all three: pings carry the name they are for.
+    // One engine hosts all three back ends; pings name their target.
     EngineOptions options;
     options.name = "back-1";
     options.advertise = members;
@@ -64,21 +64,22 @@ class RingLan {
     return rte_eth_from_rings("lan", &to_device_, 1, &from_device_, 1, SOCKET_ID_ANY);
   }
 
-  // The time of everybody on this network. It stands still while a busy machine stops the program.
+  // Returns the simulated time, which advances at most 2 ms per call, so that it stops while a busy
+  // machine stalls the program.
   Instant time_at(Instant real) {
     now_ += std::min<Duration>(real - real_, std::chrono::milliseconds(2));
     real_ = real;
     return now_;
   }
 
-  // Takes what the balancer has sent, and sends the next burst.
-  void turn(Instant now, const io::MacAddress& balancer) {
+  // Receives the balancer's output and sends the next burst.
+  void run_once(Instant now, const io::MacAddress& balancer) {
     std::array<rte_mbuf*, 4 * burst> mbufs;
     const unsigned got = rte_ring_dequeue_burst(
         from_device_, reinterpret_cast<void**>(mbufs.data()), mbufs.size(), nullptr);
     for (rte_mbuf* const mbuf : std::span(mbufs).first(got)) take(now, mbuf);
     run_members(now, balancer);
-    // All that was sent before has come, or never will.
+    // Once the ring is empty, every earlier request has either arrived or been lost.
     if (rte_ring_count(to_device_) > 0) return;
     if (steady_ == Instant{} && seen_ == 7) {
       steady_ = now;
@@ -95,8 +96,8 @@ class RingLan {
     return steady_ == Instant{} ? now > start_ + std::chrono::seconds(30) : now > steady_ + lasts_;
   }
 
-  // Whether all went well; says what was seen. For the time when it is over and the balancer has
-  // left.
+  // Prints the results and returns whether the run passed. Call after the run has ended and the
+  // balancer has left.
   bool judge() const {
     const std::uint64_t lost = sent_ - arrived_ - lost_before_;
     const double switched =
@@ -125,13 +126,13 @@ class RingLan {
       return;
     }
     if (gossip.kind == io::FrameKind::arp) {
-      answer(frame);
+      answer_arp(frame);
     } else if (gossip.kind == io::FrameKind::other) {
       serve(now, frame);
     }
     rte_pktmbuf_free(mbuf);
   }
-  void answer(Bytes frame) {
+  void answer_arp(Bytes frame) {
     const io::Neighbour own{members_.address, mac_};
     const auto asked = io::read_discovery(frame, own);
     if (!asked || !asked->asks_for_us || !asked->sender) return;
@@ -142,7 +143,7 @@ class RingLan {
     rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes));
     CHECK(rte_ring_enqueue(to_device_, mbuf) == 0);
   }
-  // A request at a back end.
+  // Checks and records a request that reached a back end.
   void serve(Instant now, Bytes frame) {
     constexpr std::size_t udp = io::ethernet_bytes + io::ipv4_bytes;
     const std::uint16_t port = io::big16(frame, udp + 2);
@@ -163,7 +164,7 @@ class RingLan {
     }
     seen_ |= 1u << back_end;
     if (back_end == 2) last_to_dead_ = now;
-    // Only those of the dead may move.
+    // Only flows of the failed back end may move.
     std::uint8_t& served_by = served_by_[request.from.port - first_client_port];
     const bool known = steady_ != Instant{} && served_by != nobody;
     if (known && served_by != back_end && served_by != 2) ++moved_;
@@ -172,9 +173,9 @@ class RingLan {
 
   void run_members(Instant now, const io::MacAddress& balancer) {
     lent_ += io::lend_mbufs(pool_, std::span(tx_buffers_).subspan(lent_));
-    const PollResult turn = engine_->shard().poll(now, std::span(received_).first(held_),
-                                                  std::span(tx_buffers_).first(lent_));
-    for (const TxPacket& packet : std::span(tx_buffers_).first(turn.tx_count)) {
+    const PollResult result = engine_->shard().poll(now, std::span(received_).first(held_),
+                                                    std::span(tx_buffers_).first(lent_));
+    for (const TxPacket& packet : std::span(tx_buffers_).first(result.tx_count)) {
       rte_mbuf* const mbuf = io::finish_datagram(packet, {.source_mac = mac_,
                                                           .destination_mac = balancer,
                                                           .source = members_.address,
@@ -184,14 +185,14 @@ class RingLan {
       if (rte_ring_enqueue(to_device_, mbuf) != 0) rte_pktmbuf_free(mbuf);
     }
     std::shift_left(tx_buffers_.begin(), tx_buffers_.begin() + static_cast<std::ptrdiff_t>(lent_),
-                    static_cast<std::ptrdiff_t>(turn.tx_count));
-    lent_ -= turn.tx_count;
-    for (const RxPacket& packet : std::span(received_).first(turn.rx_consumed)) {
+                    static_cast<std::ptrdiff_t>(result.tx_count));
+    lent_ -= result.tx_count;
+    for (const RxPacket& packet : std::span(received_).first(result.rx_consumed)) {
       rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
     std::shift_left(received_.begin(), received_.begin() + static_cast<std::ptrdiff_t>(held_),
-                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
-    held_ -= turn.rx_consumed;
+                    static_cast<std::ptrdiff_t>(result.rx_consumed));
+    held_ -= result.rx_consumed;
     engine_->events().drain(100, [](const Event&) {});
   }
 
@@ -227,8 +228,8 @@ class RingLan {
   std::size_t held_ = 0;
   std::array<TxPacket, Shard::tx_buffers_preferred> tx_buffers_;
   std::size_t lent_ = 0;
-  std::array<std::uint8_t, flows> served_by_{};  // once all three are there
-  unsigned seen_ = 0;                            // back ends that got something, a bit each
+  std::array<std::uint8_t, flows> served_by_{};  // by flow; valid once all three are active
+  unsigned seen_ = 0;                            // bit mask of back ends that received a request
   Instant steady_{}, killed_{}, last_to_dead_{}, last_{};
   std::uint64_t sent_ = 0, arrived_ = 0, lost_before_ = 0, damaged_ = 0, moved_ = 0;
 };

@@ -1,7 +1,8 @@
-// AcceptPause: how long peers wait in the kernel's backlog when the system has no descriptor or
-// memory for them. memberlist's back-off: 5 ms, then twice as long each time, up to a second.
+// AcceptPause: exponential backoff for accept() when the system is out of descriptors or memory.
+// Peers wait in the kernel's backlog during a pause. As in memberlist, the delay starts at 5 ms and
+// doubles up to 1 s.
 //
-// Owned by a port's streams, used by its shard's thread.
+// Owned by a stream transport and used only by its shard's thread.
 #pragma once
 
 #include <algorithm>
@@ -13,8 +14,8 @@ namespace starling::io {
 
 class AcceptPause {
  public:
-  // accept() gave an error. True when that begins a pause; what fails meanwhile does not prolong
-  // it, and a peer that went away again is no reason for one.
+  // Records that accept() failed with `error_number`. Returns true if the failure starts a pause.
+  // Only EMFILE, ENFILE, ENOBUFS and ENOMEM start one. Failures during a pause do not extend it.
   bool failed(int error_number, Instant now) {
     const bool exhausted = error_number == EMFILE || error_number == ENFILE ||
                            error_number == ENOBUFS || error_number == ENOMEM;
@@ -23,11 +24,14 @@ class AcceptPause {
     until_ = now + delay_;
     return true;
   }
+  // Records a successful accept(), which resets the delay.
   void succeeded() { delay_ = {}; }
 
+  // Returns true during a pause. The caller must not accept connections then.
   bool active() const { return until_ != Instant::max(); }
-  // Instant::max(): none.
+  // Returns the end of the pause, or Instant::max() if there is no pause.
   Instant until() const { return until_; }
+  // Ends the pause if its deadline is at or before `now`.
   void end_if_over(Instant now) {
     if (until_ <= now) until_ = Instant::max();
   }

@@ -12,7 +12,7 @@ namespace starling::io {
 
 namespace {
 
-constexpr std::size_t mapped_prefix_bytes = 12;  // ten zeros and ff ff
+constexpr std::size_t mapped_prefix_bytes = 12;  // ten zero bytes, then ff ff
 
 IpAddress mapped(const IpAddress& ipv4) {
   std::array<std::byte, 16> raw{};
@@ -142,7 +142,7 @@ std::optional<ZonedEndpoint> endpoint_from(std::string_view text, std::uint16_t 
   } else if (const std::size_t colon = text.find(':');
              colon != std::string_view::npos &&
              text.find(':', colon + 1) == std::string_view::npos) {
-    // One colon alone cannot be IPv6.
+    // An IPv6 address has at least two colons, so this is host:port.
     host = text.substr(0, colon);
     port = text.substr(colon + 1);
     has_port = true;

@@ -14,8 +14,8 @@ namespace starling::io {
 namespace {
 
 constexpr int attempts_max = 10;
-constexpr int patient_milliseconds = 10;  // between two attempts at an address of the caller's
-constexpr int backlog = 1024;             // the system cuts it to net.core.somaxconn
+constexpr int patient_milliseconds = 10;  // between attempts to bind a fixed port
+constexpr int backlog = 1024;             // the kernel caps it at net.core.somaxconn
 
 struct BindError {
   int number;
@@ -37,12 +37,13 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
   const bool tcp = type == SOCK_STREAM;
   File file(::socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!file.open()) return error_of(tcp ? "open tcp socket for" : "open udp socket for", endpoint);
-  // As Go does: a listener may be restarted while old connections are still dying. Not for UDP,
-  // where it would let two processes share the port.
+  // As in Go, SO_REUSEADDR lets a listener restart while old connections are still closing. On UDP
+  // it would let two processes share the port.
   if (tcp) set_option(file, SOL_SOCKET, SO_REUSEADDR, 1);
-  // Shards share their node's port. The listener, which is not shared, keeps other nodes away.
+  // The shards of a node share one UDP port. The TCP listener is not shared, so a second node still
+  // fails to bind.
   if (shared) set_option(file, SOL_SOCKET, SO_REUSEPORT, 1);
-  // "::" serves both families whatever the system's default is.
+  // "::" serves both families regardless of the system default.
   if (family == AF_INET6) set_option(file, IPPROTO_IPV6, IPV6_V6ONLY, 0);
   SocketAddress address;
   if (!to_socket_address(endpoint, family, zone, address)) errno = EAFNOSUPPORT;
@@ -52,8 +53,8 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
   return file;
 }
 
-// The largest buffer the system grants, by halving as memberlist does. Privileged processes may go
-// beyond the system's limit. The kernel reports twice the usable size.
+// Sets the largest receive buffer that the kernel grants, halving the request as memberlist does.
+// Privileged processes can exceed the system limit. The kernel reports twice the usable size.
 void enlarge_receive_buffer(const File& file, std::size_t bytes_wanted) {
   for (std::size_t bytes = bytes_wanted; bytes >= 65'536; bytes /= 2) {
     const int value = static_cast<int>(std::min<std::size_t>(bytes, 1u << 30));
@@ -114,8 +115,7 @@ std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& op
     const bool again = sockets.error().number == EADDRINUSE &&
                        (chosen_by_system ? tried < attempts_max : MonotonicClock::now() < give_up);
     if (!again) return std::unexpected(std::move(sockets.error().text));
-    // With a port of the system's choice, somebody else may hold the same number for UDP: another
-    // number is tried at once.
+    // A kernel-chosen TCP port can be in use for UDP. In that case retry at once with a new port.
     if (!chosen_by_system) ::poll(nullptr, 0, patient_milliseconds);
   }
 }

@@ -1,4 +1,4 @@
-// Binding: the UDP socket and the TCP listener that every kernel port starts from.
+// Binds the UDP socket and the TCP listener that the io_uring, socket and DPDK transports use.
 #pragma once
 
 #include <expected>
@@ -9,17 +9,23 @@
 
 namespace starling::io {
 
+// The sockets of one transport. Owns their descriptors.
 struct BoundSockets {
   File datagrams;  // UDP, non-blocking
-  File listener;   // TCP, non-blocking, listening; not open for a shard that takes no streams
-  Endpoint bound;
+  File listener;   // TCP, non-blocking, listening; open only for shard 0
+  Endpoint bound;  // the local address and port of both sockets
   int family = 0;  // AF_INET or AF_INET6
 };
 
-// With port 0 the system chooses the TCP port and UDP takes the same number, or all is tried again
-// (10 times, as memberlist does). An address of the caller's choice that is taken is tried for
-// options.bind_patience. The error names the address and the system's words: "bind udp
-// 127.0.0.1:7946: address already in use".
+// Binds the sockets for shard `options.shard` to `options.bind`. Shards other than 0 get only a UDP
+// socket, and must be given the port that shard 0 bound. Any thread may call this function.
+//
+// - If the port is 0, the kernel picks a TCP port and UDP binds the same number. If that number is
+//   in use for UDP, another is tried, up to 10 attempts as in memberlist.
+// - If a nonzero port is in use, the call blocks and retries for up to `options.bind_timeout`.
+//
+// The error names the operation, the address and the cause: "bind udp 127.0.0.1:7946: address
+// already in use".
 std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& options);
 
 }  // namespace starling::io

@@ -1,4 +1,4 @@
-// MonotonicClock: where instants come from. The only clock below the agent.
+// MonotonicClock: the source of every Instant, and the only clock in the layers below the agent.
 #pragma once
 
 #include <chrono>
@@ -7,9 +7,10 @@
 
 namespace starling::io {
 
-// Any thread may read it. Never goes backwards; its zero is the machine's start.
+// Wraps std::chrono::steady_clock. Its time never decreases, and its epoch is the system boot.
 class MonotonicClock {
  public:
+  // Returns the current time. Thread-safe.
   static Instant now() {
     return Instant(
         std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now().time_since_epoch()));

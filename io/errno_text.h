@@ -1,4 +1,4 @@
-// The system's words for an errno value, starting in lower case as the rest of our messages do.
+// Error messages for errno values.
 #pragma once
 
 #include <cstring>
@@ -6,8 +6,10 @@
 
 namespace starling::io {
 
+// Returns the system's description of `error_number`, or "error N" for an unknown value. The first
+// letter is lowercased, as in starling's other errors, unless it begins an acronym. Thread-safe.
 inline std::string errno_text(int error_number) {
-  // strerrordesc_np: no locale, no static buffer; a null pointer for numbers it does not know.
+  // strerrordesc_np uses no locale and no static buffer. It returns null for an unknown value.
   const char* const text = ::strerrordesc_np(error_number);
   if (text == nullptr) return "error " + std::to_string(error_number);
   std::string words = text;

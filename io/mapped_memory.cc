@@ -19,7 +19,7 @@ std::expected<MappedMemory, std::string> MappedMemory::map(Options options) {
     return std::unexpected("map " + std::to_string(options.bytes) +
                            " bytes of memory: " + errno_text(error));
   }
-  // A wish: a system without huge pages still gives the memory.
+  // Only a hint: the mapping also works on a system without huge pages.
   if (options.huge_pages) ::madvise(start, options.bytes, MADV_HUGEPAGE);
   MappedMemory memory;
   memory.data_ = static_cast<std::byte*>(start);
@@ -44,7 +44,7 @@ void MappedMemory::give_back(MutableBytes part) {
   const std::uintptr_t first = (start + page - 1) / page * page;
   const std::uintptr_t end = (start + part.size()) / page * page;
   if (first >= end) return;
-  // A refusal costs memory and nothing else.
+  // A failure only leaves the pages resident.
   ::madvise(part.data() + (first - start), end - first, MADV_DONTNEED);
 }
 

@@ -1,7 +1,8 @@
-// MappedMemory: a block of zeroed pages from the system, untouched until used.
+// MappedMemory: the move-only owner of an anonymous, zero-filled memory mapping.
 //
-// For everything that is large and allocated once: packet buffers, an engine's arena. Pages that
-// are never touched cost nothing. Move-only; the owner may be on any thread.
+// Used for large blocks that are allocated once, such as packet buffers and an engine's arena. A
+// page takes physical memory only after it is touched. Any thread may own the object, but it is not
+// thread-safe.
 #pragma once
 
 #include <expected>
@@ -14,22 +15,26 @@ namespace starling::io {
 class MappedMemory {
  public:
   struct Options {
-    std::size_t bytes = 0;
-    bool huge_pages = false;  // ask for transparent huge pages; the system may not have any
+    std::size_t bytes = 0;    // size of the block; must be greater than 0
+    bool huge_pages = false;  // request transparent huge pages; best effort
   };
 
-  // The error says how much was asked for and why it was refused.
+  // Maps a page-aligned, writable block. The error gives the requested size and the cause.
   static std::expected<MappedMemory, std::string> map(Options options);
 
+  // Creates an empty object that holds no mapping.
   MappedMemory() = default;
   ~MappedMemory() { unmap(); }
+  // Moving leaves `other` empty and does not change the address of the block.
   MappedMemory(MappedMemory&& other) noexcept;
   MappedMemory& operator=(MappedMemory&& other) noexcept;
 
+  // Returns the whole block. The span is valid until the block's owner is destroyed or assigned to.
   MutableBytes bytes() { return {data_, bytes_}; }
 
-  // Gives the whole pages of a part of such a block back to the system. The part may be used again,
-  // and is then zeroed.
+  // Returns the pages that are entirely within `part` to the kernel (MADV_DONTNEED). `part` must be
+  // inside a mapped block. The released pages remain usable and read as zeros; partial pages at
+  // either end keep their contents. Best effort. Any thread may call this function.
   static void give_back(MutableBytes part);
 
  private:

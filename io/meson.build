@@ -28,7 +28,7 @@ io_sources = files(
   'uring/ring.cc',
   'uring/streams.cc',
 )
-# DPDK's compiler flags (an older CPU, an include of its own) stay in this one library.
+# DPDK's compiler flags (an older CPU target and a forced include) apply only to this library.
 libdpdk = dependency('libdpdk', required: get_option('dpdk'), include_type: 'system')
 io_libraries = []
 io_arguments = []
@@ -51,10 +51,10 @@ if libdpdk.found()
       'dpdk/shared_device.cc',
     ))]
 endif
-# Programs load the port when they are asked for it; see dpdk/module.h.
-dpdk_door = []
+# Programs load the DPDK transport on demand; see dpdk/module.h.
+dpdk_loader = []
 if libdpdk.found()
-  dpdk_door = [static_library('starling_dpdk_door', 'dpdk/module.cc', include_directories: root,
+  dpdk_loader = [static_library('starling_dpdk_loader', 'dpdk/module.cc', include_directories: root,
     dependencies: [core], cpp_args: ['-DSTARLING_MODULES="@0@"'.format(
       get_option('prefix') / get_option('libdir') / 'starling')])]
 endif
@@ -62,9 +62,9 @@ libdpdk_to_link = libdpdk.partial_dependency(link_args: true, links: true)
 
 io_lib = static_library('starling_io', io_sources, include_directories: root,
   dependencies: [core, hwloc, threads, uring], cpp_args: io_arguments)
-io = declare_dependency(link_with: [io_lib] + dpdk_door, include_directories: root,
+io = declare_dependency(link_with: [io_lib] + dpdk_loader, include_directories: root,
   dependencies: [core, hwloc, threads, uring])
-# The same with DPDK linked in: for tests and benchmarks of the port itself. Whole, so that its
-# functions take the place of the door's, which are weak.
+# Like `io`, with DPDK linked in, for tests and benchmarks of the DPDK transport. The whole archive is linked so that
+# its functions override the loader's weak symbols.
 io_with_dpdk = declare_dependency(link_with: io_lib, link_whole: io_libraries, include_directories: root,
   dependencies: [core, hwloc, threads, uring, libdpdk_to_link])

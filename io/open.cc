@@ -30,7 +30,7 @@ std::string kernel_release() {
 }
 
 #ifdef STARLING_DPDK
-// Sockets that hold a shard's address but hear no datagrams.
+// Opens a socket transport that holds the shard's address but drops all incoming datagrams.
 std::expected<std::unique_ptr<Transport>, std::string> muted_sockets(
     const TransportOptions& options) {
   auto sockets = bind_sockets(options);
@@ -78,7 +78,7 @@ std::expected<Opened, std::string> open_transport(const TransportOptions& option
   auto sockets = bind_sockets(options);
   if (!sockets) return std::unexpected(std::move(sockets.error()));
   if (options.choice == TransportChoice::sockets) {
-    return open_sockets(options, std::move(*sockets), "asked for");
+    return open_sockets(options, std::move(*sockets), "selected explicitly");
   }
   auto uring = UringTransport::create(options, *sockets);
   if (uring) {
@@ -97,7 +97,7 @@ std::expected<std::vector<Opened>, std::string> open_shard_transport(TransportOp
     if (!opened) return std::unexpected(std::move(opened.error()));
     if (options.shard == 0) {
       options.bind = opened->transport->bound();
-      // The rest as the first: a node whose shards differ would be hard to understand.
+      // Use shard 0's kind for all other shards: a node with mixed transports is hard to diagnose.
       if (opened->transport->name() == "sockets") options.choice = TransportChoice::sockets;
       if (opened->transport->name() == "io_uring") options.choice = TransportChoice::uring;
     }
@@ -117,7 +117,7 @@ std::expected<TransportFactory, std::string> open_ring_network(
 #ifdef STARLING_DPDK
   return open_rings(ports_max, each, open_memory_network());
 #else
-  return std::unexpected("rings: this build has no DPDK");
+  return std::unexpected("rings: this program was built without DPDK");
 #endif
 }
 

@@ -1,4 +1,4 @@
-// Opening ports: the one place that decides among io_uring, sockets and DPDK, and says why.
+// Opens transports. This is the only code that selects among io_uring, sockets and DPDK.
 #pragma once
 
 #include <expected>
@@ -10,28 +10,38 @@
 
 namespace starling::io {
 
+// An open transport and the reason it was selected.
 struct Opened {
-  std::unique_ptr<Transport> transport;
-  // One line for the start-up log: which ports were taken and why.
-  // "io_uring: kernel 6.1.0, ring of 256 and 8192, 512 receive buffers"
-  // "sockets: asked for"
-  // "dpdk: net_af_packet0 (net_af_packet), the kernel finds neighbours, huge pages"
-  // "sockets: io_uring_setup: operation not permitted (switched off by the system or ...)"
+  std::unique_ptr<Transport> transport;  // never null
+  // One line for the startup log, naming the transport and why it was selected. Examples:
+  //   "io_uring: kernel 6.1.0, 256 submission entries, 8192 completion entries, ..."
+  //   "sockets: selected explicitly"
+  //   "dpdk: net_af_packet0 (net_af_packet), kernel neighbor resolution, huge pages"
+  //   "sockets: io_uring_setup: operation not permitted (disabled by the system or the container)"
   std::string reason;
 };
 
-// Any thread; the ports may then be handed to the shard's. The error names the address and the
-// system's words.
+// Opens one transport of the kind `options.choice`, bound to `options.bind`. The automatic choice
+// tries io_uring and falls back to sockets. A DPDK transport is always opened for a single shard;
+// use open_shard_transport() for more.
+//
+// Any thread may call this function and then hand the transport to the shard's thread. The call can
+// block for `options.bind_timeout`. For DPDK, see also the restriction on threads in dpdk/eal.h.
+// The error names the failed operation and its cause, and for a bind failure the address.
 std::expected<Opened, std::string> open_transport(const TransportOptions& options);
 
-// The ports of a node with options.shards shards, the first of which has the streams. All of one
-// kind.
+// Opens one transport for each of the `options.shards` shards of a node, indexed by shard. All are
+// of one kind and share one address and port. Only shard 0 accepts streams. `options.shard` is
+// ignored. Threading and errors are as for open_transport(); on error, no transport stays open.
 std::expected<std::vector<Opened>, std::string> open_shard_transport(TransportOptions options);
 
-// Opens ports that reach each other inside this process.
+// Creates an in-process network (memory/network.h) and returns a factory for its transports. The
+// transports reach only each other and may outlive the factory. Any thread may call the factory.
 TransportFactory open_memory_network();
-// The same with DPDK's rings for datagrams (io/dpdk/ring_network.h), each with about these options.
-// The error has DPDK's words, or says that this build has no DPDK.
+// Like open_memory_network(), but datagrams travel through DPDK rings (dpdk/ring_network.h). At
+// most `transports_max` transports can be open at a time. `each` holds the typical options of one
+// transport and sizes the shared packet pool. Starts DPDK if it is not running. Returns an error if
+// DPDK cannot be loaded or started, if it has too little memory, or if this build has no DPDK.
 std::expected<TransportFactory, std::string> open_ring_network(std::uint32_t ports_max,
                                                                const TransportOptions& each);
 

@@ -31,7 +31,7 @@ bool Segmentation::is_refusal(int error_number) {
 }
 
 void Segmentation::refused(int error_number, std::size_t segment_bytes) {
-  // Too large for the route; smaller ones may still go. Everything else concerns all sizes.
+  // After a size error, smaller segments may still fit the route. Other errors affect all sizes.
   const bool by_size = error_number == EINVAL || error_number == EMSGSIZE;
   segment_bytes_max_ = by_size ? std::min(segment_bytes_max_, segment_bytes - 1) : 0;
 }

@@ -1,10 +1,12 @@
-// Segmentation: which packets of a batch leave in one send, for the kernel to cut apart again.
+// Segmentation: groups outgoing packets for UDP generic segmentation offload (GSO, UDP_SEGMENT).
 //
-// The problem: a datagram costs some microseconds in the kernel, nearly all of it per send. The
-// idea: UDP_SEGMENT. Packets that follow each other to the same peer and have the same size, the
-// last of them maybe less, are handed over as one, and arrive as they would have one by one. What
-// the kernel or the path refuses (a size above the route's MTU, a device without checksums) is not
-// tried again. Owned by a port, used by its shard's thread.
+// A datagram costs a few microseconds in the kernel, and nearly all of that cost is per send. A run
+// is a sequence of consecutive packets with the same destination and size; the last packet may be
+// shorter. A run is passed to the kernel in one send and arrives as separate datagrams. If the
+// kernel rejects a run (for a size above the route's MTU, or a device without checksum offload),
+// such runs are not formed again.
+//
+// Owned by a transport and used only by its shard's thread.
 #pragma once
 
 #include <netinet/in.h>
@@ -19,25 +21,30 @@ namespace starling::io {
 
 class Segmentation {
  public:
-  static constexpr std::size_t segments_max = 64;       // of older kernels; newer take more
-  static constexpr std::size_t run_bytes_max = 65'507;  // what one UDP datagram holds over IPv4
+  static constexpr std::size_t segments_max = 64;       // per send; newer kernels allow more
+  static constexpr std::size_t run_bytes_max = 65'507;  // maximum UDP payload over IPv4
 
-  // How many packets from the front of `packets` leave in one send: at least 1 of at least 1.
+  // Returns the length of the run at the front of `packets`, from 1 to segments_max. `packets` must
+  // not be empty.
   std::size_t run(std::span<const TxPacket> packets) const;
 
-  // The kernel will not cut packets of this size apart here; send them one by one.
+  // Returns true if `error_number`, from sending a run, means that the kernel does not segment it.
+  // The caller should then call refused() and send the packets individually.
   static bool is_refusal(int error_number);
-  // Remembers a refusal.
+  // Records that a run with segments of `segment_bytes` was rejected. EINVAL and EMSGSIZE disable
+  // runs of that size and larger. Any other error disables runs of all sizes.
   void refused(int error_number, std::size_t segment_bytes);
 
  private:
   std::size_t segment_bytes_max_ = run_bytes_max;
 };
 
-// The control message that tells the kernel the size of the segments.
+// Storage for the UDP_SEGMENT control message, which passes the segment size to the kernel.
 class SegmentHeader {
  public:
-  // For a run of at least two packets. The message points here afterwards.
+  // Attaches the control message to `message`, which must hold a run of at least two packets.
+  // `segment_bytes` is the size of the first packet. `message` then points into this object, which
+  // must stay in place until the kernel has read the message.
   void attach(msghdr& message, std::size_t segment_bytes);
 
  private:

@@ -1,9 +1,10 @@
-// StreamIds: which slot of a port's stream table a StreamId names.
+// StreamIds: maps a StreamId to its slot in a transport's stream table.
 //
-// Accepted streams get ids that hold the slot and a generation, so that an operation that comes
-// late for a stream already gone finds nothing. Dialled ids are the shard's own choice and are
-// looked up by scanning a flat array: the table is small and operations are rare. Owned by a port,
-// one thread, no allocation after construction.
+// The id of an accepted stream encodes the slot and a generation, so a late operation on a closed
+// stream finds nothing. The shard chooses the ids of outbound streams. They are found by a linear
+// scan, because the table is small and operations are rare.
+//
+// Owned by a transport. Not thread-safe. Does not allocate after construction.
 #pragma once
 
 #include <optional>
@@ -16,11 +17,15 @@ namespace starling::io {
 
 class StreamIds {
  public:
+  // Creates a table of 1 to 65536 `slots`. Every `slot` argument below must be less than `slots`.
   explicit StreamIds(std::size_t slots) : entries_(slots) {
     CHECK(slots > 0 && slots <= slots_max);
   }
 
+  // Assigns `slot` to the outbound stream `id`.
   void dialled(std::size_t slot, StreamId id) { entries_[slot] = {id, true, generation(slot)}; }
+  // Assigns `slot` to an accepted stream and returns its new id. A slot's ids repeat after 32768
+  // uses.
   StreamId accepted(std::size_t slot) {
     Entry& entry = entries_[slot];
     entry.generation = static_cast<std::uint16_t>((entry.generation + 1) % generations);
@@ -29,9 +34,10 @@ class StreamIds {
     entry.used = true;
     return entry.id;
   }
-  // The id means nothing any more; the slot itself may live on (a stream that lingers).
+  // Invalidates the id of `slot`. The transport may keep using the slot for a lingering stream.
   void forget(std::size_t slot) { entries_[slot].used = false; }
 
+  // Returns the slot of `id`, or nullopt if the id is unknown or was forgotten.
   std::optional<std::size_t> find(StreamId id) const {
     if (is_accepted(id)) {
       const std::size_t slot = static_cast<std::uint32_t>(id) & (slots_max - 1);

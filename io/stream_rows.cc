@@ -10,10 +10,11 @@ namespace starling::io {
 
 namespace {
 
-// Every row is one of: dialled, accepted, detached, gone; streams_max of each. Or it is to last.
+// Outbound, accepted, detached and gone streams get streams_max rows each. Long-lived streams are
+// extra.
 constexpr std::size_t kinds_of_rows = 4;
-// Between two rounds of next_task() a row gets each of read, end_output and let_go at most once,
-// and one operation of the shard adds no more than the few that it is about.
+// Between two drains of next_task(), a row gets at most one read, end_output and close_socket task.
+// One operation from the shard adds only a few more.
 constexpr std::size_t tasks_per_row = 3;
 
 bool known_to_shard(StreamRows::Phase phase) {
@@ -38,8 +39,8 @@ void StreamRows::submit(const StreamOp& op, Instant now) {
   if (op.kind == StreamOp::Kind::connect) return dial(op);
   const std::optional<std::size_t> row = ids_.find(op.stream);
   if (!row) {
-    // It has ended and the shard was told, or never began and the shard need not hear of it any
-    // more.
+    // The stream has already ended, or its connect was rejected. In the second case, a close
+    // cancels the pending `failed` event.
     if (op.kind == StreamOp::Kind::close) {
       std::erase_if(refused_, [&](const StreamOp& dial) { return dial.stream == op.stream; });
     }
@@ -58,7 +59,7 @@ void StreamRows::dial(const StreamOp& op) {
   CHECK(!is_accepted(op.stream));
   const std::optional<std::size_t> row = free_row();
   if (dialled_ == limits_.streams_max || !row) {
-    // Bounded by what a shard may have pending: each refusal answers one of its streams.
+    // Each rejection belongs to one of the shard's pending streams, which bounds the list.
     if (refused_.size() < refused_.capacity()) refused_.push_back(op);
     return;
   }
@@ -76,7 +77,7 @@ void StreamRows::write(std::size_t row, Bytes bytes) {
   Stream& stream = streams_[row];
   CHECK(stream.phase == Phase::open && !stream.writing && !stream.finishing);
   stream.writing = true;
-  // A stream that has failed already will say so instead of writing.
+  // A stream that has already failed reports the failure instead of writing.
   if (stream.error_number == 0) stream.unwritten = bytes;
   if (stream.unwritten.empty()) return make_due(row);
   tasks_.push_back({Task::Kind::write, row});
@@ -93,7 +94,7 @@ void StreamRows::half_close(std::size_t row, Instant now) {
 
 void StreamRows::close(std::size_t row, Instant now) {
   const Stream& stream = streams_[row];
-  // Nothing of ours is under way to the peer, or it must not arrive: no reason to linger.
+  // Do not linger if no output is in flight or if the pending output is being abandoned.
   const bool abandon = stream.phase == Phase::connecting || !stream.unwritten.empty() ||
                        stream.peer_ended || stream.error_number != 0;
   if (abandon) return retire(row);
@@ -138,7 +139,7 @@ void StreamRows::retire(std::size_t row) {
   }
   stream.phase = Phase::gone;
   stream.unwritten = stream.chunk = {};
-  tasks_.push_back({Task::Kind::let_go, row});
+  tasks_.push_back({Task::Kind::close_socket, row});
 }
 
 void StreamRows::free(std::size_t row) {
@@ -261,7 +262,7 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
     stream.announced = true;
     say(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
   }
-  // What came before a failure is heard before it.
+  // Input received before a failure is delivered before the `failed` event.
   const bool more = !stream.chunk.empty();
   if (more) say(StreamEvent::Kind::readable, std::exchange(stream.chunk, {}));
   if (stream.error_number != 0) return reported + end(row, StreamEvent::Kind::failed, sink);
@@ -269,7 +270,7 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
     stream.writing = false;
     say(StreamEvent::Kind::written);
   }
-  // The peer's end waits for our write: it may want to hear the answer to what it has said.
+  // Delay `closed` until the pending write completes: the peer may be waiting for a response.
   if (stream.peer_ended && !stream.writing) {
     return reported + end(row, StreamEvent::Kind::closed, sink);
   }

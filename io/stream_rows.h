@@ -1,17 +1,18 @@
-// StreamRows: the lives of a port's streams, without their sockets.
+// StreamRows: the sans-I/O state machine for a transport's TCP streams, with one row per stream.
 //
-// The problem: a stream ends in pieces. A peer may end its side while we still write. `close` right
-// after the last byte must not close the socket: unread input would make the kernel answer with a
-// reset, which may destroy bytes that the peer has not read yet. And the system may still be busy
-// with a socket whose id the shard has forgotten. So each stream has a row, and its life is
+// A stream closes in several steps. The peer can end its side while this node is still writing.
+// Closing a socket with unread input makes the kernel send a reset, which can destroy bytes that
+// the peer has not read, so a closed stream lingers. The kernel can also still be using a socket
+// whose id the shard has released. A row therefore passes through these phases, of which it can
+// skip all but the last two:
 //
 //   connecting -> open -> half_closed -> detached -> gone -> free
 //
-// of which it may leave out any but the last two. Nothing here calls the system or reads a clock.
-// What the shard wants and what happened to a socket go in; events for the shard and tasks for the
-// port come out.
+// The inputs are the shard's operations and the results of socket calls. The outputs are events for
+// the shard and tasks for the transport. This class makes no system calls and reads no clock.
 //
-// Owned by a port's streams, used by its shard's thread. No allocation after construction.
+// Owned by a stream transport and used only by its shard's thread. Does not allocate after
+// construction. Every `row` argument must be less than size().
 #pragma once
 
 #include <optional>
@@ -25,82 +26,100 @@ namespace starling::io {
 
 class StreamRows {
  public:
+  // The limits from TransportOptions.
   struct Limits {
-    std::size_t streams_max = 0;  // dialled at a time, and the same number again of accepted ones
-    Duration linger_max{};        // how long a stream waits for its peer's end after our own
-    std::size_t lasting_max = 0;  // besides those, streams that are to last
+    std::size_t streams_max = 0;  // maximum outbound streams; also the maximum accepted streams
+    Duration linger_max{};        // maximum wait for the peer's FIN after the local FIN
+    std::size_t lasting_max = 0;  // maximum long-lived streams, in addition to streams_max
   };
+  // The state of a row.
   enum class Phase : std::uint8_t {
-    free,
-    connecting,
-    open,
-    half_closed,  // our end is sent; the shard still hears what comes
-    detached,     // closed by the shard; what still comes is dropped
-    gone,         // over, but the port has still to let the socket go
+    free,         // unused
+    connecting,   // an outbound connect is in progress
+    open,         // both directions are open
+    half_closed,  // the local FIN is sent; input is still delivered to the shard
+    detached,     // closed by the shard; further input is discarded
+    gone,         // ended, but the transport has not closed the socket yet
   };
+  // One row. The transport can read it through operator[].
   struct Stream {
     Phase phase = Phase::free;
-    bool dialled = false;
-    bool lasts = false;
-    bool announced = false;    // connected or accepted was reported
-    bool writing = false;      // a write is not yet reported as written
-    bool finishing = false;    // our end follows what is being written
-    bool peer_ended = false;   // no bytes will come any more
-    int error_number = 0;      // to be reported as failed
-    std::uint32_t serial = 0;  // changes with every stream of the row
+    bool dialled = false;      // outbound, not accepted
+    bool lasts = false;        // counts against long_lived_max instead of streams_max
+    bool announced = false;    // the `connected` or `accepted` event was delivered
+    bool writing = false;      // a write awaits its `written` event
+    bool finishing = false;    // half-close after the pending write
+    bool peer_ended = false;   // the peer's FIN was received
+    int error_number = 0;      // errno value for the `failed` event, or 0
+    std::uint32_t serial = 0;  // incremented each time the row is freed
     StreamId id{};
     Endpoint peer;
-    Bytes unwritten;  // the shard's
-    Bytes chunk;      // the port's: read and not yet reported
-    Instant linger_until{};
+    Bytes unwritten;         // rest of the pending write; owned by the shard
+    Bytes chunk;             // input not yet delivered; owned by the transport
+    Instant linger_until{};  // deadline in the half_closed and detached phases
   };
-  // What is left to the port: system calls on a row's socket.
+  // A socket operation that the transport must perform for `row`.
   struct Task {
     enum class Kind : std::uint8_t {
-      connect,  // to `peer`; connected() or failed() says how it went
-      write,    // `unwritten`; wrote() or failed()
-      read,     // `chunk` was taken, there is room for more: received(), peer_ended() or failed()
-      end_output,  // half-close
-      keep_alive,  // have the system look after the peer
-      let_go,      // close the socket, then free() the row
+      connect,       // connect to `peer`, then call connected() or failed()
+      write,         // write `unwritten`, then call wrote() or failed()
+      read,          // `chunk` is consumed: read, then call received(), peer_ended() or failed()
+      end_output,    // half-close the socket
+      keep_alive,    // enable TCP keepalive
+      close_socket,  // close the socket, then call free()
     };
     Kind kind;
     std::size_t row;
   };
 
+  // Allocates 4 * streams_max + long_lived_max rows. That total must be from 1 to 65536.
   explicit StreamRows(const Limits& limits);
 
-  // An operation of the shard. One on a stream that has ended meanwhile means nothing.
+  // Applies an operation from the shard; see StreamTransport::submit(). An operation on a stream
+  // that has already ended is ignored.
   void submit(const StreamOp& op, Instant now);
 
-  // What happened to a socket; on a row that is `gone` it changes nothing.
-  // nullopt: no row is free, the peer must be let go.
+  // Registers a connection accepted from `peer` and returns its row. Returns nullopt if the limit
+  // is reached or no row is free; the caller must then close the socket.
   std::optional<std::size_t> accepted(const Endpoint& peer);
+  // The next five functions report the result of a socket call. They ignore a `gone` row.
+  //
+  // Reports that the connect succeeded.
   void connected(std::size_t row);
+  // Reports that the kernel accepted the first `bytes` bytes of `unwritten`.
   void wrote(std::size_t row, std::size_t bytes);
+  // Reports input. `chunk` must stay valid until it is delivered or the row gets a `read` or
+  // `close_socket` task. A row holds one chunk at a time.
   void received(std::size_t row, Bytes chunk);
+  // Reports the end of input (the peer's FIN).
   void peer_ended(std::size_t row);
+  // Reports a socket error as an errno value. Only the first error of a stream is kept.
   void failed(std::size_t row, int error_number);
 
-  // The next thing to do, in order. To be asked after each submit() and deliver().
+  // Returns the oldest pending task, or nullopt if there is none. Call it until it returns nullopt
+  // after each submit() and deliver().
   std::optional<Task> next_task();
-  // The port has let the socket of a `gone` row go.
+  // Makes a `gone` row reusable. Call it after closing the row's socket.
   void free(std::size_t row);
 
-  // Reports what is new of all streams; how many events.
+  // Delivers the pending events of all streams to `sink` and ends the streams whose linger deadline
+  // has passed. Returns the number of events delivered.
   std::size_t deliver(Instant now, StreamTransport::Sink& sink);
-  // The same of one stream, for a port whose `chunk` cannot wait.
+  // Delivers the pending events of one row and returns their number. For a transport that must
+  // reuse the buffer of `chunk` before the next deliver().
   std::size_t report(std::size_t row, Instant now, StreamTransport::Sink& sink);
-  // True when deliver() has something to say at once.
+  // Returns true if deliver() may have events now.
   bool due() const { return !due_.empty() || !refused_.empty(); }
-  // True when it has nothing to do before something else happens.
+  // Returns true if no event is pending and no stream lingers, so deliver() can be skipped.
   bool idle() const { return !due() && lingering_ == 0; }
-  // When it must be called even if nothing happens. Instant::max(): never.
+  // Returns the earliest linger deadline, when deliver() must be called, or Instant::max() if none.
   Instant next_due() const;
 
+  // Returns the state of `row`. The reference is valid as long as this object.
   const Stream& operator[](std::size_t row) const { return streams_[row]; }
+  // Returns the number of rows, free ones included.
   std::size_t size() const { return streams_.size(); }
-  // How many more peers may be accepted now.
+  // Returns how many more connections may be accepted now.
   std::size_t space() const { return limits_.streams_max - accepted_; }
 
  private:
@@ -113,7 +132,7 @@ class StreamRows {
   void retire(std::size_t row);
   std::size_t oldest_detached() const;
   std::optional<std::size_t> free_row() const;
-  // How many there are of its kind.
+  // Returns the counter that `stream` is charged to: long-lived, outbound or accepted.
   std::size_t& count_of(const Stream& stream);
   void make_due(std::size_t row);
   std::size_t end(std::size_t row, StreamEvent::Kind kind, StreamTransport::Sink& sink);
@@ -122,16 +141,16 @@ class StreamRows {
   Limits limits_;
   std::vector<Stream> streams_;
   StreamIds ids_;
-  std::vector<bool> in_due_;  // of the row, not of its stream
+  std::vector<bool> in_due_;  // whether the row is in due_; not reset when the row is freed
   std::vector<std::size_t> due_, delivering_;
-  std::vector<StreamOp> refused_;  // dials for which there was no row
+  std::vector<StreamOp> refused_;  // connects rejected at the limit, not yet reported as failed
   std::vector<Task> tasks_;
   std::size_t tasks_taken_ = 0;
   std::size_t dialled_ = 0;
   std::size_t accepted_ = 0;
   std::size_t lasting_ = 0;
   std::size_t detached_ = 0;
-  std::size_t lingering_ = 0;  // detached and half-closed: those with a deadline
+  std::size_t lingering_ = 0;  // detached and half-closed streams, which have a deadline
 };
 
 }  // namespace starling::io

@@ -1,4 +1,5 @@
-// The sockets that streams begin with, for every port that goes through the kernel.
+// TCP socket helpers shared by the io_uring and socket transports. They keep no state, so any
+// thread may call them.
 #pragma once
 
 #include <netinet/in.h>
@@ -12,14 +13,15 @@
 
 namespace starling::io {
 
-// Messages are written whole: there is nothing to wait for.
+// Sets TCP_NODELAY. Messages are written whole, so Nagle's algorithm would only add delay. Errors
+// are ignored.
 inline void send_at_once(const File& socket) {
   const int on = 1;
   ::setsockopt(socket.descriptor(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
-// For a stream on which nobody speaks: the system asks after a minute, and goes by three questions
-// without an answer.
+// Enables TCP keepalive for an idle stream. The kernel sends the first probe after 60 s, repeats it
+// every 10 s, and fails the connection after three unanswered probes. Errors are ignored.
 inline void keep_alive(const File& socket) {
   const int on = 1, idle_s = 60, between_s = 10, questions = 3;
   ::setsockopt(socket.descriptor(), SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
@@ -28,8 +30,10 @@ inline void keep_alive(const File& socket) {
   ::setsockopt(socket.descriptor(), IPPROTO_TCP, TCP_KEEPCNT, &questions, sizeof questions);
 }
 
-// A socket for a stream to `peer`, whose address the system wants is put into `address`. `flags` as
-// for socket(). The error is an errno value.
+// Creates an unconnected TCP socket for `peer`, with TCP_NODELAY and SOCK_CLOEXEC set, and writes
+// the argument for connect() to `address`. `zone` applies to a link-local peer. `flags` is 0 or
+// SOCK_NONBLOCK. The error is an errno value: EAFNOSUPPORT for an empty address, or the error of
+// socket().
 inline std::expected<File, int> socket_towards(const Endpoint& peer, Zone zone, int flags,
                                                SocketAddress& address) {
   if (!to_socket_address(peer, family_of(peer.address), zone, address)) {

@@ -1,8 +1,10 @@
-// Ports: where packets and streams come from and go to. Interfaces, because a program chooses its
-// kind of port when it starts.
+// Transport: the interface between a shard and an I/O backend (io_uring, sockets, DPDK or memory).
+// The backend is selected at run time; see open.h. run_shard() in thread/run_shard.h shows the
+// calling sequence.
 //
-// Called per burst, so a virtual call costs nothing that can be measured; no call but wait()
-// blocks. One thread, the shard's, uses a port; wake() alone may be called by any thread.
+// Any thread may open a transport. After that only one thread, the shard's, may use it, except
+// where a function states otherwise. Only wait() blocks on the network. Calls handle a burst of
+// packets each, so the cost of virtual dispatch is not measurable.
 #pragma once
 
 #include <atomic>
@@ -16,76 +18,103 @@
 
 namespace starling::io {
 
-// What the ports lost or gave up, since they were opened. The shard's thread counts, any thread may
-// read: each value is its own, they need not fit together.
+// Totals since the transport was opened. The shard's thread writes them and any thread may read
+// them. Each counter is atomic on its own; several reads do not form a consistent snapshot.
 struct TransportCounters {
-  std::atomic<std::uint64_t> datagrams_received = 0;
-  std::atomic<std::uint64_t> datagrams_sent = 0;
-  std::atomic<std::uint64_t> datagrams_too_large = 0;    // received, cut off, dropped
-  std::atomic<std::uint64_t> datagrams_send_failed = 0;  // refused by the system: full, unreachable
-  // Of those sent, the ones that left together with others in one send; and how often the system
-  // did not take such a send, so that each datagram left alone.
+  std::atomic<std::uint64_t> datagrams_received = 0;     // returned by receive()
+  std::atomic<std::uint64_t> datagrams_sent = 0;         // accepted by the kernel or device
+  std::atomic<std::uint64_t> datagrams_too_large = 0;    // dropped on receipt as oversized
+  std::atomic<std::uint64_t> datagrams_send_failed = 0;  // dropped: buffer full or no route
+  // Sent datagrams that shared one send with others (UDP GSO; see segmentation.h).
   std::atomic<std::uint64_t> datagrams_grouped = 0;
+  // Grouped sends that the kernel rejected. Their datagrams were then sent individually.
   std::atomic<std::uint64_t> groups_refused = 0;
-  std::atomic<std::uint64_t> receive_pauses = 0;  // no free receive buffer
-  std::atomic<std::uint64_t> streams_accepted = 0;
-  std::atomic<std::uint64_t> streams_dialled = 0;
-  std::atomic<std::uint64_t> accept_failed = 0;  // out of descriptors or memory
+  std::atomic<std::uint64_t> receive_pauses = 0;    // times that no receive buffer was free
+  std::atomic<std::uint64_t> streams_accepted = 0;  // inbound connections accepted
+  std::atomic<std::uint64_t> streams_dialled = 0;   // outbound connections attempted
+  std::atomic<std::uint64_t> accept_failed = 0;     // accepts that failed for lack of resources
 };
 
-// One writer, so no read-modify-write is needed; relaxed because nothing else is published by it.
+// Adds `by` to `counter`. The counter must have a single writer, so no atomic read-modify-write is
+// needed. Relaxed ordering suffices because a counter publishes no other data.
 inline void count(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1) {
   counter.store(counter.load(std::memory_order_relaxed) + by, std::memory_order_relaxed);
 }
 
+// The UDP half of a transport. The transport owns all packet buffers and lends them to the caller.
 class DatagramTransport {
  public:
   virtual ~DatagramTransport() = default;
-  // Fills the front of `burst`; how many. The bytes stay valid until release(). Datagrams may be
-  // released in any order.
+  // Stores received datagrams at the front of `burst` and returns their number, which is 0 if none
+  // is available. Each packet's bytes stay valid until it is passed to release(). The caller can
+  // hold about TransportOptions::receive_slots packets; receiving pauses until it releases some.
   virtual std::size_t receive(std::span<RxPacket> burst) = 0;
+  // Returns the buffers of packets from receive(). Release each packet once, in any order, with its
+  // `user_data` unchanged.
   virtual void release(std::span<const RxPacket> burst) = 0;
-  // Lends empty send buffers; how many. Each is given back by send(), at the latest when the port
-  // is destroyed.
+  // Stores empty transmit buffers at the front of `tx_buffers` and returns their number. Each holds
+  // at least TransportOptions::tx_buffer_bytes, and at most `send_slots` are lent at a time. A
+  // buffer stays valid until it is passed to send() or the transport is destroyed.
   virtual std::size_t borrow(std::span<TxPacket> tx_buffers) = 0;
-  // Hands all of them to the system before it returns. What the system refuses is lost, as a
-  // datagram may be, and counted. A packet of 0 bytes is given back unsent.
+  // Sends packets from borrow() and takes their buffers back. The caller sets `to` and `bytes`,
+  // which must not exceed the buffer's size, and leaves `user_data` unchanged. A packet with
+  // `bytes` == 0 is taken back unsent. A packet that cannot be sent is dropped and counted in
+  // `datagrams_send_failed`.
+  //
+  // All packets are handed to the kernel or device before the call returns, except that the DPDK
+  // transport may queue them briefly, for example until the next hop is resolved.
   virtual void send(std::span<const TxPacket> filled) = 0;
 };
 
+// The TCP half of a transport. core/api/streams.h defines the operations, the events and the life
+// cycle of a stream.
 class StreamTransport {
  public:
   virtual ~StreamTransport() = default;
+  // Starts `ops` in order. Results and errors arrive as events from deliver(); a connect beyond
+  // TransportOptions::streams_max fails with ENOBUFS. An operation on a stream that has ended is
+  // ignored. The bytes of a write must stay valid until the stream's `written` or `failed` event,
+  // or until the caller closes the stream. Must not be called from Sink::on_event().
   virtual void submit(std::span<const StreamOp> ops) = 0;
-  // Delivers pending events by calling on_event for each; how many. Bytes of a readable event are
-  // valid during the call. At most one readable chunk per stream and call: that is the
-  // back-pressure, the kernel's buffers hold the rest.
+  // The receiver of the events from deliver().
   class Sink {
    public:
     virtual ~Sink() = default;
+    // Handles one event, on the thread that called deliver(). `event.bytes` is valid only during
+    // the call.
     virtual void on_event(const StreamEvent& event) = 0;
   };
+  // Calls `sink.on_event()` for each pending event and returns the number of events. Each call
+  // delivers at most one `readable` chunk per stream. This provides backpressure: further input
+  // stays in the kernel's socket buffer.
   virtual std::size_t deliver(Sink& sink) = 0;
 };
 
-// Everything a shard needs from the outside, opened together so that one wait covers all of it.
+// All I/O of one shard. Datagrams and streams are opened together so that one wait() covers both.
 class Transport {
  public:
   virtual ~Transport() = default;
+  // Returns the UDP half. The reference is valid as long as the transport.
   virtual DatagramTransport& datagrams() = 0;
+  // Returns the TCP half. The reference is valid as long as the transport.
   virtual StreamTransport& streams() = 0;
-  // Sleeps until something arrives, wake() is called, or `at_most` has passed; may return early.
+  // Blocks until a datagram or stream event is ready, wake() is called, or `at_most` has elapsed.
+  // May return early. Does not block if `at_most` is zero or negative. Duration::max() is allowed.
   virtual void wait(Duration at_most) = 0;
-  // From any thread: makes the current or the next wait() return.
+  // Makes the current wait() return, or the next one if none is in progress. Thread-safe.
   virtual void wake() = 0;
-  // Where it is bound; the port number is known even when 0 was asked for.
+  // Returns the local address and port. If port 0 was requested, this is the port that was
+  // assigned.
   virtual Endpoint bound() const = 0;
-  // "io_uring", "sockets", "memory": for the start-up line and stats.
+  // Returns the name of the backend for logs and statistics: "io_uring", "sockets", "dpdk",
+  // "memory" or "rings". The string is static.
   virtual std::string_view name() const = 0;
+  // Returns the live counters, valid as long as the transport. Thread-safe.
   virtual const TransportCounters& counters() const = 0;
-  // The last call of the shard's thread: gives back what only that thread can. Afterwards only
-  // counters() and the destructor may be called, by any thread. Optional; without it the system
-  // may hold the addresses for some milliseconds after destruction.
+  // Releases the resources that only the shard's thread can release; this is that thread's last
+  // call. Afterwards only counters(), wake() and the destructor may be called, from any thread. The
+  // call is optional, but without it the kernel may keep the address bound for some milliseconds
+  // after destruction. It is unrelated to leaving the cluster.
   virtual void leave() {}
 };
 

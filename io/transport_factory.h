@@ -1,5 +1,4 @@
-// TransportFactory: whatever opens ports that belong together, such as those of one network in
-// memory.
+// TransportFactory: opens transports that belong together, such as those of one in-memory network.
 #pragma once
 
 #include <expected>
@@ -12,6 +11,8 @@
 
 namespace starling::io {
 
+// Each call opens one transport with the given options. It returns the transport, which the caller
+// owns, or an error message. See open_memory_network() and open_ring_network() in open.h.
 using TransportFactory =
     std::function<std::expected<std::unique_ptr<Transport>, std::string>(const TransportOptions&)>;
 

@@ -1,4 +1,4 @@
-// What ports can be told before they open. A value, filled by the agent or a test.
+// The settings for opening a transport. Plain values, which the transport copies when it opens.
 #pragma once
 
 #include <optional>
@@ -11,51 +11,56 @@
 
 namespace starling::io {
 
-// Which ports to take; `-io` on the command line.
+// The I/O backend to open. The agent's `-io` flag sets it.
 enum class TransportChoice : std::uint8_t {
-  automatic,  // io_uring where the system allows it, sockets elsewhere
-  uring,      // io_uring or fail
-  sockets,    // ordinary system calls
+  automatic,  // io_uring if the system allows it, otherwise sockets
+  uring,      // io_uring, with no fallback; requires Linux 6.1
+  sockets,    // non-blocking sockets and epoll
   dpdk,       // a DPDK device for datagrams, sockets for streams
 };
-// "auto", "uring", "sockets", "dpdk".
+// Parses "auto", "uring", "sockets" or "dpdk". Returns nullopt for any other text. Thread-safe.
 std::optional<TransportChoice> transport_choice_from(std::string_view text);
 
+// The argument of open_transport(), open_shard_transport() and a TransportFactory.
 struct TransportOptions {
-  // One address and one port number for datagrams and streams. Port 0: the system chooses.
-  // "0.0.0.0" is IPv4 only; "::" takes both families.
+  // The local address and port, for both UDP and TCP. Port 0 selects a free port. "0.0.0.0" binds
+  // IPv4 only; "::" binds both families.
   Endpoint bind;
-  Zone zone = Zone::none;  // for link-local addresses
-  // How long an address that is taken is tried again. The kernel takes back the sockets of a
-  // process that was killed while it used io_uring only some time after its end (measured: 10 to 40
-  // ms on an idle machine), and a supervisor starts the next one at once.
+  Zone zone = Zone::none;  // the interface for link-local IPv6 addresses, local or remote
+  // How long to retry binding a fixed port that is in use. Zero means one attempt. The kernel
+  // releases the sockets of a killed io_uring process with a delay (measured: 10 to 40 ms on an
+  // idle machine), while a supervisor restarts the process immediately.
   Duration bind_patience = std::chrono::seconds(1);
+  // The backend to open. In-process networks ignore it.
   TransportChoice choice = TransportChoice::automatic;
-  // One of several ports of a node that share its address, a shard each: the system spreads
-  // datagrams over them by their sender. The first takes streams; the others only dial none and
-  // accept none.
+  // The node's number of shards, at least 1. Each shard has its own transport on the same address,
+  // and the kernel distributes datagrams among them by source (SO_REUSEPORT).
   std::uint32_t shards = 1;
+  // The shard that this transport serves, less than `shards`. Only shard 0 uses streams.
   std::uint32_t shard = 0;
-  // What DPDK is started with, split as a shell does: "--vdev=net_af_packet0,iface=eth0". The first
-  // caller in a process decides.
+  // DPDK's EAL arguments, split as in a shell: "--vdev=net_af_packet0,iface=eth0". DPDK starts once
+  // per process; opening a later transport with different arguments fails.
   std::string dpdk_arguments = {};
 
-  // The room of each blank that borrow() lends: EngineOptions::tx_buffer_bytes().
+  // Size of each buffer that borrow() lends. Must be at least EngineOptions::tx_buffer_bytes().
   std::size_t tx_buffer_bytes = 2048;
-  // Larger datagrams are dropped and counted. The default takes whatever UDP can carry, as
-  // memberlist does; only the pages that datagrams really fill cost memory.
+  // Size limit for received datagrams. Larger ones are dropped and counted. The default accepts any
+  // UDP datagram, as memberlist does; only the pages that datagrams fill take physical memory.
   std::size_t datagram_bytes_max = 65'536;
-  std::size_t receive_slots = 512;  // datagrams received and not yet released
-  std::size_t send_slots = 256;     // blanks lent at a time
-  // Wanted size of the kernel's receive buffer; the largest that the system grants up to this.
+  // Maximum datagrams received and not yet released. io_uring rounds it up to a power of two, and
+  // lowers it if locked memory is short.
+  std::size_t receive_slots = 512;
+  std::size_t send_slots = 256;  // maximum transmit buffers lent at a time
+  // Requested size of the kernel's UDP receive buffer. The request is halved until it is granted.
   std::size_t socket_buffer_bytes = 8u << 20;
 
-  // Dialled streams at a time, and the same number again of accepted ones. Peers beyond it wait
-  // in the kernel's backlog.
+  // Maximum concurrent outbound streams, and separately the maximum accepted streams. Further
+  // connects fail with ENOBUFS, and further inbound connections wait in the kernel's backlog.
   std::size_t streams_max = 64;
-  // Streams besides those that are to last, see StreamOp::Kind::keep. What is beyond counts as any.
+  // Maximum long-lived streams (StreamOp::Kind::keep), which do not count against `streams_max`.
+  // Beyond this limit they count as ordinary streams.
   std::size_t lasting_max = 128;
-  // How long a finished stream waits for its peer's end before it is closed regardless.
+  // How long a finished or closed stream waits for the peer's FIN before its socket is closed.
   Duration linger_max = std::chrono::seconds(1);
 };
 

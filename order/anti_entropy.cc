@@ -7,11 +7,11 @@ namespace starling::order {
 
 namespace {
 
-// After the time of gossip the sequencer gossips what it has not seen. That has to come first:
-// members that run Serf get nothing in another way.
+// After spread_time the sequencer gossips events that it has not seen. Wait for that first, because
+// Serf peers cannot fetch.
 constexpr Duration second_gossip_time = std::chrono::seconds(3);
-// An answer may be as long as its question. That has room for the topics that it names, as many
-// others, and two of the longest name.
+// A response may be as long as its request. The request is padded to fit the named topics, as many
+// others, and two of maximum length.
 constexpr std::size_t spare_bytes = 2 * (2 + topic_bytes_max + sizeof(Hlc));
 constexpr std::size_t named_bytes_max = (direct_message_bytes_max - spare_bytes) / 2;
 constexpr std::size_t awaited_max = 256;
@@ -35,12 +35,12 @@ void AntiEntropy::ask(const Positions& heads) {
 void AntiEntropy::take(Instant now, const Heads& answer, Duration spread_time, std::size_t members,
                        const Has& has) {
   if (!std::exchange(asked_, false)) return;
-  // What gossip has brought since is no reason for others to wait.
+  // Drop heads that gossip has delivered, so that they do not block newer ones.
   std::erase_if(awaited_, [&](const auto& head) { return has(head.first, head.second.last); });
   for (const TopicHead& head : answer.heads) {
     if (awaited_.size() >= awaited_max) return;
     if (has(head.topic, head.last)) continue;
-    // All members may lack the same, so each waits for a while.
+    // Add jitter, because all members may be missing the same event.
     const double seconds = static_cast<double>(members * (awaited_.size() + 1)) / doubts_a_second;
     const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
     const Instant due = now + spread_time + second_gossip_time + later;

@@ -1,16 +1,16 @@
-// Anti-entropy in total order: how a member finds that it lacks the last events of a topic.
+// Anti-entropy for total order (Demers et al. 1987): detects that a topic's last events are
+// missing.
 //
-// An event names the one before it, so the next event shows what is missing. But the next may come
-// tomorrow, and gossip may have died with its sender, cut off from everybody. So about every ten
-// seconds a member asks a random other one where it has come further; one that is a sequencer
-// answers for its journal, too. What gossip has not brought some seconds later is fetched from the
-// sequencer as usual. Those who have it double with each round. No wall clock has a say.
+// A missing event is normally revealed by its successor, but there may be none for a long time. So
+// about every ten seconds a member compares heads with a random peer; a sequencer also reports its
+// journal's heads. Events that gossip has not delivered a few seconds later are fetched from the
+// sequencer. Wall clocks are not involved.
 //
-// A question names some dozen topics, the next question the next ones. Of the others, and of those
-// that the member does not know, the answer has the few with the newest events.
+// Each request names a few dozen topics, in rotation. Of the remaining topics, the response
+// includes the few with the newest events.
 //
-// Owned by whoever owns the inbox, used by its thread. The owner gives it turns only while it knows
-// of a sequencer: other clusters pay nothing. At most 256 heads wait. Nothing fails.
+// Used by the hold-back queue's thread. The application polls it only while a sequencer is known,
+// so other clusters pay nothing. Tracks at most 256 heads.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@
 
 namespace starling::order {
 
-// Questions that a sequencer gets from all members together, when all have the same doubt.
+// The total request rate at a sequencer when all members recheck at once.
 inline constexpr double doubts_a_second = 2'000;
 
 class AntiEntropy {
@@ -38,14 +38,14 @@ class AntiEntropy {
 
   AntiEntropy(DirectSender& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
 
-  // Calls `heads` for how far this member has come (Inbox::heads) when it is time to ask. Returns
-  // the heads of others that gossip should have brought by now, for Inbox::heard_of.
+  // Calls `heads` (HoldbackQueue::heads) when a request is due. Returns the peers' heads that
+  // gossip should have delivered by now, for HoldbackQueue::heard_of.
   Positions turn(Instant now, const std::function<Positions()>& heads);
-  // One answer to each question counts. `spread_time`: how long gossip takes to reach everybody.
-  // `has`: Inbox::has. In a large cluster heads wait longer, so that few ask at once.
+  // Accepts one response per request. `spread_time` is the time gossip needs to reach all members;
+  // `has` is HoldbackQueue::has. Delays grow with the cluster size to spread out the fetches.
   void take(Instant now, const Heads& answer, Duration spread_time, std::size_t members,
             const Has& has);
-  // Instant::max() before the first turn.
+  // Instant::max() until first polled.
   Instant next_due() const { return std::min(next_round_, next_head_); }
 
  private:
@@ -59,7 +59,7 @@ class AntiEntropy {
   DirectSender* post_;
   Rng rng_;
   std::map<std::string, Awaited> awaited_;  // by topic
-  std::size_t next_topic_ = 0;              // by its place among the heads
+  std::size_t next_topic_ = 0;              // index into the heads
   bool asked_ = false;
   Instant next_round_ = Instant::max(), next_head_ = Instant::max();
 };

@@ -11,9 +11,9 @@ namespace starling::order {
 namespace {
 
 constexpr std::uint8_t batch_version = 1;
-// So often heads are written; the journal cannot give up batches since the last ones.
+// Bytes between batches with heads. The journal must retain everything since the last one.
 constexpr std::size_t heads_interval_bytes = 2u << 20;
-// What an event takes beside its bytes: nodes and places in the indexes.
+// Memory per event in addition to its content, mostly index nodes.
 constexpr std::size_t event_overhead_bytes = sizeof(SequencedEvent) + 64;
 
 bool read_event(const StampedEvent& item, SequencedEvent& event) {
@@ -58,7 +58,7 @@ bool Archive::add(Journal::Content content) {
   for (const TopicHead& head : heads) raise(head.topic, head.last);
   batch.content = std::move(content);
   bytes_since_heads_ += batch.content->size();
-  // The first batch of all has no heads, and needs none.
+  // The very first batch needs no heads.
   if (!heads.empty() || batch.settled == Hlc{}) {
     heads_at_ = batch.first();
     bytes_since_heads_ = 0;
@@ -114,7 +114,7 @@ void Archive::forget_oldest() {
   const Held& oldest = batches_.front();
   for (const SequencedEvent& event : oldest.events) {
     const auto topic = topics_.find(event.topic);
-    // The topic itself may have been forgotten, and have come again.
+    // The topic may have been evicted and recreated.
     if (topic != topics_.end() && !topic->second.events.empty() &&
         topic->second.events.front() == &event) {
       topic->second.events.pop_front();

@@ -1,23 +1,20 @@
-// Archive: the marked events that a sequencer still knows, by topic and by who had submitted them.
+// The sequencer's in-memory index of recent events, by topic and by submission.
 //
-// It answers three questions. What follows this mark in that topic? Which mark has this submission
-// got, should it come again? And may this one be new, or was it marked so long ago that it is
-// forgotten? For the last one a single number is enough: senders mark by their clocks, so whoever
-// is unknown here must give greater marks than all that are forgotten. A sender whose clock runs
-// ahead must not shut out the others, so no mark counts for more than what the sequencer made of
-// it.
+// It serves fetches and deduplicates retried submissions. To recognize retries of evicted events,
+// one watermark suffices: senders use HLC timestamps, so a new submission from an unknown sender
+// must be newer than all evicted ones. A submitted timestamp counts at most as the id assigned to
+// it, so that a sender with a fast clock cannot lock out others.
 //
-// It consists of batches as they lie in the journal, the newest up to a number of bytes, and is
-// built from them anew after a start. A batch:
+// Holds the newest journal batches up to a size limit, and is rebuilt from them at startup. A
+// batch:
 //
 //   version u8   1
-//   settled u64  that number, for all batches before this one; 0: it is the first of all
-//   heads        TopicHead items up to a zero byte: now and then, how far each topic had come.
-//                Without them a quiet topic would be forgotten with its last event
-//   events       StampedEvent items without tokens: keys change, so tokens are made when an event
-//                is given out
+//   settled u64  the watermark of all earlier batches; 0 in the very first batch
+//   heads        TopicHead items up to a zero byte. Written periodically, so that an idle topic
+//                is not forgotten with its last event
+//   events       StampedEvent items without tokens. Keys rotate, so tokens are created on sending
 //
-// Owned by a sequencer, used by its thread.
+// Owned by a Sequencer and used by its thread.
 #pragma once
 
 #include <algorithm>
@@ -42,36 +39,36 @@ struct SequencedEvent {
 class Archive {
  public:
   struct Options {
-    std::size_t bytes_max = 64u << 20;  // with what it takes to find events
-    // Beyond it the quietest is forgotten: its next event counts as its first.
+    std::size_t bytes_max = 64u << 20;  // including the indexes
+    // Beyond this, the longest idle topic is evicted, and its next event counts as its first.
     std::uint32_t topics_max = 4'096;
   };
   struct Topic {
-    Hlc last{};                                // greater than its last event where others knew more
-    std::deque<const SequencedEvent*> events;  // by mark
+    Hlc last{};                                // exceeds the last event if peers reported more
+    std::deque<const SequencedEvent*> events;  // by id
   };
 
   explicit Archive(const Options& options) : options_(options) {}
   Archive(const Archive&) = delete;
   Archive& operator=(const Archive&) = delete;
 
-  // Takes in the next batch. False: this is none, and nothing has changed.
+  // Adds the next batch. Returns false, without changes, if it is malformed.
   bool add(Journal::Content content);
   void clear();
-  // Others have delivered events of this topic up to here. False: that was known.
+  // Raises a topic's head to what peers have delivered. Returns false if it was already that high.
   bool level(std::string_view topic, Hlc last);
 
-  // The greatest mark of all.
+  // The highest id in any topic.
   Hlc last() const { return last_; }
   const Topic* topic(std::string_view name) const;
   const std::map<std::string, Topic, std::less<>>& topics() const { return topics_; }
-  // nullptr: not known (any more).
+  // Returns nullptr if the submission is unknown or evicted.
   const SequencedEvent* find(std::string_view topic, std::string_view sender, Hlc submitted) const;
-  // The greatest mark that this sender gave to an event that is kept; 0: there is none.
+  // The sender's highest submitted timestamp among retained events, or 0.
   Hlc last_submitted(std::string_view topic, std::string_view sender) const;
-  // Of a sender that is not known here only greater marks are new.
+  // The watermark: from an unknown sender, only higher timestamps are new.
   Hlc forgotten() const { return batches_.empty() ? Hlc{} : batches_.front().settled; }
-  // Calls `visit` for all events with marks after `after` and up to `until`, in their order.
+  // Calls `visit` for the events with ids in (after, until], in order.
   template <class Visit>
   void visit(Hlc after, Hlc until, Visit&& visit) const {
     const auto begins_later = [](Hlc mark, const Held& batch) { return mark < batch.last(); };
@@ -83,15 +80,15 @@ class Archive {
     }
   }
 
-  // From here on the journal must keep its batches.
+  // The journal must retain batches from this id on.
   Hlc needed() const { return heads_at_; }
-  // Begins the next batch.
+  // Writes the header of the next batch.
   void begin_batch(Writer& out) const;
 
  private:
   struct Held {
     Journal::Content content;
-    Hlc settled{};                       // for all batches before
+    Hlc settled{};                       // watermark of all earlier batches
     std::vector<SequencedEvent> events;  // views of the content; never empty
     Hlc first() const { return events.front().mark; }
     Hlc last() const { return events.back().mark; }
@@ -121,9 +118,9 @@ class Archive {
   std::size_t bytes_ = 0;
   std::size_t bytes_since_heads_ = 0;
   Hlc last_{};
-  Hlc settled_{};           // for all batches so far
-  Hlc heads_at_{};          // the batch with the last heads
-  bool heads_due_ = false;  // others knew more
+  Hlc settled_{};           // watermark of all batches so far
+  Hlc heads_at_{};          // the last batch that contains heads
+  bool heads_due_ = false;  // peers reported higher heads
 };
 
 }  // namespace starling::order

@@ -1,7 +1,7 @@
-// Post: how the machines of this directory talk to those of other nodes.
+// The interface through which the state machines in order/ send direct messages.
 //
-// A port. The agent sends notes with commands::Note and hands over what events::Note brings; tests
-// and the simulator lose, repeat and swap them as they like. Owner's thread.
+// The agent implements it with commands::DirectMessage. Tests and the simulator drop, duplicate and
+// reorder messages. Called on the application's thread.
 #pragma once
 
 #include <string_view>
@@ -12,20 +12,21 @@
 
 namespace starling::order {
 
-// Who has sent a note, as far as an answer is concerned.
+// The return address of a received message.
 struct ReplyTo {
   Endpoint at;
   SyncCookie cookie{};
-  // It has received something at its address. Whoever has not must not be sent more than came.
+  // The sender has proved that it receives at this address. Otherwise, a response must not be
+  // larger than the request.
   bool proven = false;
 };
 
 class DirectSender {
  public:
   virtual ~DirectSender() = default;
-  // Each takes at most direct_message_bytes_max, and may lose it.
+  // Messages have at most direct_message_bytes_max bytes. Delivery is best effort.
   virtual void send(std::string_view member, Bytes note) = 0;
-  virtual void send_to_anybody(Bytes note) = 0;  // a random starling
+  virtual void send_to_anybody(Bytes note) = 0;  // a random starling peer
   virtual void answer(const ReplyTo& asker, Bytes note) = 0;
 };
 

@@ -1,10 +1,9 @@
-// Questions: when a member asks a sequencer for what it lacks in total order.
+// Decides when a member fetches missing total order events from a sequencer.
 //
-// Gossip may still bring it, so the first question of a topic waits for 100 ms. Each later one
-// waits twice as long as the one before, up to 3 s, and says how many there were, so that another
-// sequencer can be asked. An answer may take several notes: what follows it is asked for once, when
-// they have stopped coming. Owned by whoever owns the inbox, used by its thread; there is one for
-// each topic that the inbox lacks something of. Nothing fails.
+// The first request for a topic waits 100 ms, because gossip may still deliver the events. Retries
+// back off exponentially up to 3 s and carry an attempt number, so that another sequencer can be
+// tried. A response may span several messages; the follow-up request is sent once they stop
+// arriving. Holds one entry per topic with missing events. Used by the hold-back queue's thread.
 #pragma once
 
 #include <algorithm>
@@ -22,8 +21,8 @@ namespace starling::order {
 
 class FetchScheduler {
  public:
-  // `missing`: what Inbox::missing() says now. Calls `send(const Inbox::Missing&, attempt)` for
-  // each topic that is to be asked about.
+  // `missing` is the current HoldbackQueue::missing(). Calls `send(missing_topic, attempt)` for
+  // each topic whose request is due.
   template <class Send>
   void turn(Instant now, const std::vector<HoldbackQueue::Missing>& missing, Send&& send) {
     std::erase_if(open_, [&](const auto& question) {
@@ -41,25 +40,23 @@ class FetchScheduler {
     }
   }
 
-  // An answer to nothing is to be ignored.
+  // Whether a fetch is in progress. Ignore responses otherwise.
   bool is_open(std::string_view topic) const { return open_.contains(topic); }
-  // Up to where an answer says that what it leaves out is lost; 0: it does not. It can take several
-  // datagrams, and the ones before this may still come.
+  // The id up to which events omitted from this response are lost, or 0 if that is unknown because
+  // earlier parts of the response may still arrive.
   static Hlc lost_until(const Events& answer, const std::vector<HoldbackQueue::Missing>& missing) {
     const auto lack = std::ranges::find(missing, answer.topic, &HoldbackQueue::Missing::topic);
     if (lack == missing.end() || lack->after == mark_of_the_clock) return Hlc{};
     return answer.after <= lack->after ? answer.until : Hlc{};
   }
-  // Whether the rest of an answer counts, after its events were given to the inbox. One that has
-  // not come, by `has(topic, mark)`, had the token of a key that is gone by now, or found no room.
-  // It is not lost, unless the answers of half a minute were all so: then this member has the wrong
-  // keys.
-  // `lost_until`: what that said before; a note that does not join on tells nothing of the first
-  // event.
+  // Whether to apply the rest of a response after its events were passed to the queue. An event for
+  // which `has` is false had an outdated token or did not fit. It counts as lost only after 30 s of
+  // such responses, which means that this member has the wrong keys. `lost_until` is the result of
+  // lost_until(); a non-contiguous message implies nothing about the first event.
   template <class Has>
   bool counts(Instant now, const Events& answer, Hlc lost_until, Has&& has) {
     const auto question = open_.find(answer.topic);
-    if (question == open_.end()) return true;  // its events were all that was missing
+    if (question == open_.end()) return true;  // no further events are missing
     Instant& refused = question->second.refused;
     if (lost_until == Hlc{} && refused != Instant::max()) return false;
     for (const StampedEvent& event : answer.events) {
@@ -71,19 +68,19 @@ class FetchScheduler {
     refused = Instant::max();
     return true;
   }
-  // Its events were taken. If there are more, whoever was asked last has the time.
+  // Records a response. If more events exist, the next request goes to the same sequencer.
   void answered(Instant now, const Events& answer) {
     const auto open = open_.find(answer.topic);
     if (open == open_.end() || answer.last <= answer.until) return;
     Question& question = open->second;
-    if (answer.until <= question.reached) return;  // a copy: the first one has led to a question
+    if (answer.until <= question.reached) return;  // duplicate response
     question.reached = answer.until;
     question.next = now + between_notes;
     question.wait = first_wait;
     question.answered = true;
   }
 
-  // Instant::max(): nothing is to be asked.
+  // Instant::max() if no request is pending.
   Instant next_due() const {
     Instant due = Instant::max();
     for (const auto& [topic, question] : open_) due = std::min(due, question.next);
@@ -100,9 +97,9 @@ class FetchScheduler {
     Instant next;
     Duration wait = first_wait;
     std::uint32_t attempts = 0;
-    bool answered = false;             // the last attempt
-    Hlc reached{};                     // by the last question, or the notes since
-    Instant refused = Instant::max();  // since then no answer could be used
+    bool answered = false;             // the last attempt got a response
+    Hlc reached{};                     // highest id requested or received
+    Instant refused = Instant::max();  // responses have been unusable since then
   };
   std::map<std::string, Question, std::less<>> open_;  // by topic
 };

@@ -10,12 +10,12 @@ namespace starling::order {
 namespace {
 
 constexpr std::size_t recent_max = 16'384;
-// Microseconds. Clocks that are kept right by and by move less between two calls.
+// In microseconds. A slewed clock drifts less than this between two calls.
 constexpr std::uint64_t clock_steps_min = 1'000'000;
 
 Stamp stamp_of(Bytes raw) {
   const auto stamp = decode_stamp(raw);
-  CHECK(stamp);  // it was decoded when it came
+  CHECK(stamp);  // validated on receipt
   return *stamp;
 }
 
@@ -52,7 +52,7 @@ HoldbackQueue::Chain& HoldbackQueue::chain_for(const Stamp& stamp) {
   return chain;
 }
 
-// Those that were quiet for longest, an eighth at once: each look costs a pass over all.
+// Evicts the least recently used eighth at once, because each scan visits all chains.
 void HoldbackQueue::forget_chains() {
   std::vector<std::pair<std::uint64_t, ChainId>> quiet;
   for (const auto& [id, chain] : chains_) {
@@ -80,9 +80,9 @@ void HoldbackQueue::forget_if_unused(Topic& topic) {
   topics_.erase(topics_.find(topic.name));
 }
 
-// ---- what an event waits for --------------------------------------------------------------------
+// ---- dependencies -------------------------------------------------------------------------------
 
-// A clock that is set meanwhile says nothing about when we joined.
+// Shifts the join time when the wall clock is stepped.
 void HoldbackQueue::set_clock(Instant now, Hlc clock) {
   const std::uint64_t since_last =
       static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::microseconds>(now - now_).count());
@@ -94,8 +94,8 @@ void HoldbackQueue::set_clock(Instant now, Hlc clock) {
   now_ = now;
 }
 
-// An event comes soon after it was marked. So its mark says what the other clock shows, or showed
-// a moment ago; of several the one that was fastest is best.
+// Events arrive soon after they are stamped, so a timestamp approximates the remote clock. The
+// event with the least delay gives the best estimate.
 void HoldbackQueue::compare_clocks(Chain& chain, Hlc mark) const {
   if (!since_ || chain.done != Hlc{}) return;
   const std::uint64_t since = to_number(*since_), there = to_number(mark), here = to_number(clock_);
@@ -137,7 +137,7 @@ void HoldbackQueue::hold(Instant now, Chain& chain, const OrderedEvent& event, c
             .name = std::string(event.name),
             .payload = copy_of(event.payload),
             .time = event.time,
-            .told = event.told,
+            .already_delivered = event.already_delivered,
             .due = now + limits_.settle_time};
   if (wait.surely_sent) {
     held.due = chain.order == Order::total ? Instant::max() : now + limits_.gap_time;
@@ -178,20 +178,19 @@ void HoldbackQueue::take(Instant now, Hlc clock, const OrderedEvent& event) {
   chain.used = ++events_;
   if (stamp.order == Order::time) return take_by_time(now, clock, chain, event);
   compare_clocks(chain, stamp.mark);
-  // The sequencer would tell of everything that it keeps. A new member wants what is sent from now
-  // on.
+  // The sequencer would return all retained events. A new member needs only those since it joined.
   if (stamp.order == Order::total && chain.seen == Hlc{} && !maybe_before_us(chain, stamp.before)) {
     chain.done = std::min(stamp.before, std::max({*since_, chain.joined, forgotten_}));
   }
   chain.seen = std::max(chain.seen, stamp.mark);
   if (chain.held.contains(stamp.mark)) return;
-  // Somebody has called lost what was not there yet.
+  // An event that was reported lost did not exist yet at that time.
   if (chain.lost_after && !believes(chain.done) && stamp.mark > *chain.lost_after &&
       stamp.mark <= chain.done) {
     chain.done = *std::exchange(chain.lost_after, std::nullopt);
   }
   if (stamp.mark <= chain.done) {
-    // It was sent after we joined, and comes too late.
+    // The event was skipped without a gap and arrived too late.
     if (stamp.mark <= chain.silent && !delivered_before(stamp)) {
       tell_gap(chain, stamp.before, Hlc{to_number(stamp.mark) + 1});
     }
@@ -209,7 +208,7 @@ void HoldbackQueue::take(Instant now, Hlc clock, const OrderedEvent& event) {
   if (!chain.held.empty() || others != waiting_for_.end()) advance(chain.id);
 }
 
-// False when nothing was delivered.
+// Returns whether any event was delivered.
 bool HoldbackQueue::deliver_ready(Chain& chain) {
   bool delivered = false;
   while (!chain.held.empty()) {
@@ -232,7 +231,7 @@ bool HoldbackQueue::deliver_ready(Chain& chain) {
                       .time = held.time,
                       .name = held.name,
                       .payload = held.payload,
-                      .told = held.told});
+                      .already_delivered = held.already_delivered});
       delivered = true;
     }
     release(chain, at);
@@ -240,7 +239,7 @@ bool HoldbackQueue::deliver_ready(Chain& chain) {
   return delivered;
 }
 
-// Something was delivered of this chain, or may be now; then of those that waited for it.
+// Delivers the ready events of this chain, then of the chains that it was blocking.
 void HoldbackQueue::advance(ChainId first) {
   std::vector<ChainId> work{first};
   bool moved = true;  // the first
@@ -275,7 +274,7 @@ void HoldbackQueue::deliver(Chain& chain, const OrderedEvent& event) {
   if (believes(stamp.mark)) topic.greatest = std::max(topic.greatest, stamp.mark);
   if (stamp.order == Order::causal) {
     for (const Dependency& named : stamp.dependencies()) {
-      if (!believes(stamp.mark)) break;  // we cannot name it, so it stands for nothing
+      if (!believes(stamp.mark)) break;  // too far ahead to be named, so it covers nothing
       const auto known = topic.frontier.find(named.chain);
       if (known != topic.frontier.end() && known->second <= named.mark) topic.frontier.erase(known);
     }
@@ -311,10 +310,10 @@ bool HoldbackQueue::delivered_before(const Stamp& stamp) {
   return false;
 }
 
-// ---- waiting ends -------------------------------------------------------------------------------
+// ---- timeouts -----------------------------------------------------------------------------------
 
-// Up to this mark, and with what these events name of other chains, as far as it is here: whatever
-// is named has the smaller mark, so it goes first.
+// Forces delivery up to `up_to`, including held dependencies in other chains. Dependencies have
+// lower timestamps, so they are delivered first.
 void HoldbackQueue::go_on(ChainId first, Hlc up_to) {
   std::set<std::pair<Hlc, ChainId>> all;
   std::vector<Dependency> work{{first, up_to}};
@@ -342,8 +341,8 @@ void HoldbackQueue::go_on(ChainId first, Hlc up_to) {
   }
 }
 
-// The first events of a topic in total order have come. What was sent before them since we joined,
-// the sequencer has; if that is nothing, here the topic begins for this member.
+// Handles the first events of a total order topic. Predecessors sent since joining are fetched; if
+// there are none, the topic starts here.
 void HoldbackQueue::begin_topic(Chain& chain) {
   const auto& [mark, held] = *chain.held.begin();
   const Hlc begin = std::max(chain.joined, forgotten_);
@@ -364,7 +363,7 @@ void HoldbackQueue::turn(Instant now, Hlc clock) {
     } else if (chain.done == Hlc{}) {
       begin_topic(chain);
     } else {
-      // What is missing between its first events the sequencer has.
+      // Holes between the first events are fetched from the sequencer.
       dues_.erase(dues_.begin());
       dues_.insert({chain.held.at(due.mark).due = Instant::max(), due.chain, due.mark});
       note_missing(chain);
@@ -379,7 +378,7 @@ void HoldbackQueue::turn(Instant now, Hlc clock) {
 void HoldbackQueue::make_space() {
   while (held_bytes_ > limits_.held_bytes_max) {
     if (!dues_.empty() && dues_.rbegin()->at == Instant::max()) {
-      // Total order: the newest of some chain. It is asked for when its turn comes.
+      // Total order: drop the newest event of a chain. It is fetched again later.
       Chain& chain = chains_.at(dues_.rbegin()->chain);
       release(chain, std::prev(chain.held.end()));
     } else if (!dues_.empty()) {
@@ -392,20 +391,20 @@ void HoldbackQueue::make_space() {
   }
 }
 
-// ---- order by time ------------------------------------------------------------------------------
+// ---- timestamp order ----------------------------------------------------------------------------
 
 void HoldbackQueue::take_by_time(Instant now, Hlc clock, Chain& chain, const OrderedEvent& event) {
   Topic& topic = *chain.topic;
-  // It comes again, or so late that its sender's next ones are forgotten.
+  // A duplicate, or so late that its successors have left the deduplication window.
   if (event.stamp.mark <= chain.old) return;
   const std::pair<Hlc, std::string> place{event.stamp.mark, event.stamp.sender};
-  if (place == topic.told || topic.by_time.contains(place)) return;
-  if (place < topic.told) {
+  if (place == topic.last_by_time || topic.by_time.contains(place)) return;
+  if (place < topic.last_by_time) {
     OrderedEvent late = event;
     late.late = true;
     return deliver(chain, late);
   }
-  // A clock that is ahead of ours holds nothing up for longer than the delay.
+  // An event from a fast clock is held no longer than the delay.
   const std::uint64_t age =
       to_number(clock) - std::min(to_number(clock), to_number(event.stamp.mark));
   const Duration gone = std::chrono::microseconds(
@@ -414,7 +413,7 @@ void HoldbackQueue::take_by_time(Instant now, Hlc clock, Chain& chain, const Ord
             .name = std::string(event.name),
             .payload = copy_of(event.payload),
             .time = event.time,
-            .told = event.told,
+            .already_delivered = event.already_delivered,
             .due = now + std::max<Duration>(limits_.time_delay - gone, Duration::zero())};
   held_bytes_ += held.bytes();
   time_dues_.insert({held.due, topic.number, place});
@@ -428,23 +427,23 @@ void HoldbackQueue::tell_by_time(Topic& topic, const std::pair<Hlc, std::string>
     const Held& held = node.mapped();
     held_bytes_ -= held.bytes();
     time_dues_.erase({held.due, topic.number, node.key()});
-    if (believes(node.key().first)) topic.told = node.key();
-    // Its chain may be forgotten by now.
+    if (believes(node.key().first)) topic.last_by_time = node.key();
+    // The event's chain may have been evicted.
     Chain passing{.order = Order::time, .topic = &topic};
     deliver(passing, {.raw_stamp = held.raw_stamp,
                       .stamp = stamp_of(held.raw_stamp),
                       .time = held.time,
                       .name = held.name,
                       .payload = held.payload,
-                      .told = held.told});
+                      .already_delivered = held.already_delivered});
   }
   forget_if_unused(topic);
 }
 
-// ---- what others want to know -------------------------------------------------------------------
+// ---- queries ------------------------------------------------------------------------------------
 
-// What is older than anybody waits may still be missing behind a partition, so it is named as well.
-// But it must not keep an event from being sent: the newest of it fill up a short list.
+// Events older than gap_time may still be missing behind a partition, so they are named too. They
+// must not block publishing, so only the newest fill up a short list.
 std::vector<Dependency> HoldbackQueue::frontier(std::string_view topic, Hlc clock) const {
   constexpr std::size_t names_with_old_max = 16;
   const auto found = topics_.find(topic);
@@ -458,7 +457,7 @@ std::vector<Dependency> HoldbackQueue::frontier(std::string_view topic, Hlc cloc
   for (std::size_t i = 0; i < old.size() && all.size() < names_with_old_max; ++i) {
     all.push_back(old[i]);
   }
-  std::ranges::sort(all, {}, &Dependency::chain);  // as a stamp has them
+  std::ranges::sort(all, {}, &Dependency::chain);  // the order that stamps require
   return all;
 }
 

@@ -1,20 +1,17 @@
-// Inbox: puts ordered events into their places before the member's users see them.
+// The hold-back queue: delivers ordered events once their predecessors have been delivered.
 //
-// Gossip brings every event to every member, in any order. An ordered one has a stamp (wire/
-// stamp.h) that names what must come before it: the event before it in its chain and, in causal
-// order, what its sender had seen. The rule: an event is delivered when all that it names was.
-// Until then it is held. Events of different topics never wait for each other.
+// Gossip delivers events in any order. An ordered event's stamp (wire/stamp.h) names its
+// predecessor in its chain and, in causal order, the events that its sender had delivered. Topics
+// are independent.
 //
-// What was sent before this member joined never comes. Clocks differ, so for some seconds nobody
-// can tell: what names such an event waits for `settle_time` only. Otherwise what is missing is on
-// its way, because members repair what gossip missed. If it has not come after `gap_time`, nobody
-// has it any more, and the inbox goes on with a gap that it announces. Total order waits for the
-// sequencer instead, who keeps what it has marked (see missing()). A clock that is off by more than
-// seconds shows in the first event that comes.
+// Events sent before this member joined never arrive. Clock skew makes that boundary uncertain by
+// seconds, so a predecessor near it is awaited for `settle_time` only. Other predecessors are
+// awaited for `gap_time`; then the queue reports a gap and continues. Total order instead waits for
+// the sequencer, which retains its events (see missing()). Larger skew is estimated from a chain's
+// first event.
 //
-// Owned by an engine's owner; one thread. Bounds: `HoldbackLimits`. A member that has to wait for
-// more than it may hold goes on early, with a gap; in total order it drops the newest, which can be
-// asked for again.
+// Single-threaded. At `HoldbackLimits`, the queue continues early with a gap; in total order it
+// drops the newest events, which can be fetched again.
 #pragma once
 
 #include <map>
@@ -36,32 +33,32 @@ struct HoldbackLimits {
   std::size_t chains_max = 16'384;
   Duration gap_time = std::chrono::seconds(30);
   Duration settle_time = std::chrono::seconds(3);
-  // Order by time: how long gossip and its repair may take.
+  // Timestamp order: the time allowed for gossip and anti-entropy.
   Duration time_delay = std::chrono::milliseconds(1'400);
 };
 
-// An ordered event as it came, or as it is delivered. Views.
+// An ordered event, as received or delivered. Holds views.
 struct OrderedEvent {
   Bytes raw_stamp;
-  Stamp stamp;  // decoded from it
+  Stamp stamp;  // decoded from raw_stamp
   LamportTime time{};
   std::string_view name;
   Bytes payload;
-  bool told = false;  // who does not mind its place has seen it already, before it had its stamp
-  bool late = false;  // order by time: others with greater marks were delivered before
+  bool already_delivered = false;  // already delivered as a plain event, before its stamp arrived
+  bool late = false;               // timestamp order: newer events were delivered first
 };
 
-// Events that nobody has any more: those between two marks of a chain.
+// Lost events: those between two ids of a chain.
 struct Gap {
   Order order{};
   std::string_view topic;
   std::string_view sender;  // empty in total order
-  Hlc after{}, before{};    // after 0: all before `before`
+  Hlc after{}, before{};    // after == 0: all before `before`
 };
 
 class HoldbackQueue {
  public:
-  // Must not call back, but for what is const.
+  // Callbacks may call only const methods of the queue.
   class Reader {
    public:
     virtual ~Reader() = default;
@@ -73,14 +70,13 @@ class HoldbackQueue {
   HoldbackQueue(const HoldbackQueue&) = delete;
   HoldbackQueue& operator=(const HoldbackQueue&) = delete;
 
-  // The member has joined a cluster, or begun one, at `clock`: microseconds since 1970. Before the
-  // first call it owes its users nothing. That the clock is set is noticed from the first turn()
-  // on.
+  // Records that the member joined or started a cluster at `clock` (microseconds since 1970). Until
+  // then, no events are expected. Clock steps are detected from the first poll on.
   void joined(Hlc clock) { since_ = clock; }
 
-  // Delivers it, and what waited for it, or holds it.
+  // Delivers the event and any that it unblocks, or holds it back.
   void take(Instant now, Hlc clock, const OrderedEvent& event);
-  // What has waited long enough.
+  // Processes expired waits.
   void turn(Instant now, Hlc clock);
   Instant next_due() const {
     const Instant chains = dues_.empty() ? Instant::max() : dues_.begin()->at;
@@ -91,54 +87,54 @@ class HoldbackQueue {
 
   struct Missing {
     std::string topic;
-    Hlc after{};  // delivered up to here, or mark_of_the_clock (order/messages.h)
+    Hlc after{};  // last delivered id, or mark_of_the_clock (order/messages.h)
   };
-  // What the sequencer is to be asked for.
+  // The topics to fetch from the sequencer.
   std::vector<Missing> missing() const;
-  // The sequencer keeps no events of the topic up to this mark but those that have come.
+  // Reports that the sequencer retains no events up to `until` other than those received.
   void lost(std::string_view topic, Hlc until);
-  // No event of the topic is newer. Until somebody says so after resume(), some may be missing.
+  // Reports the topic's newest id. After resume(), events count as missing until this is called.
   void ends(std::string_view topic, Hlc last);
-  // Something of a known topic may have passed this member by: the sequencer is to be asked.
+  // Schedules a fetch for a known topic in which events may have been missed.
   void doubt(std::string_view topic);
-  // There is said to be such an event: another member has it, or it has come with a wrong token. It
-  // may be the topic's first. Unless it has come, the sequencer is to be asked. Of unknown topics
-  // 256 are kept; one more makes the inbox forget them.
+  // Records unverified evidence of an event (a peer's head or an invalid token), and schedules a
+  // fetch unless the event has arrived. At most 256 unknown topics are kept; one more clears them
+  // all.
   void heard_of(std::string_view topic, Hlc mark);
-  // A sequencer's clock shows `there`, and the topic has come as far as `last`. One that was only
-  // heard of begins where we joined, by that clock. Means nothing for other topics. Clocks are in
-  // microseconds since 1970; `last` 0: the sequencer does not know the topic.
+  // Starts a topic known only from heard_of() at the join time, converted to the sequencer's clock
+  // `there` (microseconds since 1970). `last` is the topic's head, or 0 if the sequencer does not
+  // know the topic. Other topics are unaffected.
   void begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last);
-  // Nobody wants to wait any longer for what the first event that is held needs, or for a topic
-  // that was only heard of.
+  // Stops waiting for the predecessors of the first held event, or for a topic known only from
+  // heard_of().
   void skip(std::string_view topic);
-  // Whether this event has come, delivered or not.
+  // Whether this event has been received, delivered or not.
   bool has(std::string_view topic, Hlc mark) const;
-  // Whether an event was delivered lately, by what its sender had called it.
+  // Whether an event was recently delivered, by its sender's timestamp.
   bool delivered(std::string_view topic, std::string_view sender, Hlc submitted) const;
-  // Where a topic stood before a restart.
+  // Restores a topic's position after a restart.
   void resume(std::string_view topic, Hlc delivered);
-  // The last mark delivered in total order of each topic.
+  // The last delivered id of each total order topic.
   std::vector<std::pair<std::string, Hlc>> positions() const;
-  // The same with what has come and waits: no such mark may be given again.
+  // Like positions(), but including held events. A sequencer must not reuse these ids.
   std::vector<std::pair<std::string, Hlc>> heads() const;
 
-  // ---- for who publishes here
+  // ---- publishing
 
-  // What an event in causal order has to name: the last one delivered of each chain that no other
-  // has named since, by chain. Those older than `gap_time` only fill the list up to 16 names.
+  // The dependencies of a new causal event: each chain's last delivered event that no other has
+  // named, sorted by chain. Those older than `gap_time` are included only up to 16 entries.
   std::vector<Dependency> frontier(std::string_view topic, Hlc clock) const;
-  // The greatest mark delivered in a topic that can be believed.
+  // The highest plausible timestamp delivered in a topic.
   Hlc greatest(std::string_view topic) const;
 
-  // ---- for who wants to know
+  // ---- introspection
 
   struct TopicState {
     std::string topic;
-    Hlc last{};  // delivered
+    Hlc last{};  // last delivered
     std::uint64_t delivered = 0, gaps = 0;
     std::size_t held = 0;
-    std::string waits_for;  // a sentence; empty: nothing is held
+    std::string waits_for;  // human-readable; empty if no event is held
   };
   std::vector<TopicState> topics() const;
   std::size_t held_bytes() const { return held_bytes_; }
@@ -149,11 +145,11 @@ class HoldbackQueue {
     std::string name;
     std::vector<std::byte> payload;
     LamportTime time{};
-    bool told = false;
-    Instant due{};        // when to go on without what it names; max: never
-    bool forced = false;  // that time has come
+    bool already_delivered = false;
+    Instant due{};        // when to stop waiting; max: never
+    bool forced = false;  // the wait has ended
 
-    // With what it takes besides, about.
+    // Approximate, including overhead.
     std::size_t bytes() const { return raw_stamp.size() + name.size() + payload.size() + 256; }
   };
   struct Topic {
@@ -163,9 +159,9 @@ class HoldbackQueue {
     std::map<ChainId, Hlc> frontier;
     Hlc greatest{}, last{};
     std::uint64_t delivered = 0, gaps = 0;
-    // Order by time: by mark and sender.
+    // Timestamp order: keyed by timestamp and sender.
     std::map<std::pair<Hlc, std::string>, Held> by_time;
-    std::pair<Hlc, std::string> told;  // the last one
+    std::pair<Hlc, std::string> last_by_time;  // key of the last delivered event
   };
   struct Chain {
     ChainId id{};
@@ -173,17 +169,17 @@ class HoldbackQueue {
     Topic* topic = nullptr;
     std::string sender;
     Hlc done{};    // delivered up to here
-    Hlc seen{};    // the greatest that came
-    Hlc begun{};   // where `done` was put for a topic that we had only heard of: no event's mark
-    Hlc silent{};  // up to here what was missing was not announced: it was sent before us, maybe
-    // When we joined, by the clock of who marks the events, or earlier. 0: not known.
+    Hlc seen{};    // highest id received
+    Hlc begun{};   // initial `done` of a topic known from heard_of(); not an event id
+    Hlc silent{};  // skipped up to here without a gap, as possibly sent before joining
+    // The join time by this chain's clock, or earlier. 0: unknown.
     Hlc joined{};
-    // Nothing after this mark was delivered: the sequencer says that it is lost, up to `done`.
+    // The last id actually delivered, if the sequencer reported the rest up to `done` as lost.
     std::optional<Hlc> lost_after;
-    Hlc old{};  // order by time: so far events were delivered that recent_ has forgotten
+    Hlc old{};  // timestamp order: delivered up to here, but evicted from recent_
     std::map<Hlc, Held> held;
-    std::optional<ChainId> waits_for;  // the first that is held
-    std::uint64_t used = 0;            // when, by a count of events
+    std::optional<ChainId> waits_for;  // the chain that blocks the first held event
+    std::uint64_t used = 0;            // logical time of last use
   };
   struct Due {
     Instant at;
@@ -199,13 +195,13 @@ class HoldbackQueue {
   };
   struct Recent {
     std::uint64_t identity = 0;
-    ChainId chain{};  // in order by time only
+    ChainId chain{};  // timestamp order only
     Hlc mark{};
   };
-  // What an event waits for: nothing, the one before it, or something of another chain.
+  // The reason an event is blocked: its predecessor, or an event of another chain.
   struct Wait {
     bool any = false;
-    bool surely_sent = false;  // after we joined, so it should come
+    bool surely_sent = false;  // sent after this member joined, so it should arrive
     std::optional<ChainId> other;
   };
 
@@ -215,11 +211,11 @@ class HoldbackQueue {
   Chain& chain_for(const Stamp& stamp);
   void forget_chains();
   void forget_if_unused(Topic& topic);
-  // A clock may be wrong, and its marks must not become everybody's.
+  // Whether a timestamp is plausible. One wrong clock must not move all others.
   bool believes(Hlc mark) const { return to_number(mark) <= to_number(clock_) + hlc_lead_max; }
   void set_clock(Instant now, Hlc clock);
   void compare_clocks(Chain& chain, Hlc mark) const;
-  // Whether what an event of this chain names was sent before we joined.
+  // Whether a predecessor named by this chain was sent before this member joined.
   bool surely_before_us(const Chain& chain, Hlc mark) const;
   bool maybe_before_us(const Chain& chain, Hlc mark) const;
   Wait wait_of(const Chain& chain, const Stamp& stamp) const;
@@ -247,16 +243,16 @@ class HoldbackQueue {
   std::unordered_map<ChainId, Chain> chains_;
   std::map<std::string, Topic, std::less<>> topics_;
   std::unordered_map<std::uint32_t, Topic*> topic_numbers_;
-  std::set<std::string> missing_;                               // topics in total order
-  std::map<std::string, Hlc, std::less<>> heard_of_;            // of such topics that had no chain
-  std::unordered_map<ChainId, std::set<ChainId>> waiting_for_;  // chains, by what they need
+  std::set<std::string> missing_;                     // total order topics
+  std::map<std::string, Hlc, std::less<>> heard_of_;  // total order topics without a chain
+  std::unordered_map<ChainId, std::set<ChainId>> waiting_for_;  // blocked chains, by blocking chain
   std::set<Due> dues_;
   std::set<TimeDue> time_dues_;
-  // Who sent what, lately: an event may come by two ways, marked by its sender and by a sequencer.
+  // Recently delivered events. An event can arrive twice: stamped by its sender and by a sequencer.
   std::unordered_set<std::uint64_t> recent_;
   std::vector<Recent> recent_ring_;
   std::size_t recent_next_ = 0;
-  Hlc forgotten_{};  // chains that were forgotten had come so far at most
+  Hlc forgotten_{};  // highest position of any evicted chain
   std::size_t held_bytes_ = 0;
   std::uint64_t events_ = 0;
   std::uint32_t topics_made_ = 0;

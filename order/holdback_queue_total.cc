@@ -1,4 +1,4 @@
-// The inbox in total order, where a sequencer keeps what is missing here.
+// The total order part of the hold-back queue, where missing events are fetched from a sequencer.
 #include <algorithm>
 #include <utility>
 
@@ -74,23 +74,23 @@ void HoldbackQueue::doubt(std::string_view topic) {
   note_missing(*chain);
 }
 
-// Nothing of it is proven, so it says only whether to ask, not from where.
+// The evidence is unverified, so it only triggers a fetch and never sets a position.
 void HoldbackQueue::heard_of(std::string_view topic, Hlc mark) {
   constexpr std::size_t heard_of_max = 256;
   if (has(topic, mark)) return;
   if (total_chain(topic) != nullptr) return doubt(topic);
   if (!since_ || mark <= forgotten_) return;
-  // Nobody may order them. Of those that are real we hear again.
+  // These topics may be bogus. Real ones are reported again.
   if (heard_of_.size() >= heard_of_max) heard_of_.clear();
   heard_of_.insert_or_assign(std::string(topic), mark);
 }
 
-// An answer that was delayed makes the topic begin earlier, which loses nothing.
+// A delayed response makes the topic start earlier, which loses nothing.
 void HoldbackQueue::begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last) {
   const auto heard = heard_of_.find(topic);
   if (heard == heard_of_.end()) return;
-  // Not beyond what was marked: the sequencer's clock may be set back. One that was replaced does
-  // not know the last events.
+  // Never start beyond the head, because the sequencer's clock may be set back. A deposed sequencer
+  // does not know the last events.
   const Hlc marked = std::max(last, heard->second);
   heard_of_.erase(heard);
   if (last == Hlc{} || total_chain(topic) != nullptr) return;

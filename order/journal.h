@@ -1,13 +1,11 @@
-// Journal: where a sequencer keeps what it has marked. A durable sequence of batches with one
-// writer at a time.
+// The interface to a sequencer's durable log: a sequence of batches with one writer at a time.
 //
-// A port. What a batch says is the sequencer's business (order/archive.h); a journal keeps its
-// bytes. Nothing leaves the sequencer before its journal has it, so the journal alone decides who
-// may give marks: two sequencers that both believe to be the writer do no harm, since only one can
-// append.
+// Batches are opaque bytes (order/archive.h has the format). A sequencer acknowledges an event only
+// once it is durable, so the journal alone fences writers: of two sequencers that both consider
+// themselves the writer, only one can append.
 //
-// The owner's thread calls it, and is where the answers come. After each answer the owner lets the
-// sequencer have a turn.
+// Calls and callbacks run on the application's thread, which polls the sequencer after each
+// callback.
 #pragma once
 
 #include <memory>
@@ -18,45 +16,46 @@
 
 namespace starling::order {
 
-// A sequencer makes none that are larger.
+// The largest batch that a sequencer produces.
 inline constexpr std::size_t batch_bytes_max = 512u << 10;
 
 class Journal {
  public:
-  // Shared, so that a batch lies in memory once.
+  // Shared, so that a batch is stored in memory only once.
   using Content = std::shared_ptr<const std::vector<std::byte>>;
 
   struct Batch {
-    Hlc first{}, last{};  // of its events; marks grow from batch to batch
-    // Batches with marks from here on must be kept. Older ones may go when their room is needed.
+    Hlc first{}, last{};  // event ids, increasing from batch to batch
+    // Batches from this id on must be retained. Older ones may be deleted to free space.
     Hlc needed{};
     Content content;  // not empty
   };
   enum class Result : std::uint8_t {
     durable,
-    full,        // no room: nothing was written, and it may be tried again
-    not_writer,  // somebody else is. The batch is in the journal or not: open() tells
-    failed,      // the same, for another reason
+    full,        // out of space: nothing was written; may be retried
+    not_writer,  // another writer took over; open() shows whether the batch was written
+    failed,      // any other error; the batch may or may not have been written
   };
 
-  // Who writes it.
+  // Callbacks to the writer.
   class User {
    public:
     virtual ~User() = default;
-    // There is no other writer now. `kept`: the batches in their order, the last one for certain.
+    // The caller is now the only writer. `kept` has the retained batches in order, always including
+    // the last.
     virtual void on_open(std::vector<Content> kept) = 0;
-    // Not yet: another member is the writer, or something is wrong, which `why` says. Both may be
-    // empty. Can come several times.
+    // The journal is not open yet: `writer` holds it, or `why` describes an error. Both may be
+    // empty. May be called repeatedly.
     virtual void on_waiting(std::string_view writer, std::string_view why) = 0;
     virtual void on_appended(Result result, std::string_view why) = 0;
   };
 
   virtual ~Journal() = default;
-  // Becomes the writer, now or when the present one is gone.
+  // Becomes the writer, now or when the current one is gone.
   virtual void open(User& user) = 0;
-  // One at a time, and only while open: after not_writer and failed it is to be opened again.
+  // One append at a time, and only while open. After not_writer or failed, call open() again.
   virtual void append(Batch batch) = 0;
-  // Lets another one write, until it is opened again. While it is open, and nothing is appended.
+  // Releases the journal to another writer. Call only while open and not appending.
   virtual void close() = 0;
 };
 

@@ -22,7 +22,7 @@ std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
 std::string write_map_file(const LwwMap& map, Hlc now) {
   std::string content;
   const auto append = [&content](auto write) {
-    std::array<std::byte, direct_message_bytes_max> buffer;  // an entry fits into a note
+    std::array<std::byte, direct_message_bytes_max> buffer;  // an entry fits in a message
     Writer out(buffer);
     write(out);
     CHECK(out.ok());
@@ -41,10 +41,11 @@ std::string write_map_file(const LwwMap& map, Hlc now) {
 
 std::expected<MapFile, std::string> MapFile::read(std::string content) {
   const Bytes all = as_bytes(content);
-  if (!content.starts_with(map_file_magic)) return damaged(0, "not a file of a map");
-  if (all.size() < map_file_head_bytes + map_file_crc_bytes) return damaged(all.size(), "it ends");
+  if (!content.starts_with(map_file_magic)) return damaged(0, "not a KV file");
+  if (all.size() < map_file_head_bytes + map_file_crc_bytes)
+    return damaged(all.size(), "unexpected end of file");
   const std::size_t end = all.size() - map_file_crc_bytes;
-  // Entries first: they say where the damage is.
+  // Check the entries first, because they locate the damage.
   Reader in(all.first(end), "map file");
   in.skip(map_file_magic.size());
   const Hlc written{in.u64()};

@@ -1,12 +1,12 @@
-// A map as a file, so that it outlives a restart of the whole cluster.
+// The file format of the KV store, which lets it survive a restart of the whole cluster.
 //
-// Small enough to be written whole each time. Integers are big-endian:
+// The file is small and always rewritten in full. Integers are big-endian:
 //
-//   "STARMAP1", u64 when it was written, in microseconds since 1970
-//   entries     as in notes (order/kv_messages.h), deleted ones as well
-//   u32         CRC-32 of all before
+//   "STARMAP1", u64 time of writing, in microseconds since 1970
+//   entries     as in messages (order/kv_messages.h), including tombstones
+//   u32         CRC-32 of all preceding bytes
 //
-// Only the content: whoever owns the map reads and writes the file.
+// Encoding and decoding only; the caller does the I/O.
 #pragma once
 
 #include <expected>
@@ -19,16 +19,16 @@ namespace starling::order {
 
 std::string write_map_file(const LwwMap& map, Hlc now);
 
-// A checked file of a map. A value.
+// The validated content of a KV file.
 class MapFile {
  public:
-  // The error says what is wrong with it and where: "damaged at byte 28: entry: truncated".
+  // The error gives the offset and the fault: "damaged at byte 28: entry: truncated".
   static std::expected<MapFile, std::string> read(std::string content);
 
   Hlc written() const { return written_; }
-  // Whether members may have forgotten since what was deleted: its keys could come back.
+  // Whether peers may have dropped tombstones since, so that merging could resurrect deleted keys.
   bool is_old(Hlc now) const { return to_number(written_) + map_deleted_us < to_number(now); }
-  // `on_news` is called for each entry that the map did not have.
+  // Calls the callback for each entry that changes the map.
   template <class OnNews>
   void merge_into(LwwMap& map, Hlc now, OnNews&& on_news) const {
     const MapEntries all{.entries = entries()};

@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint8_t map_flag = 1;
 constexpr std::size_t map_head_bytes = 2;
 constexpr std::size_t key_version_bytes = 20;
-constexpr std::size_t map_range_bytes = 17;  // without its marks
+constexpr std::size_t map_range_bytes = 17;  // without its key versions
 constexpr std::size_t map_number_bytes = 8;
 constexpr std::uint16_t deleted_length = UINT16_MAX;
 static_assert(map_head_bytes + 1 + 1 + 8 + 2 + map_entry_bytes_max <= direct_message_bytes_max);
@@ -109,7 +109,7 @@ MapEntry take_map_entry(Reader& in) {
 }
 
 Decoded<KvMessage> decode_kv_message(Bytes note) {
-  Reader in(note, "map note");
+  Reader in(note, "kv message");
   in.set_field("kind");
   const DirectMessageKind kind{in.u8()};
   const bool flag = (in.u8() & map_flag) != 0;

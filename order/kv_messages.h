@@ -1,27 +1,27 @@
-// What members say to each other about their maps, as notes (wire/direct_message.h).
+// The direct messages (wire/direct_message.h) that synchronize KV replicas.
 //
-// Two maps are made equal in six steps, each one note or a few. Nobody remembers anything of the
-// other between them, so any of them may be lost:
+// Two replicas reconcile in six steps of one or a few messages. The exchange is stateless, so any
+// message may be lost:
 //
-//   sums      mine adds up to this; and yours?
-//   sums      to this                                    equal: the end
-//   sums      then look at my parts
-//   marks     these parts differ; here is what I have there (where you have nothing: entries)
-//   entries   what you lack, and
-//   wanted    what I lack
-//   entries   here
+//   sums      A requests B's total checksum
+//   sums      B responds; if the totals are equal, the exchange ends
+//   sums      A sends the checksums of its 64 parts
+//   versions  B lists its key versions in the differing parts (entries, where A's part is empty)
+//   entries   A sends the entries that B lacks, and
+//   request   requests those that A lacks
+//   entries   B sends them
 //
-// After the kind and a byte of flags, with integers big-endian:
+// After the kind and a flags byte, with big-endian integers:
 //
-//   sums      u64 total, and if somebody wants marks 64 × u64, the parts. Flag 1: answer with sums.
-//   marks     ranges: u64 from, u64 to, u8 n, n × (u64 number, u64 mark, u32 print).
-//             Flag 1: the sender's map is full and takes no more keys.
-//   wanted    n × u64 number
-//   entries   n × (u8, key, u8, writer, u64 mark, u16 length, or 65 535 for "deleted", value).
-//             Flag 1: they are news, to be passed on.
+//   sums      u64 total, optionally 64 × u64 parts to request versions. Flag 1: respond with sums.
+//   versions  ranges: u64 from, u64 to, u8 n, n × (u64 key hash, u64 HLC, u32 fingerprint).
+//             Flag 1: the sender's store is full and accepts no new keys.
+//   request   n × u64 key hash
+//   entries   n × (u8, key, u8, writer, u64 HLC, u16 length or 65,535 for a tombstone, value).
+//             Flag 1: the entries are fresh updates and must be forwarded.
 //
-// Other flags mean nothing yet. Decoding checks all of a note, gives views of it and does not
-// allocate. Values and pure functions.
+// Other flags are reserved. Decoding validates the whole message and returns views, without
+// allocating.
 #pragma once
 
 #include <optional>
@@ -33,15 +33,15 @@
 
 namespace starling::order {
 
-// What a map has between two numbers: nothing else is there.
+// The complete list of a replica's key versions in a range of key hashes.
 struct MapRange {
   KeyRange keys;
-  Bytes marks;  // in the order of their numbers
+  Bytes marks;  // sorted by key hash
   std::size_t size() const;
   KeyVersion operator[](std::size_t index) const;
 };
 
-// Each fails `in` on what no map has. A file of a map consists of entries as well.
+// Each fails `in` on invalid input. KV files use the same entry encoding.
 MapRange take_map_range(Reader& in);
 MapEntry take_map_entry(Reader& in);
 
@@ -52,7 +52,7 @@ struct MapSums {
 };
 struct KeyVersions {
   bool full = false;
-  Bytes ranges;  // that do not overlap, in the order of their numbers
+  Bytes ranges;  // disjoint and ascending
   template <class Visit>
   void for_each(Visit visit) const {
     for (Reader in(ranges); in.ok() && in.left() > 0;) visit(take_map_range(in));
@@ -73,18 +73,18 @@ struct MapEntries {
 };
 using KvMessage = std::variant<MapSums, KeyVersions, MapWanted, MapEntries>;
 
-// Expects a whole note of one of these kinds.
+// Decodes one complete KV message.
 Decoded<KvMessage> decode_kv_message(Bytes note);
 
 void put_map_sums(const MapSums& sums, Writer& out);
-// A note of another kind: its head, to which the functions below append. Check out.ok().
+// Writes the header of any other kind; the functions below append to it. Check out.ok().
 void begin_kv_message(DirectMessageKind kind, bool flag, Writer& out);
 void put_map_range(KeyRange keys, std::span<const KeyVersion> marks, Writer& out);
 void put_map_wanted(KeyNumber number, Writer& out);
 void put_map_entry(const MapEntry& entry, Writer& out);
 
-// How many marks a range may have that has to fit into `room` bytes; nullopt: not even an empty
-// one.
+// How many key versions fit in a range of `space` bytes, or nullopt if not even an empty range
+// fits.
 std::optional<std::size_t> key_versions_in(std::size_t space);
 
 }  // namespace starling::order

@@ -10,29 +10,29 @@ using std::chrono::milliseconds;
 
 constexpr Duration map_burst = milliseconds(50);
 constexpr Duration forget_deleted_interval = std::chrono::minutes(1);
-// While there is much to learn, or nobody has answered yet.
+// Used while catching up, or until enough peers have responded.
 constexpr Duration quick_ask_interval = milliseconds(100);
-// Maps may differ for long: one is full, or a clock says that something was deleted long ago. After
-// so many questions that brought nothing each pause is longer by one interval, up to as many.
+// Replicas can differ for long, if one is full or a clock expires tombstones early. After every
+// failed_requests_free useless comparisons the pause grows by one interval, up to the maximum.
 constexpr std::uint32_t failed_requests_free = 8;
 constexpr std::uint32_t pause_intervals_max = 16;
-// Where nobody uses the map it costs next to nothing: an empty one asks as seldom.
+// An empty replica rarely compares, so that an unused store costs almost nothing.
 constexpr std::uint32_t pause_intervals_empty = 30;
-// More are left to the questions.
+// Updates beyond this are left to anti-entropy.
 constexpr std::size_t news_max = 16'384;
 
 using KvMessageBytes = std::array<std::byte, direct_message_bytes_max>;
 
 }  // namespace
 
-// Notes of one kind for one member, each as full as it can be.
+// Packs items of one kind for one peer into as few messages as possible.
 class KvReplica::Answer {
  public:
   Answer(KvReplica& sync, const ReplyTo& to, Instant now, DirectMessageKind kind, bool flag = false)
       : sync_(sync), to_(to), now_(now), kind_(kind), flag_(flag) {
     begin();
   }
-  // `put` appends to a Writer, the same each time.
+  // `put` appends to a Writer. It may be called twice and must write the same bytes.
   template <std::invocable<Writer&> Put>
   void add(Put put) {
     const std::size_t before = out_.size();
@@ -51,7 +51,7 @@ class KvReplica::Answer {
     begin();
   }
   std::size_t space() const { return out_.space(); }
-  // False: no more may be sent now, so there is no use in adding.
+  // False once the rate limit is reached; further items would be dropped.
   bool is_open() const { return is_open_; }
 
  private:
@@ -92,7 +92,7 @@ void KvReplica::set_members(std::size_t members, Instant now) {
     ask_at_ = now;
   }
   members_ = members;
-  // Nobody is left to be told. Who comes back is asked, and asks.
+  // No peers are left to push to. Anti-entropy updates those that return.
   if (members_ <= 1) news_.clear();
 }
 
@@ -118,7 +118,7 @@ Instant KvReplica::turn(Time time) {
     map_.forget_deleted(time.clock);
     forget_at_ = time.now + forget_deleted_interval;
   }
-  if (!news_.empty() && time.now >= tell_at_) tell(time.now);
+  if (!news_.empty() && time.now >= tell_at_) push_updates(time.now);
   if (members_ > 1 && time.now >= ask_at_) ask(time.now);
   return next_turn();
 }
@@ -130,10 +130,9 @@ Instant KvReplica::next_turn() const {
   return next;
 }
 
-// ---- news ---------------------------------------------------------------------------------------
+// ---- push ---------------------------------------------------------------------------------------
 
-// Each member that learns of something tells so many: nineteen times in twenty all learn of it
-// then, however many they are.
+// The fan-out: ln(n) + 3 reaches all members with a probability of 95 %, at any cluster size.
 std::size_t KvReplica::copies() const {
   const double growing = std::ceil(std::log(static_cast<double>(members_)));
   return std::min(members_, static_cast<std::size_t>(growing) + 3);
@@ -141,13 +140,13 @@ std::size_t KvReplica::copies() const {
 
 void KvReplica::pass_on(const MapEntry& entry, Instant now) {
   if (members_ <= 1) return;
-  ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // it was empty, perhaps
+  ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // the replica may have been empty
   if (news_.size() == news_max) news_.pop_front();
   news_.push_back({.key = std::string(entry.key), .mark = entry.mark});
 }
 
-// What comes alone goes at once, what comes soon after it waits for more.
-void KvReplica::tell(Instant now) {
+// An isolated update is sent immediately. Those that follow shortly after are batched.
+void KvReplica::push_updates(Instant now) {
   tell_at_ = now + options_.gather;
   while (!news_.empty()) {
     KvMessageBytes bytes;
@@ -157,7 +156,7 @@ void KvReplica::tell(Instant now) {
     std::size_t told = 0;
     for (; told < news_.size(); ++told) {
       const auto entry = map_.find(news_[told].key);
-      // What has changed since stands further behind, or is no news of ours.
+      // A superseded entry is either later in the queue or need not be pushed.
       if (!entry || entry->mark != news_[told].mark) continue;
       const std::size_t before = out.size();
       put_map_entry(*entry, out);
@@ -177,7 +176,7 @@ void KvReplica::tell(Instant now) {
   }
 }
 
-// ---- questions ----------------------------------------------------------------------------------
+// ---- anti-entropy -------------------------------------------------------------------------------
 
 void KvReplica::ask(Instant now) {
   const Duration pause = pause_after_question();
@@ -192,7 +191,7 @@ void KvReplica::ask(Instant now) {
   counters_.bytes_out += out.size();
 }
 
-// As the last question went.
+// The pause depends on the outcome of the last comparison.
 Duration KvReplica::pause_after_question() {
   const bool is_new = others_.answers < answers_wanted;
   failed_requests_ = is_new || (differs_ && !learnt_) ? failed_requests_ + 1 : 0;
@@ -222,7 +221,7 @@ void KvReplica::send_sums(const ReplyTo& to, const MapSums& sums, Instant now) {
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
-  // An answer as long as the question, so strangers may have it.
+  // The response is as long as the request, so it may go to an unverified address.
   if (sums.asks) return send_sums(from, {.total = map_.total(), .parts = {}}, time.now);
   if (!from.proven) return;
   if (sums.parts) return show_difference(from, *sums.parts, time.now);
@@ -237,15 +236,15 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
   Answer entries(*this, to, now, DirectMessageKind::map_entries);
   Answer marks_out(*this, to, now, DirectMessageKind::key_versions, !map_.has_space());
   std::vector<KeyVersion> marks;
-  // From anywhere on: should the rate not allow all, other parts have their turn next time.
+  // Start at a random part, so that the rate limit does not starve the same parts every time.
   const std::size_t first = rng_.below(map_parts);
   for (std::size_t i = 0; i < map_parts && marks_out.is_open(); ++i) {
     const std::size_t part = (first + i) % map_parts;
-    if (part == 0) marks_out.flush();  // in a note ranges ascend
+    if (part == 0) marks_out.flush();  // ranges must ascend within a message
     if (theirs[part] == map_.parts()[part]) continue;
     KeyRange keys = range_of_part(part);
     if (theirs[part] == 0) {
-      // It has nothing there, as somebody who joins: no need to ask what it lacks.
+      // The peer's part is empty, as on a new member, so send the entries directly.
       map_.visit(keys, [&](const KeyVersion&, const MapEntry& entry) { entries.add(entry); });
       continue;
     }
@@ -261,7 +260,7 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
       }
       const auto some = left.first(std::min(left.size(), fit.value()));
       left = left.subspan(some.size());
-      // Of keys with one number all stand in one range, or only the first ones.
+      // Keys with the same hash never span two ranges; any that do not fit are omitted.
       while (!left.empty() && left.front().number == some.back().number) left = left.subspan(1);
       keys.to = left.empty() ? end : some.back().number;
       marks_out.add([&](Writer& out) { put_map_range(keys, some, out); });

@@ -1,17 +1,14 @@
-// Keeps this member's map equal to those of the others.
+// Replicates the KV store by rumor mongering and anti-entropy (Demers et al. 1987).
 //
-// Two ways, as with everything that gossip carries. A write goes to a few random members, and each
-// that learns of it tells as many, once: that is quick, and reaches nearly everybody. And every
-// second or so one random member is asked what its map adds up to; what differs is exchanged
-// (order/kv_messages.h). That finds everything that was lost, and fills the map of whoever joins.
-// Where all maps are empty nobody asks more than twice a minute.
+// A write is pushed to a few random peers, each of which forwards it once; this quickly reaches
+// nearly all members. About once a second, the replica also compares checksums with a random peer
+// and exchanges the differences (order/kv_messages.h), which repairs losses and fills new members.
+// Empty replicas compare about twice a minute.
 //
-// Strangers may ask: until somebody has shown that its address is true it gets no more than it has
-// sent. All that is sent stays within a rate; what exceeds it waits, or comes with a later
-// question.
+// An unverified address never receives more bytes than it sent. All output is rate limited; the
+// excess is delayed or left to a later comparison.
 //
-// A machine without clock or sockets: time comes in, notes go out through a Post. Owned by the
-// owner of an engine, whose thread calls it.
+// A sans-I/O state machine that sends through a DirectSender. Used by the application's thread.
 #pragma once
 
 #include <deque>
@@ -29,41 +26,41 @@ namespace starling::order {
 class KvReplica {
  public:
   struct Options {
-    Duration gather = std::chrono::milliseconds(20);  // what is written meanwhile shares notes
+    Duration gather = std::chrono::milliseconds(20);  // batching window for writes
     Duration ask_interval = std::chrono::seconds(1);
-    std::uint64_t bytes_per_second = 1'000'000;  // of notes; at least bytes_per_second_min
+    std::uint64_t bytes_per_second = 1'000'000;  // at least bytes_per_second_min
     std::uint64_t seed = 0;
   };
-  // A note for each of those that a member of a huge cluster tells.
+  // Enough for one full message to each push target in a very large cluster.
   static constexpr std::uint64_t bytes_per_second_min = 600'000;
-  // An entry is new here, written by us or by others. It must not change the map.
+  // Called when a local or remote write changes an entry. Must not modify the map.
   using OnChange = std::function<void(const MapEntry& entry)>;
   struct Time {
     Instant now;
-    Hlc clock{};  // microseconds since 1970, right or not
+    Hlc clock{};  // wall clock in microseconds since 1970; may be wrong
   };
 
-  // Map and post outlive it.
+  // The map and the sender must outlive the replica.
   KvReplica(LwwMap& map, DirectSender& post, const Options& options, OnChange on_change,
             Instant start);
   KvReplica(const KvReplica&) = delete;
   KvReplica& operator=(const KvReplica&) = delete;
 
-  // How many members live, this one included. Whoever was alone asks at once.
+  // Sets the number of live members, including this one. The first peer triggers a comparison.
   void set_members(std::size_t members, Instant now);
-  // Writes and tells the others.
+  // Writes locally and queues the update for peers.
   std::expected<MapEntry, std::string> write(const LwwMap::Write& write, Time time);
-  // A note of one of the map's kinds.
+  // Handles a KV message.
   void take(const ReplyTo& from, Bytes note, Time time);
-  // Does what is due, and says when it wants to be called again at the latest. A write may want it
-  // sooner: next_turn() has it, too.
+  // Runs due work and returns the next deadline. A write can move the deadline forward, so query it
+  // again afterwards.
   Instant turn(Time time);
   Instant next_turn() const;
 
-  // Whoever joins asks quickly until it has so many answers.
+  // A joining member compares at a high rate until it has this many responses.
   static constexpr std::size_t answers_wanted = 3;
-  // Since it was alone: how often others have said what their maps add up to, and whether one of
-  // them was not empty.
+  // Since the member was last alone: the number of checksum responses, and whether any was
+  // non-empty.
   struct Others {
     std::size_t answers = 0;
     bool have_entries = false;
@@ -74,8 +71,8 @@ class KvReplica {
     std::uint64_t direct_messages_sent = 0;
     std::uint64_t bytes_out = 0;
     std::uint64_t direct_messages_malformed = 0;
-    std::uint64_t entries_in = 0;       // that were news
-    std::uint64_t entries_refused = 0;  // no room
+    std::uint64_t entries_in = 0;       // that changed the map
+    std::uint64_t entries_refused = 0;  // the store was full
   };
   const Counters& counters() const { return counters_; }
 
@@ -88,7 +85,7 @@ class KvReplica {
 
   void pass_on(const MapEntry& entry, Instant now);
   std::size_t copies() const;
-  void tell(Instant now);
+  void push_updates(Instant now);
   void ask(Instant now);
   Duration pause_after_question();
   bool answer(const ReplyTo& to, Bytes note, Instant now);
@@ -110,15 +107,15 @@ class KvReplica {
   Others others_;
   Counters counters_;
 
-  std::deque<News> news_;  // to be told, oldest first
+  std::deque<News> news_;  // to be pushed, oldest first
   Instant tell_at_{};
   Instant forget_at_;
 
   Instant ask_at_;
-  // What came of the last question.
+  // The outcome of the last comparison.
   bool differs_ = false;
   bool learnt_ = false;
-  std::uint32_t failed_requests_ = 0;  // in a row
+  std::uint32_t failed_requests_ = 0;  // consecutive
 };
 
 }  // namespace starling::order

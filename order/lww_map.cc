@@ -19,7 +19,7 @@ std::size_t text_bytes(const MapEntry& entry) {
   return entry.key.size() + entry.value.size() + entry.writer.size();
 }
 
-// Of all of the entry: two that differ in anything add up to something else.
+// A fingerprint over all fields of the entry.
 std::uint64_t print_of(const MapEntry& entry) {
   const std::uint64_t mark = to_number(entry.mark) << 1 | (entry.deleted ? 1 : 0);
   const std::uint64_t names =
@@ -27,7 +27,7 @@ std::uint64_t print_of(const MapEntry& entry) {
   return hash_bytes(as_bytes(entry.value), names);
 }
 
-// Remembering it any longer would serve nobody.
+// Whether the entry is an expired tombstone.
 bool is_forgotten(const MapEntry& entry, Hlc now) {
   return entry.deleted && to_number(entry.mark) + map_deleted_us < to_number(now);
 }
@@ -36,23 +36,22 @@ std::string quoted(std::string_view key) {
   return "'" + std::string(key) + "'";
 }
 
-// Why nobody can write this, whatever the map holds; empty when somebody can.
+// Returns an error if the write is invalid regardless of the map's content, otherwise "".
 std::string validate(const LwwMap::Write& write) {
   const auto too_long = [](std::string_view what, std::size_t bytes, std::size_t bytes_max) {
-    return std::string(what) + " at most " + std::to_string(bytes_max) + " bytes, not " +
+    return std::string(what) + " must be at most " + std::to_string(bytes_max) + " bytes, not " +
            std::to_string(bytes);
   };
-  if (write.key.empty()) return "a key has at least one byte";
+  if (write.key.empty()) return "key must not be empty";
   if (write.key.size() > map_key_bytes_max) {
-    return too_long("a key has", write.key.size(), map_key_bytes_max);
+    return too_long("key", write.key.size(), map_key_bytes_max);
   }
   if (write.value.size() > map_value_bytes_max) {
-    return too_long("a value has", write.value.size(), map_value_bytes_max);
+    return too_long("value", write.value.size(), map_value_bytes_max);
   }
   const std::size_t bytes = write.key.size() + write.value.size() + write.writer.size();
   if (bytes > map_entry_bytes_max) {
-    return too_long("key, value and the name of this member have together", bytes,
-                    map_entry_bytes_max);
+    return too_long("key, value and member name together", bytes, map_entry_bytes_max);
   }
   return {};
 }
@@ -83,10 +82,11 @@ std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) 
     return std::unexpected("there is no key " + quoted(write.key));
   }
   const std::uint64_t known = is_known ? to_number(old->second.mark) : 0;
-  // Others would forget it at once, and whoever has missed it would bring the key back.
+  // Peers would drop the tombstone immediately, and a peer that missed it would resurrect the key.
   if (write.deletes && known > to_number(now) + map_deleted_us) {
-    return std::unexpected("this machine's clock is more than a day behind that of who wrote " +
-                           quoted(write.key) + ": delete it elsewhere");
+    return std::unexpected("cannot delete " + quoted(write.key) +
+                           ": the local clock is more than a day behind the writer's; delete it "
+                           "on another member");
   }
   const MapEntry entry{.key = write.key,
                        .value = write.deletes ? std::string_view() : write.value,
@@ -94,20 +94,20 @@ std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) 
                        .mark = Hlc{std::max(to_number(now), known + 1)},
                        .deleted = write.deletes};
   if (entry.mark > key_versions_max) {
-    return std::unexpected("no mark is greater than that of " + quoted(write.key));
+    return std::unexpected("timestamp overflow for key " + quoted(write.key));
   }
-  // Whoever makes the map smaller may always do so.
+  // A write that does not grow the map is always allowed.
   if (!is_known && keys() >= limits_.keys_max) {
-    return std::unexpected("the map is full: it has " + std::to_string(keys()) + " keys, " +
+    return std::unexpected("the KV store is full: " + std::to_string(keys()) + " keys, including " +
                            std::to_string(deleted_) +
-                           " of them deleted and remembered for a day, and may have " +
+                           " deleted within the last day; the limit is " +
                            std::to_string(limits_.keys_max));
   }
   const std::size_t before = is_known ? text_bytes(view(*old)) : 0;
   const std::size_t after = bytes_ - before + text_bytes(entry);
   if (after > limits_.bytes_max && text_bytes(entry) > before) {
-    return std::unexpected("the map is full: it would have " + std::to_string(after) +
-                           " bytes, and may have " + std::to_string(limits_.bytes_max));
+    return std::unexpected("the KV store is full: it would have " + std::to_string(after) +
+                           " bytes; the limit is " + std::to_string(limits_.bytes_max));
   }
   return put(old, entry);
 }
@@ -131,7 +131,7 @@ std::optional<MapEntry> LwwMap::find(std::string_view key) const {
 }
 
 LwwMap::Sum LwwMap::sum(std::string_view prefix) const {
-  __extension__ using Wide = __int128;  // no number of keys overflows it
+  __extension__ using Wide = __int128;  // cannot overflow
   constexpr Wide least = std::numeric_limits<std::int64_t>::min();
   constexpr Wide greatest = std::numeric_limits<std::int64_t>::max();
   Sum sum;

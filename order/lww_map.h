@@ -1,17 +1,15 @@
-// The shared map: small settings that every member holds. This is one member's copy.
+// One replica of the KV store: a last-writer-wins (LWW) map CRDT.
 //
-// Of two entries of a key the greater one stays, by mark, then by the writer's name. So it does not
-// matter in which order, how often or from whom entries come: maps that have seen the same ones are
-// equal. A write gets a mark above all that its writer knew of the key. Of two writers that did not
-// know of each other the one with the later clock wins, but no clock keeps the next one from
-// changing the key.
+// Of two entries for a key, the one with the higher timestamp wins, then the higher writer name.
+// Replicas that have seen the same entries are therefore equal, regardless of order and duplicates.
+// A write gets a timestamp above every version that its writer has seen, so a fast clock cannot
+// block later writes. Among concurrent writes, the later wall clock wins.
 //
-// What was deleted is remembered for a day, so that no member that was away brings it back. The map
-// holds at most twice its limits: a writer is refused at the limit, and entries from others find
-// room beyond it, so that members with different limits do not drift apart.
+// Tombstones are kept for a day, so that a returning member does not resurrect deleted keys. Local
+// writes are rejected at the limits and remote entries at twice the limits, so that members with
+// different limits do not diverge.
 //
-// Owned by the owner of an engine, whose thread calls it. Views that it gives hold until it
-// changes.
+// Single-threaded. Returned views are valid until the map changes.
 #pragma once
 
 #include <expected>
@@ -26,11 +24,11 @@ namespace starling::order {
 
 inline constexpr std::size_t map_key_bytes_max = 128;
 inline constexpr std::size_t map_value_bytes_max = 1'000;
-// Key, value and writer together: an entry fits into a note.
+// Key, value and writer together, so that an entry fits in a direct message.
 inline constexpr std::size_t map_entry_bytes_max = 1'184;
-// Nobody's clock is there, and there is always a greater one for the next writer.
+// Beyond any real clock, and low enough that incrementing cannot overflow.
 inline constexpr Hlc key_versions_max{std::uint64_t{1} << 62};
-// In microseconds, as marks are.
+// The lifetime of a tombstone, in microseconds.
 inline constexpr std::uint64_t map_deleted_us = 24ULL * 3600 * 1'000'000;
 
 struct MapEntry {
@@ -41,32 +39,32 @@ struct MapEntry {
   bool deleted = false;
   friend bool operator==(const MapEntry&, const MapEntry&) = default;
 };
-// Whether `a` wins over `b`, which has the same key. One member may give a mark twice, when it has
-// lost its map and its clock was set back; so the rest decides last.
+// Whether `a` supersedes `b`, which has the same key. The remaining fields break ties, because a
+// member that lost its map and had its clock set back can reuse a timestamp.
 bool wins(const MapEntry& a, const MapEntry& b);
 
-// Where a key stands when maps are compared: a hash. Of two keys with one number, which is a chance
-// of one in a billion billions, the comparison may leave one behind; gossip does not.
+// The hash that orders keys for anti-entropy. On a collision (about 1 in 10^18), anti-entropy may
+// miss one of the keys; pushed updates are unaffected.
 enum class KeyNumber : std::uint64_t {};
 constexpr std::uint64_t to_number(KeyNumber number) {
   return static_cast<std::uint64_t>(number);
 }
 KeyNumber number_of(std::string_view key);
 
-// An entry in short.
+// The summary of an entry.
 struct KeyVersion {
   KeyNumber number{};
   Hlc mark{};
-  std::uint32_t print = 0;  // of all of the entry
+  std::uint32_t print = 0;  // fingerprint of the whole entry
   friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
 };
 
-// What the entries add up to, by the first bits of their numbers.
+// Checksums of the entries, bucketed by the top bits of the key hash.
 inline constexpr std::size_t map_parts = 64;
 using MapParts = std::array<std::uint64_t, map_parts>;
 struct KeyRange {
   KeyNumber from{};
-  KeyNumber to{};  // included
+  KeyNumber to{};  // inclusive
 };
 KeyRange range_of_part(std::size_t part);
 
@@ -74,7 +72,7 @@ class LwwMap {
  public:
   struct Limits {
     std::size_t keys_max = 4096;
-    std::size_t bytes_max = std::size_t{1} << 20;  // keys, values and names of writers
+    std::size_t bytes_max = std::size_t{1} << 20;  // keys, values and writer names
   };
   explicit LwwMap(Limits limits) : limits_(limits) {}
   LwwMap(const LwwMap&) = delete;
@@ -84,22 +82,22 @@ class LwwMap {
     std::string_view key;
     std::string_view value;
     std::string_view writer;
-    bool deletes = false;  // then without a value
+    bool deletes = false;  // the value is then ignored
   };
-  // A write of this member, at `now` by its clock: the new entry, or a sentence that says why not.
+  // Applies a local write at wall clock time `now`. Returns the new entry or a user-facing error.
   std::expected<MapEntry, std::string> write(const Write& write, Hlc now);
 
   enum class Merged : std::uint8_t {
-    news,     // it is in the map now
-    known,    // the map has it, or a greater one, or it was deleted more than a day ago
-    refused,  // there is no room
+    news,     // the entry was stored
+    known,    // already present, superseded, or an expired tombstone
+    refused,  // the map is full
   };
-  // An entry from elsewhere, within the bounds above.
+  // Merges a remote entry, which must respect the size limits above.
   Merged merge(const MapEntry& entry, Hlc now);
 
-  // Also what was deleted.
+  // Also returns tombstones.
   std::optional<MapEntry> find(std::string_view key) const;
-  // All that begin so, in the order of their keys, without those that were deleted.
+  // Visits the live entries with this prefix, in key order.
   template <class Visit>
   void list(std::string_view prefix, Visit visit) const {
     for (auto at = entries_.lower_bound(prefix); at != entries_.end(); ++at) {
@@ -108,28 +106,28 @@ class LwwMap {
     }
   }
   struct Sum {
-    std::int64_t total = 0;   // stops at the ends of its range
-    std::size_t numbers = 0;  // values that are whole numbers
-    std::size_t others = 0;   // and those that are not
+    std::int64_t total = 0;   // saturates
+    std::size_t numbers = 0;  // values that are integers
+    std::size_t others = 0;   // values that are not
     friend bool operator==(const Sum&, const Sum&) = default;
   };
   Sum sum(std::string_view prefix) const;
 
-  // Forgets what was deleted more than a day ago.
+  // Drops tombstones older than a day.
   void forget_deleted(Hlc now);
 
-  std::size_t keys() const { return entries_.size(); }  // with deleted ones
+  std::size_t keys() const { return entries_.size(); }  // including tombstones
   std::size_t deleted() const { return deleted_; }
   std::size_t bytes() const { return bytes_; }
-  // Whether the longest entry of an unknown key would be taken.
+  // Whether a maximum-size remote entry for a new key would be accepted.
   bool has_space() const {
     return keys() < 2 * limits_.keys_max && bytes_ + map_entry_bytes_max <= 2 * limits_.bytes_max;
   }
 
   const MapParts& parts() const { return parts_; }
-  // Of all parts. Zero: the map is empty.
+  // The sum of all parts; zero if the map is empty.
   std::uint64_t total() const { return total_; }
-  // Everything with a number in the range, by number, deleted entries as well.
+  // Visits all entries in the hash range, including tombstones, in hash order.
   template <class Visit>
   void visit(KeyRange range, Visit visit) const {
     for (auto at = by_number_.lower_bound(range.from);

@@ -1,4 +1,4 @@
-# Order and shared data, made by the owners of engines on top of gossip.
+# Ordered events and the KV store, which applications build on top of gossip.
 order_sources = files(
   'anti_entropy.cc',
   'archive.cc',

@@ -40,7 +40,7 @@ void put_long(Bytes bytes, Writer& out) {
 std::string_view take_topic(Reader& in) {
   return take_short(in, "topic", topic_bytes_max);
 }
-// Nobody gives the mark 0.
+// Reads an assigned timestamp, which is never 0.
 Hlc take_given(Reader& in, const char* field) {
   in.set_field(field);
   const Hlc mark{in.u64()};
@@ -48,7 +48,7 @@ Hlc take_given(Reader& in, const char* field) {
   return mark;
 }
 
-// Reads the head of an item. False: the list has ended.
+// Reads an item's header. Returns false at the end of the list.
 bool take_head(Reader& in, std::uint8_t bits_allowed, std::uint8_t& head) {
   if (!in.ok() || in.left() == 0) return false;
   in.set_field("item");
@@ -75,7 +75,7 @@ Submission read_submission(Reader& in) {
   note.topic = take_topic(in);
   note.sender = take_short(in, "sender", UINT8_MAX);
   note.events = take_items<SubmittedEvent>(in);
-  // So that each event of a sender has one place, marks grow.
+  // Timestamps must increase, so that the sender's order is unambiguous.
   in.set_field("mark");
   Hlc last{};
   for (const SubmittedEvent& event : note.events) {
@@ -111,7 +111,7 @@ Events read_events(Reader& in) {
   note.after = Hlc{in.u64()};
   note.until = Hlc{in.u64()};
   note.last = Hlc{in.u64()};
-  // Nobody can say what becomes of events that are not there yet.
+  // A response cannot cover events beyond the topic's head.
   const bool known = note.until >= note.after && note.until <= std::max(note.after, note.last);
   if (in.ok() && !known) in.fail(WireFault::out_of_range);
   note.events = take_items<StampedEvent>(in);
@@ -216,21 +216,21 @@ std::string_view to_text(Refusal why) {
     case Refusal::starting:
       return "the sequencer is starting";
     case Refusal::busy:
-      return "the sequencer has too much to do";
+      return "the sequencer is overloaded";
     case Refusal::full:
-      return "the sequencer's journal has no room";
+      return "the sequencer's journal is full";
     case Refusal::failed:
-      return "the sequencer's journal does not work";
+      return "the sequencer's journal is unavailable";
     case Refusal::too_large:
-      return "the event is too large to be put into order";
+      return "the event is too large for total order";
     case Refusal::forgotten:
-      return "the sequencer has already marked later events";
+      return "the sequencer has already sequenced later events";
   }
-  return "the sequencer has a reason that is not known here";  // of a newer one
+  return "the sequencer rejected the event for an unknown reason";  // newer version
 }
 
 Decoded<OrderMessage> decode_order_message(Bytes note) {
-  Reader in(note, "order note");
+  Reader in(note, "order message");
   in.set_field("kind");
   const auto kind = DirectMessageKind{in.u8()};
   OrderMessage read;
@@ -246,7 +246,7 @@ Decoded<OrderMessage> decode_order_message(Bytes note) {
     case DirectMessageKind::refused:
       read = read_refused(in);
       break;
-    case DirectMessageKind::after:
+    case DirectMessageKind::fetch_request:
       read = read_after(in);
       break;
     case DirectMessageKind::events:
@@ -264,7 +264,7 @@ Decoded<OrderMessage> decode_order_message(Bytes note) {
     case DirectMessageKind::failed:
       read = Failed{take_items<FailedSequencer>(in)};
       break;
-    case DirectMessageKind::early:
+    case DirectMessageKind::optimistic:
     case DirectMessageKind::withdrawn: {
       const Submission what = read_submission(in);
       read = OptimisticMessage{.withdrawn = kind == DirectMessageKind::withdrawn,
@@ -296,7 +296,7 @@ void begin_accepted(std::string_view topic, Writer& out) {
   put_short(topic, out);
 }
 void begin_optimistic(const OptimisticMessage& head, Writer& out) {
-  put_kind(head.withdrawn ? DirectMessageKind::withdrawn : DirectMessageKind::early, out);
+  put_kind(head.withdrawn ? DirectMessageKind::withdrawn : DirectMessageKind::optimistic, out);
   put_short(head.topic, out);
   put_short(head.sender, out);
 }
@@ -326,10 +326,10 @@ void put_refused(const Refused& note, Writer& out) {
   put_short(note.sequencer, out);
 }
 void put_after(const FetchRequest& note, Writer& out) {
-  put_kind(DirectMessageKind::after, out);
+  put_kind(DirectMessageKind::fetch_request, out);
   put_short(note.topic, out);
   out.u64(to_number(note.mark));
-  // As long as an answer without events, which proves the address of whoever asks again.
+  // Pad to the size of an empty response, whose cookie verifies the address for the next request.
   for (int i = 0; i < 2; ++i) out.u64(0);
 }
 
@@ -346,7 +346,7 @@ void put_heads(const HeadsRequest& wanted, std::span<const std::pair<std::string
   std::ranges::sort(heads, std::greater(), [&](const TopicHead& head) {
     return std::pair(known.contains(head.topic), head.last);
   });
-  // A new sequencer has to learn the greatest mark of all.
+  // A new sequencer must learn the highest id of all.
   const auto newest = std::ranges::max_element(heads, {}, &TopicHead::last);
   if (newest != heads.end()) std::rotate(heads.begin(), newest, newest + 1);
   begin_heads(DirectMessageKind::heads, out);

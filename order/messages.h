@@ -1,13 +1,12 @@
-// What notes say in total order: between publishers, a topic's sequencer, and whoever lacks events.
+// The direct messages of total order, exchanged by publishers, sequencers and fetching members.
 //
-// wire/direct_message.h has the kinds. A note is one datagram: the kind, the fields in the order in
-// which the structures below name them, then a list to the end. Integers are big-endian, texts
-// begin with their length as u8; names and payloads of events, and stamps, with a varint. Each item
-// of a list begins with a byte that is not zero; zeros after the last one are padding. A question
-// can thus be made as long as its answer: who has not proven its address is not sent more than it
-// sent.
+// wire/direct_message.h lists the kinds. A message is one datagram: the kind, the fields in
+// declaration order, then a list up to the end. Integers are big-endian. Strings have a u8 length
+// prefix; event names, payloads and stamps have a varint one. Each list item begins with a nonzero
+// byte, and trailing zeros are padding. Padding lets a request be as long as its response, because
+// an unverified address never receives more bytes than it sent.
 //
-// Decoding checks all and gives views of the note; nothing allocates. Values and pure functions.
+// Decoding validates the whole message and returns views, without allocating.
 #pragma once
 
 #include <iterator>
@@ -21,26 +20,26 @@
 
 namespace starling::order {
 
-// ---- items of lists -----------------------------------------------------------------------------
+// ---- list items ---------------------------------------------------------------------------------
 
-// An event on its way to the sequencer.
+// An event submitted to the sequencer.
 struct SubmittedEvent {
-  Hlc mark{};  // the sender's; grows from event to event, so it names the event
+  Hlc mark{};  // the sender's timestamp, which identifies the submission
   std::string_view name;
   Bytes payload;
-  bool coalesce = false;  // what Serf members may do with it
+  bool coalesce = false;  // Serf's coalesce flag
 };
 
-// What the sequencer has made of one. With it the sender can make the whole stamp.
+// The sequencer's acknowledgment of one event, from which the sender builds the stamp.
 struct AcceptedEvent {
-  Hlc submitted{};  // the sender's mark
+  Hlc submitted{};  // the sender's timestamp
   Hlc mark{};
-  Hlc before{};  // the one before it in the topic; 0: it is the first
+  Hlc before{};  // the predecessor in the topic; 0: none
   std::uint8_t key = 0;
   Bytes token;
 };
 
-// A marked event as a node takes and gives it: commands::UserEvent, events::User.
+// A sequenced event, as in commands::UserEvent and events::User.
 struct StampedEvent {
   std::string_view name;
   Bytes payload;
@@ -48,20 +47,20 @@ struct StampedEvent {
   bool coalesce = false;
 };
 
-// How far somebody has come in a topic.
+// A member's position in a topic.
 struct TopicHead {
   std::string_view topic;
   Hlc last{};
 };
 
-// A sequencer that has failed. It keeps its topics, and may only be cut off.
+// A failed sequencer. It keeps its topics, because it may only be partitioned.
 struct FailedSequencer {
   std::string_view name;
-  std::string_view topics;  // as its tag says
-  Hlc since{};              // it orders them since then; 0: with a journal that others share
+  std::string_view topics;  // the value of its tag
+  Hlc since{};              // when it became active; 0: shared journal
 };
 
-// False at the end of the list, and where `in` fails.
+// Each returns false at the end of the list or if `in` fails.
 bool take_item(Reader& in, SubmittedEvent& item);
 bool take_item(Reader& in, AcceptedEvent& item);
 bool take_item(Reader& in, StampedEvent& item);
@@ -73,7 +72,7 @@ void put_item(const StampedEvent& item, Writer& out);
 void put_item(const TopicHead& item, Writer& out);
 void put_item(const FailedSequencer& item, Writer& out);
 
-// A list that was checked when its note was decoded, for range-based loops.
+// A list that was validated when its message was decoded, for range-based loops.
 template <class Item>
 class Items {
  public:
@@ -104,15 +103,15 @@ class Items {
   Bytes raw_;
 };
 
-// ---- notes --------------------------------------------------------------------------------------
+// ---- messages -----------------------------------------------------------------------------------
 
-// To the sequencer: mark these. Always from the oldest event on that it has not confirmed.
+// Asks the sequencer to sequence these events, always starting at the oldest unacknowledged one.
 struct Submission {
   std::string_view topic;
   std::string_view sender;  // the member's name
   Items<SubmittedEvent> events;
 };
-// To everybody, meanwhile (order/optimistic.h). Of withdrawn ones only the marks count.
+// Gossiped while sequencing is in progress (order/optimistic.h). A withdrawal uses only timestamps.
 struct OptimisticMessage {
   bool withdrawn = false;
   std::string_view topic;
@@ -124,14 +123,14 @@ struct Accepted {
   Items<AcceptedEvent> events;
 };
 
-enum class Refusal : std::uint8_t {  // only append
-  elsewhere = 1,                     // this member does not mark events of this topic
-  starting = 2,                      // it will soon
-  busy = 3,                          // too much is waiting
-  full = 4,                          // no room in the journal
-  failed = 5,                        // the journal does not work
-  too_large = 6,                     // for good: marked, the event would not fit into a note
-  forgotten = 7,  // for good: it was marked long ago, or another one of its sender after it
+enum class Refusal : std::uint8_t {  // append only
+  elsewhere = 1,                     // this member does not sequence the topic
+  starting = 2,                      // the sequencer is not ready yet
+  busy = 3,                          // too many submissions are queued
+  full = 4,                          // the journal is out of space
+  failed = 5,                        // the journal has failed
+  too_large = 6,                     // final: the sequenced event would not fit in a message
+  forgotten = 7,  // final: sequenced long ago, or overtaken by a later event of its sender
 };
 std::string_view to_text(Refusal why);
 constexpr bool is_final(Refusal why) {
@@ -139,42 +138,41 @@ constexpr bool is_final(Refusal why) {
 }
 struct Refused {
   std::string_view topic;
-  Hlc submitted{};  // the first event of the submission, or the one that is meant; 0: an After
+  Hlc submitted{};  // the rejected event, or the submission's first; 0: a FetchRequest
   Refusal why{};
-  std::string_view sequencer;  // the member to ask instead; empty: not known
+  std::string_view sequencer;  // the member to try instead; empty: unknown
 };
 
-// A member that has only heard of a topic wants what was sent since it joined, and its own clock
-// may be wrong. So it asks for what follows this mark. The answer has no events, and the
-// sequencer's clock for `after` and `until`.
+// A FetchRequest for this id returns no events, but the sequencer's clock in `after` and `until`. A
+// member uses it to convert its join time for a new topic, because its own clock may be wrong.
 inline constexpr Hlc mark_of_the_clock{UINT64_MAX};
-// What follows this mark?
+// Requests the events after an id.
 struct FetchRequest {
   std::string_view topic;
   Hlc mark{};
 };
-// The answer. It can take several notes, each of which makes sense alone.
+// The response to a FetchRequest. It can span several messages, each of them self-contained.
 struct Events {
   std::string_view topic;
   Hlc after{};
-  // Of the topic's events after `after` and up to here only those in the list are still kept.
+  // Of the topic's events in (after, until], only those in the list are still retained.
   Hlc until{};
-  Hlc last{};  // of the topic; greater than `until`: there are more
+  Hlc last{};  // the topic's head; if above `until`, more events exist
   Items<StampedEvent> events;
 };
 
-// With how far the asker knows the topics: who has come further? From a new sequencer, and now and
-// then from every member (order/anti_entropy.h).
+// Carries the requester's heads and asks where the peer is ahead. Sent by a recovering sequencer,
+// and periodically by every member (order/anti_entropy.h).
 struct HeadsRequest {
   Items<TopicHead> heads;
 };
-// Topics in which more was delivered, or which the question did not name.
+// The topics in which the responder is ahead, or which the request did not name.
 struct Heads {
   Items<TopicHead> heads;
 };
 
-// From a member that is about to order these topics (as a tag says them): who had them, and has
-// failed? Newcomers are told of nobody who is gone.
+// Asks for the failed sequencers of these topics (in tag format), which a new member cannot learn
+// of through gossip.
 struct FailedWanted {
   std::string_view topics;
 };
@@ -185,22 +183,22 @@ struct Failed {
 using OrderMessage = std::variant<Submission, Accepted, Refused, FetchRequest, Events, HeadsRequest,
                                   Heads, OptimisticMessage, FailedWanted, Failed>;
 
-// Expects a whole note. Kinds that are not of total order are `unsupported`.
+// Decodes one complete message. Kinds that do not belong to total order are `unsupported`.
 Decoded<OrderMessage> decode_order_message(Bytes note);
 
-// Each begins a note; put() then adds items.
+// Each begins a message; put() then appends items.
 void begin_submission(std::string_view topic, std::string_view sender, Writer& out);
 void begin_accepted(std::string_view topic, Writer& out);
 void begin_optimistic(const OptimisticMessage& head, Writer& out);
 void begin_events(const Events& head, Writer& out);
 void begin_heads(DirectMessageKind kind, Writer& out);
 void begin_failed(Writer& out);
-// These are whole.
+// Each writes a complete message.
 void put_refused(const Refused& note, Writer& out);
 void put_after(const FetchRequest& note, Writer& out);
 void put_failed_wanted(const FailedWanted& note, Writer& out);
 
-// False: there is no room, and nothing was written.
+// Returns false, and writes nothing, if the item does not fit.
 template <class Item>
 bool put(const Item& item, Writer& out) {
   const std::size_t before = out.size();
@@ -209,20 +207,20 @@ bool put(const Item& item, Writer& out) {
   out.rewind(before);
   return false;
 }
-// The answer to `wanted` of a member that has come so far in its topics (Inbox::heads): where
-// it knows more, as many as fit: the newest of all, the topics that were named, then the others by
-// their age.
+// Writes the response to a HeadsRequest, given the local heads (HoldbackQueue::heads). Includes as
+// many topics in which this member is ahead as fit: the newest, then the named ones, then the rest
+// by age.
 void put_heads(const HeadsRequest& wanted, std::span<const std::pair<std::string, Hlc>> positions,
                Writer& out);
-// Makes a question as long as its answer may be.
+// Pads a request to the size of the largest response that it should allow.
 void pad_to(std::size_t bytes, Writer& out);
 
 // ---- sizes --------------------------------------------------------------------------------------
 
-// What an accepted event takes at most, with a signature for a token.
+// The maximum size of an AcceptedEvent, with a signature as its token.
 inline constexpr std::size_t accepted_bytes_max = 1 + 8 + 8 + 10 + 1 + 1 + token_bytes_max;
-// Name and payload of an event may have so many bytes together: marked and signed it still fits
-// into a note. At least 600.
+// The maximum combined size of name and payload, such that the sequenced and signed event fits in a
+// message. At least 600.
 constexpr std::size_t event_buffer(std::string_view topic, std::string_view sender) {
   constexpr std::size_t note = 2 + 3 * 8;
   constexpr std::size_t item = 1 + 3 * 2;

@@ -9,7 +9,7 @@ namespace starling::order {
 
 namespace {
 
-// What an event takes besides its texts, about.
+// Approximate memory per event in addition to its strings.
 constexpr std::size_t event_overhead = 256;
 
 std::size_t size_of(std::string_view topic, std::string_view sender) {
@@ -18,21 +18,21 @@ std::size_t size_of(std::string_view topic, std::string_view sender) {
 
 }  // namespace
 
-OptimisticDelivery::OptimisticDelivery(Options options, DirectSender& post, Delegate& owner,
+OptimisticDelivery::OptimisticDelivery(Options options, DirectSender& post, Delegate& delegate,
                                        Instant now)
     : options_(std::move(options)),
       post_(post),
-      owner_(owner),
+      delegate_(delegate),
       budget_({.bytes_per_second = options_.bytes_per_second, .burst = std::chrono::seconds(1)},
               now) {}
 
-void OptimisticDelivery::tell(Instant now, std::string_view topic, const SubmittedEvent& event) {
+void OptimisticDelivery::publish(Instant now, std::string_view topic, const SubmittedEvent& event) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   begin_optimistic({.topic = topic, .sender = options_.self}, out);
   if (!put(event, out)) return;
   if (!show(now, topic, options_.self, event)) return;
-  // Who is told is drawn at random, and in a small cluster it may be the same member each time.
+  // Send twice, because in a small cluster the random targets may all be the same member.
   for (int i = 0; i < 2; ++i) spread(now, out.written());
 }
 
@@ -58,7 +58,7 @@ void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& n
       news = true;
       continue;
     }
-    // A recorded note is no news, nor is what a wrong clock made.
+    // Ignore replayed messages and timestamps from wrong clocks.
     const bool timely = to_number(event.mark) <= to_number(clock) + hlc_lead_max &&
                         to_number(event.mark) + patience >= to_number(clock);
     news |= timely && show(now, note.topic, note.sender, event);
@@ -66,12 +66,12 @@ void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& n
   if (news) spread(now, raw);
 }
 
-// False: it is known, or there is no room.
+// Returns false if the event is known or does not fit.
 bool OptimisticDelivery::show(Instant now, std::string_view topic, std::string_view sender,
                               const SubmittedEvent& event) {
   const std::size_t bytes = size_of(topic, sender) + event.name.size() + event.payload.size();
   if (bytes_ + bytes > options_.bytes_max) return false;
-  if (owner_.is_delivered(topic, sender, event.mark)) return false;
+  if (delegate_.is_delivered(topic, sender, event.mark)) return false;
   const Instant until = now + options_.patience;
   const auto [at, fresh] =
       all_.try_emplace({std::string(topic), std::string(sender), event.mark},
@@ -81,11 +81,11 @@ bool OptimisticDelivery::show(Instant now, std::string_view topic, std::string_v
   if (!fresh) return false;
   bytes_ += bytes;
   next_due_ = std::min(next_due_, until);
-  owner_.on_tentative({.topic = topic,
-                       .sender = sender,
-                       .mark = event.mark,
-                       .name = event.name,
-                       .payload = event.payload});
+  delegate_.on_tentative({.topic = topic,
+                          .sender = sender,
+                          .mark = event.mark,
+                          .name = event.name,
+                          .payload = event.payload});
   return true;
 }
 
@@ -101,19 +101,19 @@ bool OptimisticDelivery::settle(std::string_view topic, std::string_view sender,
   if (at == all_.end()) return false;
   const bool shown = at->second.open;
   bytes_ -= size_of(topic, sender) + at->second.name.size() + at->second.payload.size();
-  all_.erase(at);  // its owner knows that it was delivered
+  all_.erase(at);  // the delegate remembers that it was delivered
   return shown;
 }
 
 void OptimisticDelivery::annul(const Key& key, Shown& shown) {
   const auto& [topic, sender, mark] = key;
-  // What a member of Serf's has passed on may have been delivered without its place.
-  if (!owner_.is_delivered(topic, sender, mark)) {
-    owner_.on_void({.topic = topic,
-                    .sender = sender,
-                    .mark = mark,
-                    .name = shown.name,
-                    .payload = shown.payload});
+  // An event forwarded by a Serf peer may have been delivered without its stamp.
+  if (!delegate_.is_delivered(topic, sender, mark)) {
+    delegate_.on_void({.topic = topic,
+                       .sender = sender,
+                       .mark = mark,
+                       .name = shown.name,
+                       .payload = shown.payload});
   }
   shown.open = false;
   bytes_ -= shown.name.size() + shown.payload.size();
@@ -142,7 +142,7 @@ void OptimisticDelivery::turn(Instant now) {
     bytes_ -= size_of(topic, sender);
     at = all_.erase(at);
   }
-  // Each look is at all of them.
+  // Scan at most once a second, because each scan visits all entries.
   if (next_due_ != Instant::max()) next_due_ = std::max(next_due_, now + std::chrono::seconds(1));
 }
 

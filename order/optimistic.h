@@ -1,16 +1,16 @@
-// Early events: events in total order that are shown before the sequencer has given them a place.
+// Optimistic delivery: delivers total order events as tentative before they are sequenced.
 //
-// While a journal writes, its event can travel already. Whoever publishes it tells some members,
-// and each that learns of it tells as many, once. That reaches nearly everybody; whom it misses
-// gets the event in its place all the same. Until then it is tentative. It ends
+// While the journal writes, the publisher pushes the event to a few peers, each of which forwards
+// it once. This reaches nearly all members; the rest still receive the sequenced event. A tentative
+// event becomes:
 //
-//   delivered   as every event in total order is, with its token
-//   void        its sender says that no sequencer has taken it; or a later one of that sender was
-//               delivered, and a sequencer keeps their order; or nothing was heard for `patience`
+//   confirmed   when it is delivered in total order, with its token
+//   void        when its sender withdraws it, a later event of that sender is delivered (the
+//               sequencer preserves each sender's order), or the timeout expires
 //
-// Nothing proves an early event but the cluster's own key, and Serf's members never see it.
+// Only the gossip key authenticates tentative events, and Serf peers never receive them.
 //
-// A machine without clock and I/O. Owned by an engine's owner, used by its thread.
+// A sans-I/O state machine, used by the application's thread.
 #pragma once
 
 #include <map>
@@ -25,20 +25,20 @@
 
 namespace starling::order {
 
-// Nobody waits longer for a sequencer with an event that was shown.
+// The longest time that a tentative event waits to be sequenced.
 inline constexpr Duration optimistic_time_max = std::chrono::minutes(1);
 
 class OptimisticDelivery {
  public:
-  // Views.
+  // Holds views.
   struct Event {
     std::string_view topic, sender;
-    Hlc mark{};  // its sender's: SubmittedEvent::mark
+    Hlc mark{};  // the sender's timestamp, as in SubmittedEvent
     std::string_view name;
     Bytes payload;
   };
 
-  // What it asks and tells. Must not call back.
+  // Callbacks must not call into this object.
   class Delegate {
    public:
     virtual ~Delegate() = default;
@@ -49,24 +49,24 @@ class OptimisticDelivery {
 
   struct Options {
     std::string self;  // this member's name
-    // Members that each one tells: 98 of 100 learn of an event then, however many they are.
+    // The fan-out. Four reaches 98 % of the members at any cluster size.
     std::uint32_t copies = 4;
     Duration patience = optimistic_time_max;
-    std::size_t bytes_max = 1u << 20;  // of what is kept; beyond it nothing is shown early
+    std::size_t bytes_max = 1u << 20;  // beyond this, events are not delivered as tentative
     std::uint64_t bytes_per_second = 500'000;
   };
 
-  // Both outlive it.
-  OptimisticDelivery(Options options, DirectSender& post, Delegate& owner, Instant now);
+  // Both references must outlive this object.
+  OptimisticDelivery(Options options, DirectSender& post, Delegate& delegate, Instant now);
 
-  // Published here, and submitted to the sequencer.
-  void tell(Instant now, std::string_view topic, const SubmittedEvent& event);
-  // No sequencer has it, nor will.
+  // Spreads a local event that has been submitted to the sequencer.
+  void publish(Instant now, std::string_view topic, const SubmittedEvent& event);
+  // Voids a local event that will never be sequenced.
   void withdraw(Instant now, std::string_view topic, Hlc mark);
   // `clock`: microseconds since 1970.
   void take(Instant now, Hlc clock, const OptimisticMessage& note, Bytes raw);
-  // It is delivered now. True: it was shown before. `ordered`: by a sequencer, so none that its
-  // sender has submitted earlier will follow.
+  // Call on final delivery. Returns whether the event was tentative. `ordered` means that it was
+  // sequenced, so no earlier submission of its sender will follow.
   bool settle(std::string_view topic, std::string_view sender, Hlc mark, bool ordered = true);
 
   void turn(Instant now);
@@ -74,9 +74,9 @@ class OptimisticDelivery {
   std::size_t bytes() const { return bytes_; }
 
  private:
-  // Topic, sender, mark.
+  // Topic, sender and timestamp.
   using Key = std::tuple<std::string, std::string, Hlc>;
-  // A void one is kept until its time has come, so that late copies of the note do nothing.
+  // A void event is kept until it expires, so that late duplicates are ignored.
   struct Shown {
     Instant until{};
     bool open = true;
@@ -91,9 +91,9 @@ class OptimisticDelivery {
 
   const Options options_;
   DirectSender& post_;
-  Delegate& owner_;
+  Delegate& delegate_;
   std::map<Key, Shown> all_;
-  Instant next_due_ = Instant::max();  // not later than the first end, but for a second
+  Instant next_due_ = Instant::max();  // at most a second after the first expiry
   std::size_t bytes_ = 0;
   TokenBucket budget_;
 };

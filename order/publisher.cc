@@ -9,32 +9,32 @@ namespace starling::order {
 
 namespace {
 
-// Members may name each other as the sequencer; so often it is believed at once.
+// Redirects can form a loop, so only this many are followed without delay.
 constexpr std::uint32_t redirections_max = 3;
 
 constexpr std::string_view nobody =
     "no sequencer is known for this topic: start an agent with -sequencer all -journal DIRECTORY";
-constexpr std::string_view silence = "the sequencer has not answered in time";
+constexpr std::string_view silence = "timed out waiting for the sequencer";
 
 }  // namespace
 
-Publisher::Publisher(Options options, DirectSender& post, Delegate& owner)
-    : options_(std::move(options)), post_(&post), owner_(&owner) {
+Publisher::Publisher(Options options, DirectSender& post, Delegate& delegate)
+    : options_(std::move(options)), post_(&post), delegate_(&delegate) {
   CHECK(options_.self.size() <= UINT8_MAX);
 }
 
 std::expected<void, std::string_view> Publisher::publish(Instant now, const Publication& event) {
-  if (event.topic.size() > topic_bytes_max) return std::unexpected("the topic's name is too long");
+  if (event.topic.size() > topic_bytes_max) return std::unexpected("topic name is too long");
   if (event.name.size() + event.payload.size() > event_buffer(event.topic, options_.self)) {
     return std::unexpected(to_text(Refusal::too_large));
   }
   if (waiting_bytes_ >= options_.waiting_bytes_max) {
-    return std::unexpected("too many events wait for the sequencer");
+    return std::unexpected("too many events are waiting for the sequencer");
   }
   auto found = lines_.find(event.topic);
   if (found == lines_.end()) {
     if (lines_.size() >= options_.topics_max) {
-      return std::unexpected("events of too many topics wait for a sequencer");
+      return std::unexpected("too many topics have events waiting for a sequencer");
     }
     found = lines_.emplace(event.topic, Line{}).first;
   }
@@ -63,7 +63,7 @@ bool Publisher::on_direct_message(Instant now, Bytes note) {
   } else {
     return false;
   }
-  tell();
+  report_outcomes();
   return true;
 }
 
@@ -83,7 +83,7 @@ void Publisher::on_accepted(Instant now, const Accepted& note) {
   if (line.events.empty()) {
     lines_.erase(found);
   } else if (line.events.front().mark > line.in_flight) {
-    line.next_send = now;  // all of the last datagram is done
+    line.next_send = now;  // the last datagram is fully acknowledged
   }
 }
 
@@ -92,12 +92,12 @@ void Publisher::on_refused(Instant now, const Refused& note) {
   if (found == lines_.end()) return;
   Line& line = found->second;
   const auto event = std::ranges::lower_bound(line.events, note.submitted, {}, &Waiting::mark);
-  // An answer to what was settled since.
+  // A stale response.
   if (event == line.events.end() || event->mark != note.submitted) return;
   line.unanswered = 0;
   line.refusal = note.why;
   if (is_final(note.why)) {
-    // A forgotten one may have been marked, and the answer been lost.
+    // A `forgotten` event may have been sequenced, and the response lost.
     const bool never = note.why == Refusal::too_large;
     outcomes_.push_back({.event = take(line, event),
                          .topic = found->first,
@@ -107,7 +107,7 @@ void Publisher::on_refused(Instant now, const Refused& note) {
     if (line.events.empty()) lines_.erase(found);
     return;
   }
-  // Otherwise the same member is asked again after a while.
+  // For other reasons, retry the same member later.
   if (note.why != Refusal::elsewhere && note.why != Refusal::failed) return;
   line.redirected = note.sequencer;
   if (line.redirected.empty()) ++line.attempt;
@@ -125,7 +125,7 @@ void Publisher::turn(Instant now) {
     if (line.next_send <= now) send(now, topic, line);
     ++at;
   }
-  tell();
+  report_outcomes();
 }
 
 Instant Publisher::next_due() const {
@@ -143,13 +143,13 @@ void Publisher::send(Instant now, const std::string& topic, Line& line) {
     ++line.attempt;
   }
   const std::string_view sequencer =
-      line.redirected.empty() ? owner_->sequencer_of(topic, line.attempt) : line.redirected;
+      line.redirected.empty() ? delegate_->sequencer_of(topic, line.attempt) : line.redirected;
   if (sequencer.empty()) return;
 
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   begin_submission(topic, options_.self, out);
-  // Its answer must fit into a note, too, and may not be longer than it is.
+  // The response must also fit in a message and must not be longer than the request.
   std::size_t answer = out.size();
   for (Waiting& event : line.events) {
     if (answer + accepted_bytes_max > direct_message_bytes_max ||
@@ -196,11 +196,11 @@ Publisher::Waiting Publisher::take(Line& line, std::deque<Waiting>::iterator eve
   return taken;
 }
 
-void Publisher::tell() {
+void Publisher::report_outcomes() {
   for (const Outcome& outcome : std::exchange(outcomes_, {})) {
     const Waiting& event = outcome.event;
     if (outcome.failure) {
-      owner_->on_failure(event.token, *outcome.failure, outcome.why);
+      delegate_->on_failure(event.token, *outcome.failure, outcome.why);
       continue;
     }
     std::array<std::byte, stamp_bytes_max> buffer;
@@ -214,10 +214,10 @@ void Publisher::tell() {
                   .key = outcome.accepted.key,
                   .token = outcome.accepted.token},
                  stamp);
-    owner_->on_sequenced(event.token, {.name = event.name,
-                                       .payload = event.payload,
-                                       .stamp = stamp.written(),
-                                       .coalesce = event.coalesce});
+    delegate_->on_sequenced(event.token, {.name = event.name,
+                                          .payload = event.payload,
+                                          .stamp = stamp.written(),
+                                          .coalesce = event.coalesce});
   }
 }
 

@@ -1,17 +1,15 @@
-// Publisher: the sender's side of total order. It has a topic's sequencer mark events, and gives
-// them back with their stamps, ready to be gossiped.
+// The sending side of total order: submits events to the topic's sequencer and returns them
+// stamped, ready for gossip.
 //
-// Datagrams may be lost, repeated or swapped; the sequencer may be busy, gone or replaced. So what
-// was not confirmed is submitted again, always from the oldest event on, and one datagram of a
-// topic is on its way at a time: this keeps the events of a sender in their order whatever happens.
-// The sequencer knows an event by its sender's mark, so no repetition gives it a second place.
+// Datagrams may be lost, duplicated or reordered, and the sequencer may be busy, down or replaced.
+// Unacknowledged events are resubmitted, oldest first, with one datagram per topic in flight, which
+// preserves the sender's order. The sequencer deduplicates by the sender's timestamp.
 //
-// An event ends in one of three ways. Marked: gossip it. Refused: no sequencer has it, nor will.
-// Unknown: it was sent, and nobody has said what became of it, so it may still come. What is done
-// then (an error, or another order) is the caller's business; members deliver an event once,
-// whichever ways it takes.
+// An event ends as sequenced, refused (it will never be sequenced) or unknown (it was sent without
+// a response and may still be delivered). The caller then reports an error or falls back to another
+// order; members deliver an event only once either way.
 //
-// A machine without clock and I/O. Owned by an engine's owner, used by its thread.
+// A sans-I/O state machine, used by the application's thread.
 #pragma once
 
 #include <deque>
@@ -26,14 +24,14 @@
 
 namespace starling::order {
 
-// An event that is to be marked.
+// An event to be sequenced.
 struct Publication {
-  std::uint64_t token = 0;  // names it in what the owner is told
+  std::uint64_t token = 0;  // request id, passed to the delegate
   std::string_view topic;
   std::string_view name;
   Bytes payload;
   bool coalesce = false;
-  Hlc mark{};  // HybridClock::next; grows from event to event in a topic
+  Hlc mark{};  // from HybridClock::next; increasing within a topic
   Duration timeout = std::chrono::seconds(5);
 };
 
@@ -41,39 +39,38 @@ class Publisher {
  public:
   enum class Failure : std::uint8_t { refused, unknown };
 
-  // What it asks and tells. May publish again, and do nothing else with the publisher.
+  // Callbacks may call publish(), but no other method of the publisher.
   class Delegate {
    public:
     virtual ~Delegate() = default;
-    // The member that marks this topic's events, as far as is known; empty: there is none. The
-    // attempt grows with each member that does not answer, so that another one can be named.
+    // Returns the topic's sequencer, or empty if none is known. `attempt` increases with each
+    // unresponsive sequencer, so that another can be returned.
     virtual std::string_view sequencer_of(std::string_view topic, std::uint32_t attempt) = 0;
-    // Gossip it. The views end with the call.
+    // The delegate must gossip the event. The views are valid only during the call.
     virtual void on_sequenced(std::uint64_t token, const StampedEvent& event) = 0;
-    // `why` is a sentence.
+    // `why` is a user-facing message.
     virtual void on_failure(std::uint64_t token, Failure failure, std::string_view why) = 0;
   };
 
   struct Options {
     std::string self;  // this member's name
     Duration repeat = std::chrono::milliseconds(200);
-    std::uint32_t repeats_max = 5;  // without an answer, before another sequencer is tried
+    std::uint32_t repeats_max = 5;  // retries before another sequencer is tried
     std::size_t waiting_bytes_max = 4u << 20;
-    std::uint32_t topics_max = 1'024;  // with events that wait
+    std::uint32_t topics_max = 1'024;  // with pending events
   };
 
-  // Both outlive the publisher. The post does not call back: what a member sends to itself comes by
-  // a queue, as everything does.
-  Publisher(Options options, DirectSender& post, Delegate& owner);
+  // Both references must outlive the publisher. The sender must not call back synchronously, even
+  // for messages to the local member.
+  Publisher(Options options, DirectSender& post, Delegate& delegate);
 
-  // The error is a sentence, and nothing was taken. The event leaves with the next turn().
+  // Queues the event for the next poll, or returns a user-facing error.
   std::expected<void, std::string_view> publish(Instant now, const Publication& event);
-  // Notes that are not for a publisher are ignored: False.
+  // Returns false if the message is not for a publisher.
   bool on_direct_message(Instant now, Bytes note);
-  // Sends, repeats and gives up. Call it when next_due() has come, and after each
-  // on_direct_message().
+  // Sends, retries and expires events. Call at next_due() and after each on_direct_message().
   void turn(Instant now);
-  // Instant::max(): nothing waits.
+  // Instant::max() if no event is pending.
   Instant next_due() const;
 
   std::size_t waiting_bytes() const { return waiting_bytes_; }
@@ -89,19 +86,19 @@ class Publisher {
     std::vector<std::byte> payload;
     std::size_t bytes() const { return sizeof(Waiting) + name.size() + payload.size(); }
   };
-  // A topic with events that wait.
+  // A topic with pending events.
   struct Line {
-    std::deque<Waiting> events;  // by mark
+    std::deque<Waiting> events;  // by timestamp
     Instant next_send = Instant::min();
-    Instant next_deadline = Instant::max();  // not later than the first one
-    Hlc in_flight{};                         // the last event of the datagram that is on its way
-    std::uint32_t unanswered = 0;            // datagrams in a row
+    Instant next_deadline = Instant::max();  // not later than the first deadline
+    Hlc in_flight{};                         // the last event of the datagram in flight
+    std::uint32_t unanswered = 0;            // consecutive datagrams
     std::uint32_t attempt = 0;
-    std::uint32_t redirections = 0;  // since the last event was marked
-    std::string redirected;          // who the sequencer is, by the word of another member
-    std::optional<Refusal> refusal;  // the last one
+    std::uint32_t redirections = 0;  // since the last sequenced event
+    std::string redirected;          // the sequencer named in a redirect
+    std::optional<Refusal> refusal;  // the most recent one
   };
-  // What the owner is told once nothing here is being changed.
+  // A result that is reported to the delegate once the state is consistent.
   struct Outcome {
     Waiting event;
     std::string topic;
@@ -116,11 +113,11 @@ class Publisher {
   void send(Instant now, const std::string& topic, Line& line);
   void expire(Instant now, const std::string& topic, Line& line);
   Waiting take(Line& line, std::deque<Waiting>::iterator event);
-  void tell();
+  void report_outcomes();
 
   Options options_;
   DirectSender* post_;
-  Delegate* owner_;
+  Delegate* delegate_;
   Lines lines_;
   std::size_t waiting_bytes_ = 0;
   std::vector<Outcome> outcomes_;

@@ -13,7 +13,7 @@ namespace starling::order {
 
 namespace {
 
-// Datagrams that may answer one question for events, and what all of them may take a second.
+// The datagrams per fetch response, and the rate limit for all fetch responses.
 constexpr std::uint32_t response_messages_max = 16;
 constexpr TokenBucket::Rate answer_rate{.bytes_per_second = 1'000'000,
                                         .burst = std::chrono::milliseconds(250)};
@@ -39,21 +39,21 @@ StampedEvent stamped(const SequencedEvent& event, TokenKeys& keys, StampBytes& b
           .coalesce = event.coalesce};
 }
 
-// Of a note that was read before.
-Submission submission_of(Bytes note) {
-  const auto read = decode_order_message(note);
+// Decodes a message that has already been validated.
+Submission submission_of(Bytes message) {
+  const auto read = decode_order_message(message);
   CHECK(read.has_value());
   return std::get<Submission>(*read);
 }
 
-// What the events of one batch make of topics and senders.
+// The state of topics and senders while a batch is being built.
 class Draft {
  public:
   explicit Draft(const Archive& archive) : archive_(&archive), last_(archive.last()) {}
 
-  // Whether an event is to be marked. A repeated one is not, nor one that comes later than those
-  // that its sender has submitted after it. A mark that lies far behind them is no late one: the
-  // sender has started anew, and its clock, or somebody who used its name, had been ahead.
+  // Whether to sequence an event. Duplicates and events overtaken by later ones of their sender are
+  // not. A timestamp far behind the sender's last one is accepted, because the sender has restarted
+  // after its clock (or an impostor's) ran ahead.
   bool is_new(std::string_view topic, std::string_view sender, Hlc mark) {
     const auto [place, fresh] = submitted_.try_emplace({topic, sender});
     Hlc& last = place->second;
@@ -69,7 +69,7 @@ class Draft {
     taken_.emplace(topic, sender, mark);
     return true;
   }
-  // The last mark in this topic.
+  // The last id in this topic.
   Hlc& last_of(std::string_view topic) {
     const auto [place, fresh] = topics_.try_emplace(topic);
     if (fresh) {
@@ -93,21 +93,21 @@ class Draft {
 std::string_view to_text(Sequencer::State state) {
   switch (state) {
     case Sequencer::State::waiting:
-      return "waiting";
+      return "standby";
     case Sequencer::State::recovering:
-      return "levelling";
+      return "recovering";
     case Sequencer::State::serving:
       return "serving";
   }
   return "";
 }
 
-Sequencer::Sequencer(Options options, Journal& journal, DirectSender& post, Delegate& owner,
+Sequencer::Sequencer(Options options, Journal& journal, DirectSender& post, Delegate& delegate,
                      TokenKeys& keys, Instant now)
     : options_(std::move(options)),
       journal_(&journal),
       post_(&post),
-      owner_(&owner),
+      delegate_(&delegate),
       keys_(&keys),
       archive_(options_.archive),
       answers_(answer_rate, now) {
@@ -136,15 +136,15 @@ void Sequencer::on_appended(Journal::Result result, std::string_view why) {
 
 // ---- submissions --------------------------------------------------------------------------------
 
-bool Sequencer::on_direct_message(Instant now, const ReplyTo& asker, Bytes note) {
-  const auto read = decode_order_message(note);
+bool Sequencer::on_direct_message(Instant now, const ReplyTo& asker, Bytes message) {
+  const auto read = decode_order_message(message);
   if (!read) return false;
   if (const auto* const submission = std::get_if<Submission>(&*read)) {
-    take_submission(asker, *submission, note);
+    take_submission(asker, *submission, message);
   } else if (const auto* const after = std::get_if<FetchRequest>(&*read)) {
-    answer_after(now, asker, *after, note.size());
+    answer_after(now, asker, *after, message.size());
   } else if (const auto* const heads = std::get_if<Heads>(&*read)) {
-    // Later ones answer what this member has asked for itself (order/anti_entropy.h).
+    // Later responses belong to this member's anti-entropy (order/anti_entropy.h).
     if (now <= heads_awaited_until_) take_heads(asker, *heads);
   } else {
     return false;
@@ -152,10 +152,10 @@ bool Sequencer::on_direct_message(Instant now, const ReplyTo& asker, Bytes note)
   return true;
 }
 
-void Sequencer::take_submission(const ReplyTo& asker, const Submission& submission, Bytes note) {
+void Sequencer::take_submission(const ReplyTo& asker, const Submission& submission, Bytes message) {
   if (submission.events.empty()) return;
   const auto refuse_it = [&](Hlc event, Refusal why) {
-    refuse(asker, note.size(),
+    refuse(asker, message.size(),
            {.topic = submission.topic,
             .submitted = event,
             .why = why,
@@ -174,7 +174,7 @@ void Sequencer::take_submission(const ReplyTo& asker, const Submission& submissi
     all_known =
         all_known && archive_.find(submission.topic, submission.sender, event.mark) != nullptr;
   }
-  Received received{.asker = asker, .note = {note.begin(), note.end()}};
+  Received received{.asker = asker, .message = {message.begin(), message.end()}};
   if (all_known) return answer(received);
   if (waiting_bytes_ + received.bytes() > options_.waiting_bytes_max) {
     return refuse_it(first, Refusal::busy);
@@ -185,8 +185,7 @@ void Sequencer::take_submission(const ReplyTo& asker, const Submission& submissi
 
 Hlc Sequencer::next_mark(Hlc last, Hlc submitted) const {
   std::uint64_t mark = std::max(to_number(clock_), to_number(last) + 1);
-  // Greater than the sender's own, as all marks are that follow each other, unless its clock is
-  // wrong.
+  // The id must exceed the sender's timestamp, unless the sender's clock is wrong.
   if (to_number(submitted) <= to_number(clock_) + hlc_lead_max) {
     mark = std::max(mark, to_number(submitted) + 1);
   }
@@ -194,8 +193,8 @@ Hlc Sequencer::next_mark(Hlc last, Hlc submitted) const {
 }
 
 void Sequencer::append_next() {
-  room_.resize(batch_bytes_max);
-  Writer out(room_);
+  buffer_.resize(batch_bytes_max);
+  Writer out(buffer_);
   archive_.begin_batch(out);
   const std::size_t head = out.size();
   Draft draft(archive_);
@@ -205,7 +204,7 @@ void Sequencer::append_next() {
     Received& received = in_flight_.emplace_back(std::move(waiting_.front()));
     waiting_.pop_front();
     waiting_bytes_ -= received.bytes();
-    const Submission submission = submission_of(received.note);
+    const Submission submission = submission_of(received.message);
     Hlc& last_of_topic = draft.last_of(submission.topic);
     for (const SubmittedEvent& event : submission.events) {
       if (!draft.is_new(submission.topic, submission.sender, event.mark)) continue;
@@ -230,7 +229,7 @@ void Sequencer::append_next() {
     }
   }
   CHECK(out.ok());
-  if (first == Hlc{}) {  // only repetitions
+  if (first == Hlc{}) {  // only duplicates
     for (const Received& received : std::exchange(in_flight_, {})) answer(received);
     return;
   }
@@ -248,15 +247,16 @@ void Sequencer::finish_batch(Instant now, const Appended& appended) {
       behind_ = false;
       for (const Received& received : std::exchange(in_flight_, {})) answer(received);
       checks_.push_back(
-          {.due = now + owner_->spread_time(), .after = before, .until = archive_.last()});
-      if (std::exchange(full_, false)) owner_->on_state(state_, "the journal has room again");
+          {.due = now + delegate_->spread_time(), .after = before, .until = archive_.last()});
+      if (std::exchange(full_, false))
+        delegate_->on_state(state_, "the journal has free space again");
       return;
     }
     case Journal::Result::full:
       reason_ = Refusal::full;
       batch_.reset();
       refuse_all(in_flight_);
-      if (!std::exchange(full_, true)) owner_->on_state(state_, appended.why);
+      if (!std::exchange(full_, true)) delegate_->on_state(state_, appended.why);
       return;
     case Journal::Result::not_writer:
       close(Refusal::elsewhere, appended.why);
@@ -268,11 +268,11 @@ void Sequencer::finish_batch(Instant now, const Appended& appended) {
   journal_->open(*this);
 }
 
-// ---- answers ------------------------------------------------------------------------------------
+// ---- responses ----------------------------------------------------------------------------------
 
 void Sequencer::answer(const Received& received) {
-  const Submission submission = submission_of(received.note);
-  std::size_t left = received.asker.proven ? SIZE_MAX : received.note.size();
+  const Submission submission = submission_of(received.message);
+  std::size_t left = received.asker.proven ? SIZE_MAX : received.message.size();
   DirectMessageBytes buffer;
   Writer out(buffer);
   const auto send = [&](std::size_t head) {
@@ -308,7 +308,7 @@ void Sequencer::answer(const Received& received) {
                                  .token = token.view()};
     const std::size_t before = out.size();
     if (put(accepted, out) && out.size() <= left) continue;
-    // The next note has it.
+    // Continue in the next message.
     out.rewind(before);
     send(head);
     if (!put(accepted, out) || out.size() > left) return;
@@ -331,8 +331,8 @@ std::size_t Sequencer::refuse(const ReplyTo& asker, std::size_t came, const Refu
 
 void Sequencer::refuse_all(std::deque<Received>& all) {
   for (const Received& received : std::exchange(all, {})) {
-    const Submission submission = submission_of(received.note);
-    refuse(received.asker, received.note.size(),
+    const Submission submission = submission_of(received.message);
+    refuse(received.asker, received.message.size(),
            {.topic = submission.topic,
             .submitted = submission.events.begin()->mark,
             .why = reason_,
@@ -360,7 +360,7 @@ void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchReque
       asker.proven ? direct_message_bytes_max : std::min(came, direct_message_bytes_max);
   Events events{.topic = question.topic, .after = question.mark, .last = topic.last};
   for (std::uint32_t i = 0; i < (asker.proven ? response_messages_max : 1); ++i) {
-    if (answers_.allowance(now) < space_needed) return;  // it asks again
+    if (answers_.allowance(now) < space_needed) return;  // the member will retry
     DirectMessageBytes buffer;
     Writer out(MutableBytes(buffer).first(space_needed));
     begin_events(events, out);
@@ -372,22 +372,22 @@ void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchReque
       events.until = (*next)->mark;
       ++next;
     }
-    // All that there is: what is not in it is gone, or another member has marked it.
+    // These are all retained events. Others were evicted or sequenced by another member.
     const bool all = next == topic.events.end();
     if (all && !behind_) events.until = std::max(events.after, topic.last);
     if (all && events.until == events.after && events.after < topic.last) return;
     const std::size_t size = out.size();
     out.rewind(0);
-    begin_events(events, out);  // now that it is known how far it goes
-    const Bytes note = Bytes(buffer).first(size);
+    begin_events(events, out);  // rewrite the header with the final range
+    const Bytes message = Bytes(buffer).first(size);
     answers_.spend(size);
-    post_->answer(asker, note);
+    post_->answer(asker, message);
     if (next == topic.events.end() || events.until == events.after) return;
     events.after = events.until;
   }
 }
 
-// The answer is no longer than any question.
+// The response is never longer than a request.
 void Sequencer::tell_clock(Instant now, const ReplyTo& asker, Events answer) {
   const auto since_turn = std::max<std::int64_t>((now - turned_) / std::chrono::microseconds(1), 0);
   answer.after = answer.until = Hlc{to_number(clock_) + static_cast<std::uint64_t>(since_turn)};
@@ -414,7 +414,8 @@ void Sequencer::turn(Instant now, Hlc clock) {
   if (const auto appended = std::exchange(appended_, std::nullopt)) finish_batch(now, *appended);
   if (std::exchange(news_of_waiting_, false) && state_ == State::waiting) {
     reason_ = writer_.empty() ? Refusal::failed : Refusal::elsewhere;
-    owner_->on_state(state_, writer_.empty() ? waiting_why_ : writer_ + " is the one that works");
+    delegate_->on_state(state_,
+                        writer_.empty() ? waiting_why_ : writer_ + " is the active sequencer");
   }
   if (const auto opened = std::exchange(opened_, std::nullopt)) open(now, *opened);
   if (state_ == State::recovering &&
@@ -443,9 +444,9 @@ void Sequencer::check_spread(Instant now) {
     const Check check = checks_.front();
     checks_.pop_front();
     archive_.visit(check.after, check.until, [&](const SequencedEvent& event) {
-      if (owner_->has(event.topic, event.mark) || others_have(event)) return;
+      if (delegate_->has(event.topic, event.mark) || others_have(event)) return;
       StampBytes buffer;
-      owner_->gossip(stamped(event, *keys_, buffer));
+      delegate_->gossip(stamped(event, *keys_, buffer));
     });
   }
 }

@@ -1,25 +1,23 @@
-// Sequencer: gives the events of a topic their one order.
+// The leader that assigns the total order of a topic's events.
 //
 //   publisher                 sequencer                      journal
 //     submit ───────────────►   waits for the next batch
-//                               a batch: marks, one before ──►  append, durable
+//                               batch: ids, predecessors ────►  append, durable
 //     ◄──── accepted, token     ◄──────────────────────────────  done
 //     gossips the event with its stamp
 //
-// Batches form by themselves: what comes while one is being written makes the next. Marks leave
-// only after the journal has them, so a mark that anybody has seen is never given again, and
-// nothing but what is in the journal has a token. Hence there may be any number of sequencers
-// beside each other: only the one that the journal lets write can do anything.
+// Submissions that arrive during a write form the next batch (group commit). Ids are released only
+// once durable, so a visible id is never reassigned and only journaled events have tokens. Any
+// number of sequencers can coexist, because only the journal's writer makes progress.
 //
-// Publishers repeat what was not answered. An event is known by its sender's mark, here from the
-// archive (order/archive.h), and the repeated one gets the answer of the first.
+// Retried submissions are recognized by the sender's timestamp (order/archive.h) and get the
+// original response.
 //
-// Its states: `waiting` while the journal is another's; `levelling` once it is ours: some members
-// are asked how far they have come, because a disk may be an old copy; then `serving`.
+// States: standby (State::waiting) while another member holds the journal; recovering while it asks
+// peers for their heads, because the disk may be a stale copy; then serving.
 //
-// A machine without clock and I/O. Owned by an engine's owner, used by its thread; the owner gives
-// it a turn after each note and each answer of the journal. A publisher beside it is a member as
-// any other: the owner's Post brings its notes here.
+// A sans-I/O state machine, used by the application's thread, which polls it after each message and
+// journal callback. A local publisher reaches it through the DirectSender like any other.
 #pragma once
 
 #include <deque>
@@ -43,50 +41,52 @@ class Sequencer final : private Journal::User {
  public:
   enum class State : std::uint8_t { waiting, recovering, serving };
 
-  // What it asks and tells. Must not call the sequencer.
+  // Callbacks must not call into the sequencer.
   class Delegate {
    public:
     virtual ~Delegate() = default;
-    // How long gossip takes to reach everybody.
+    // The time that gossip needs to reach all members.
     virtual Duration spread_time() = 0;
-    // Whether this event has come to this member, delivered or not.
+    // Whether this member has received the event, delivered or not.
     virtual bool has(std::string_view topic, Hlc mark) = 0;
-    // Nobody seems to have gossiped it: its sender may be gone. The views end with the call.
+    // Gossips an event that its publisher apparently did not. The views are valid only during the
+    // call.
     virtual void gossip(const StampedEvent& event) = 0;
-    // For the log. `why` is a sentence, or empty.
+    // For logging. `why` may be empty.
     virtual void on_state(State state, std::string_view why) = 0;
   };
 
   struct Options {
-    std::vector<std::string> topics;  // how their names begin; empty: all
+    std::vector<std::string> topics;  // prefixes; empty: all
     std::size_t waiting_bytes_max = 4u << 20;
     Archive::Options archive;
-    // Members that are asked how far they have come, and how long they have for it.
+    // The number of peers queried during recovery, and the timeout.
     std::uint32_t asked = 5;
     Duration recovering = std::chrono::seconds(1);
   };
   static constexpr std::uint32_t batch_events_max = 256;
   static constexpr std::size_t batch_event_bytes_max = 64u << 10;
 
-  // All outlive the sequencer, and none calls it from within a call. It opens the journal at once.
-  Sequencer(Options options, Journal& journal, DirectSender& post, Delegate& owner, TokenKeys& keys,
-            Instant now);
+  // All references must outlive the sequencer and must not call it reentrantly. Opens the journal
+  // immediately.
+  Sequencer(Options options, Journal& journal, DirectSender& post, Delegate& delegate,
+            TokenKeys& keys, Instant now);
   Sequencer(const Sequencer&) = delete;
   Sequencer& operator=(const Sequencer&) = delete;
 
-  // Whether it marks events of this topic, if the journal lets it.
+  // Whether the topic matches this sequencer's prefixes.
   bool serves(std::string_view topic) const;
-  // This member has marked events of our topics, too, and is about to stop. For some seconds it is
-  // asked again and again how far it has come; in the first one nothing is marked.
+  // `member` has sequenced the same topics and is stepping down. Polls its heads for a few seconds,
+  // and sequences nothing during the first second.
   void recover_from(std::string_view member, Instant now);
-  // Notes that are not for a sequencer are ignored: False.
-  bool on_direct_message(Instant now, const ReplyTo& asker, Bytes note);
+  // Returns false if the message is not for a sequencer.
+  bool on_direct_message(Instant now, const ReplyTo& asker, Bytes message);
   // `clock`: microseconds since 1970.
   void turn(Instant now, Hlc clock);
-  // Instant::max(): nothing waits for the time.
+  // Instant::max() if no timer is pending.
   Instant next_due() const;
 
-  // `heads` of this member (Inbox::heads), raised to what the journal has while it is ours.
+  // Raises this member's `heads` (HoldbackQueue::heads) to the journal's, while serving.
   std::vector<std::pair<std::string, Hlc>> with_journal(
       std::vector<std::pair<std::string, Hlc>> heads) const;
 
@@ -94,11 +94,11 @@ class Sequencer final : private Journal::User {
   const Archive& archive() const { return archive_; }
 
  private:
-  // A note with events that are to be marked, as it came.
+  // A submission, as received.
   struct Received {
     ReplyTo asker;
-    std::vector<std::byte> note;
-    std::size_t bytes() const { return sizeof(Received) + note.size(); }
+    std::vector<std::byte> message;
+    std::size_t bytes() const { return sizeof(Received) + message.size(); }
   };
   struct Check {
     Instant due{};
@@ -109,7 +109,7 @@ class Sequencer final : private Journal::User {
     std::string why;
   };
 
-  // Journal::User. They only write down what came; turn() acts on it.
+  // Journal::User. These only record the result, which the next poll handles.
   void on_open(std::vector<Journal::Content> kept) override;
   void on_waiting(std::string_view writer, std::string_view why) override;
   void on_appended(Journal::Result result, std::string_view why) override;
@@ -119,20 +119,20 @@ class Sequencer final : private Journal::User {
   void ask_for_heads(Instant now);
   void query_competitor(Instant now);
   void take_heads(const ReplyTo& asker, const Heads& heads);
-  // A member has come so far.
+  // Records a peer's position in a topic.
   void note_reached(std::string_view name, Hlc last);
   Hlc surely_gossiped() const;
   bool others_have(const SequencedEvent& event) const;
   Instant asks_again() const;
   void serve(Instant now);
 
-  void take_submission(const ReplyTo& asker, const Submission& submission, Bytes note);
+  void take_submission(const ReplyTo& asker, const Submission& submission, Bytes message);
   void append_next();
   void finish_batch(Instant now, const Appended& appended);
   Hlc next_mark(Hlc last, Hlc submitted) const;
 
   void answer(const Received& received);
-  // The number of bytes that it took; `came` is what an asker without proof may be sent.
+  // Returns the bytes sent. An unverified address receives at most the size of its request.
   std::size_t refuse(const ReplyTo& asker, std::size_t came, const Refused& refused);
   void refuse_all(std::deque<Received>& all);
   void answer_after(Instant now, const ReplyTo& asker, const FetchRequest& after, std::size_t came);
@@ -142,25 +142,25 @@ class Sequencer final : private Journal::User {
   Options options_;
   Journal* journal_;
   DirectSender* post_;
-  Delegate* owner_;
+  Delegate* delegate_;
   TokenKeys* keys_;
   Archive archive_;
   State state_ = State::waiting;
 
-  // What the journal has said since the last turn.
+  // Journal results since the last poll.
   std::optional<std::vector<Journal::Content>> opened_;
   std::optional<Appended> appended_;
   bool news_of_waiting_ = false;
-  std::string writer_;  // who writes the journal, if it is another member
+  std::string writer_;  // the journal's writer, if it is another member
   std::string waiting_why_;
-  Refusal reason_ = Refusal::starting;  // what submissions are told while it is not open
+  Refusal reason_ = Refusal::starting;  // sent for submissions while not serving
 
   std::deque<Received> waiting_;
   std::size_t waiting_bytes_ = 0;
   std::deque<Received> in_flight_;  // in the batch that is being written
   Journal::Content batch_;
-  bool full_ = false;            // the last batch found no room
-  std::vector<std::byte> room_;  // in which batches are written
+  bool full_ = false;              // the last append ran out of space
+  std::vector<std::byte> buffer_;  // for building batches
 
   bool recovered_ = false;
   Instant recovery_ends_{}, ask_next_{}, heads_awaited_until_{};
@@ -168,18 +168,18 @@ class Sequencer final : private Journal::User {
   struct Competitor {
     std::string name;
     Instant ask_next = Instant::max(), ask_until{};
-    Instant silent_until{};  // nothing is marked before
+    Instant silent_until{};  // nothing is sequenced until then
   };
   Competitor competitor_;
-  std::map<std::string, Hlc, std::less<>> reached_;  // by members, in topics with events
-  // Members know more than our journal. It is an old copy, or another member writes it by now; the
-  // next batch tells.
+  std::map<std::string, Hlc, std::less<>> reached_;  // peers' positions in topics with events
+  // Peers are ahead of the journal: it is a stale copy, or another member has taken it over. The
+  // next append shows which.
   bool behind_ = false;
 
-  std::deque<Check> checks_;  // by due
-  TokenBucket answers_;       // to `after`
+  std::deque<Check> checks_;  // by deadline
+  TokenBucket answers_;       // limits fetch responses
   Hlc clock_{}, started_{};
-  Instant turned_{};  // when the clock showed that
+  Instant turned_{};  // when clock_ was read
 };
 
 std::string_view to_text(Sequencer::State state);

@@ -1,4 +1,4 @@
-// How a sequencer begins: with what its journal holds, and with what members say.
+// Sequencer startup: recovery from the journal and from the heads that peers report.
 #include <algorithm>
 #include <array>
 #include <functional>
@@ -12,11 +12,11 @@ namespace {
 
 constexpr Duration ask_again = std::chrono::milliseconds(200);
 constexpr Duration heads_answer_time = std::chrono::seconds(5);
-// How long a rival may go on before it has learnt of us.
+// How long a competing sequencer may continue before it learns of this one.
 constexpr Duration competitor_time = std::chrono::seconds(3);
-// What the last writer marked in its last seconds may never have been gossiped.
+// The previous writer's events of this final period (microseconds) may never have been gossiped.
 constexpr std::uint64_t takeover_check = 2'000'000;
-// And only while they are so young, by their marks.
+// Such events are checked only up to this age, in microseconds.
 constexpr std::uint64_t takeover_age_max = 30'000'000;
 
 }  // namespace
@@ -25,8 +25,8 @@ void Sequencer::open(Instant now, const std::vector<Journal::Content>& kept) {
   archive_.clear();
   for (const Journal::Content& batch : kept) {
     if (!archive_.add(batch)) {
-      // The journal's sums are right, so a newer release has written it, or a fault of ours.
-      // Another sequencer may be able to go on.
+      // The checksums are valid, so a newer release wrote the batch, or there is a bug. Release the
+      // journal, because another sequencer may be able to continue.
       close(Refusal::failed, "the journal holds a batch that cannot be read");
       return journal_->close();
     }
@@ -38,7 +38,7 @@ void Sequencer::open(Instant now, const std::vector<Journal::Content>& kept) {
   recovery_ends_ = now + options_.recovering;
   recovered_by_.clear();
   ask_for_heads(now);
-  owner_->on_state(state_, "");
+  delegate_->on_state(state_, "");
 }
 
 void Sequencer::close(Refusal reason, std::string_view why) {
@@ -50,9 +50,9 @@ void Sequencer::close(Refusal reason, std::string_view why) {
   waiting_bytes_ = 0;
   batch_.reset();
   checks_.clear();
-  recovered_ = behind_ = false;  // what members have told is forgotten with the archive
+  recovered_ = behind_ = false;  // peers' reports are discarded with the archive
   reached_.clear();
-  if (was_open || !why.empty()) owner_->on_state(state_, why);
+  if (was_open || !why.empty()) delegate_->on_state(state_, why);
 }
 
 void Sequencer::recover_from(std::string_view member, Instant now) {
@@ -72,8 +72,7 @@ void Sequencer::query_competitor(Instant now) {
   competitor_.ask_next = now + ask_again < competitor_.ask_until ? now + ask_again : Instant::max();
 }
 
-// Where the disk is an old copy, members have seen marks that it does not know. They must not be
-// given again.
+// If the disk is a stale copy, peers have seen ids that it lacks. They must not be reassigned.
 void Sequencer::ask_for_heads(Instant now) {
   std::vector<TopicHead> heads;
   for (const auto& [name, topic] : archive_.topics()) heads.push_back({name, topic.last});
@@ -83,7 +82,7 @@ void Sequencer::ask_for_heads(Instant now) {
   Writer out(buffer);
   begin_heads(DirectMessageKind::heads_wanted, out);
   for (TopicHead head : heads) {
-    // Members answer where they have come further, and so say whether they have the last events.
+    // Peers respond only where they are ahead, which reveals whether they have the last events.
     head.last = std::min(head.last, gossiped);
     if (head.last != Hlc{} && !put(head, out)) break;
   }
@@ -100,9 +99,9 @@ void Sequencer::take_heads(const ReplyTo& asker, const Heads& heads) {
   for (const TopicHead& head : heads.heads) {
     const bool sane = to_number(head.last) <= to_number(clock_) + head_lead_max;
     if (!sane || !serves(head.topic)) continue;
-    // Marks that are being written must not be overtaken.
+    // Must not overtake ids that are being written.
     const bool more = !batch_ && archive_.level(head.topic, head.last);
-    // What a rival has marked is in no journal of ours, and never will be.
+    // A competitor's events will never be in this journal.
     behind_ |= more && competitor_.name.empty();
     note_reached(head.topic, head.last);
   }
@@ -114,30 +113,28 @@ void Sequencer::take_heads(const ReplyTo& asker, const Heads& heads) {
 void Sequencer::note_reached(std::string_view name, Hlc last) {
   const Archive::Topic* const topic = archive_.topic(name);
   if (topic == nullptr || topic->events.empty()) return;
-  // Later nobody asks any more what was gossiped before this member started.
+  // Positions matter only shortly after startup.
   if (to_number(clock_) > to_number(started_) + takeover_age_max) return reached_.clear();
   Hlc& reached = reached_[std::string(name)];
   reached = std::max(reached, last);
 }
 
-// Whoever has marked the last events may have died before they were gossiped. What is older has
-// been.
+// The previous writer may have died before its last events were gossiped. Older ones are safe.
 Hlc Sequencer::surely_gossiped() const {
   const std::uint64_t last = to_number(archive_.last());
   if (last + takeover_age_max < to_number(clock_)) return archive_.last();
   return Hlc{last - std::min(last, takeover_check)};
 }
 
-// This member cannot know what was gossiped before it started. Then it counts how far others have
-// come: Serf's members would deliver again what is gossiped again. Should an event before that lack
-// after all, starlings ask for it.
+// For events from before this member started, rely on peers' positions, because Serf peers would
+// deliver a repeated event twice. Starling peers fetch any event that they still lack.
 bool Sequencer::others_have(const SequencedEvent& event) const {
   const auto reached = reached_.find(event.topic);
   return event.mark < started_ && reached != reached_.end() && event.mark <= reached->second;
 }
 
-// Who has just joined may not know yet who can answer. So it goes on asking until it has to know
-// what was gossiped.
+// A member that has just joined may not know any starling peer yet, so it keeps asking until the
+// gossip check is due.
 Instant Sequencer::asks_again() const {
   const bool asks = state_ == State::serving && recovered_by_.empty() && ask_next_ < recovery_ends_;
   return asks || state_ == State::recovering ? ask_next_ : Instant::max();
@@ -149,10 +146,10 @@ void Sequencer::serve(Instant now) {
   recovery_ends_ = now;
   const Hlc gossiped = surely_gossiped(), last = archive_.last();
   if (gossiped < last) {
-    recovery_ends_ = now + owner_->spread_time();
+    recovery_ends_ = now + delegate_->spread_time();
     checks_.push_back({.due = recovery_ends_, .after = gossiped, .until = last});
   }
-  owner_->on_state(state_, "");
+  delegate_->on_state(state_, "");
 }
 
 }  // namespace starling::order

@@ -26,7 +26,7 @@ std::expected<Stamp, std::string> Stamper::stamp(Order order, std::string_view t
                                                  const HoldbackQueue& holdback) {
   CHECK(order != Order::none && order != Order::total);
   if (topic.size() > topic_bytes_max) {
-    return std::unexpected("a topic has at most " + std::to_string(topic_bytes_max) + " bytes");
+    return std::unexpected("topic must be at most " + std::to_string(topic_bytes_max) + " bytes");
   }
   Stamp stamp{.order = order, .topic = topic, .sender = sender_};
   stamp.mark = mark(topic, clock, holdback);
@@ -36,11 +36,11 @@ std::expected<Stamp, std::string> Stamper::stamp(Order order, std::string_view t
   if (order == Order::causal) {
     const ChainId own = chain_of(stamp);
     for (const Dependency& seen : holdback.frontier(topic, clock)) {
-      // Only lesser marks can be named. A greater one is of a clock that is far ahead of ours.
+      // Only lower timestamps can be named. A higher one comes from a clock that is far ahead.
       if (seen.chain == own || seen.mark >= stamp.mark) continue;
       if (stamp.named_count == dependencies_max) {
         return std::unexpected(
-            "too many senders are busy in this topic for causal order; total order has no such "
+            "too many concurrent senders in this topic for causal order; total order has no such "
             "limit");
       }
       stamp.named[stamp.named_count++] = seen;

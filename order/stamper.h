@@ -1,9 +1,7 @@
-// Outbox: stamps the ordered events that are published here.
+// Stamps locally published events in all orders except total order, where the sequencer does.
 //
-// For all orders but the total one, whose stamps come from the sequencer. Each topic has a chain of
-// its own for each order, which begins with the first event of this process. Owned by an engine's
-// owner; one thread. Bounds: `chains_max`; the chain that was quiet for longest ends, and the next
-// event of its topic begins another.
+// Each topic has one chain per order, starting with this process's first event. Single-threaded. At
+// `chains_max`, the longest idle chain is evicted, and its topic's next event starts a new one.
 #pragma once
 
 #include <expected>
@@ -21,17 +19,17 @@ class Stamper {
   // `salt`: see HybridClock.
   Stamper(std::string sender, std::uint16_t salt) : sender_(std::move(sender)), clock_(salt) {}
 
-  // The stamp of the next event. Its texts are `topic` and the sender's name. The error is a
-  // sentence for the user. `inbox`: what was delivered here, which comes before it.
+  // Returns the next event's stamp, which refers to `topic` and the sender's name, or a user-facing
+  // error. The event is ordered after those that `holdback` has delivered.
   std::expected<Stamp, std::string> stamp(Order order, std::string_view topic, Hlc clock,
                                           const HoldbackQueue& holdback);
-  // An event with such a mark that no sequencer has ordered goes out in order of its sender after
-  // all. It is known by this mark, should it be ordered in the end.
+  // Stamps an unsequenced event for FIFO fallback. It keeps its timestamp, so that it is
+  // deduplicated if it is sequenced later.
   Stamp unordered(std::string_view topic, Hlc mark);
-  // The event with this mark was not sent after all. In vain when another has followed it: then
-  // others wait for it until they announce a gap.
+  // Rolls back the stamp of an event that was not sent. Has no effect if another event has
+  // followed; receivers then wait and report a gap.
   void take_back(Order order, std::string_view topic, Hlc mark);
-  // A mark for an event that a sequencer is to order.
+  // Returns the timestamp for an event to be submitted to a sequencer.
   Hlc mark(std::string_view topic, Hlc clock, const HoldbackQueue& holdback);
 
  private:

@@ -35,7 +35,7 @@ TokenDigest hmac_of(Bytes key, std::string_view label) {
   CHECK(size == digest.size());
   return digest;
 }
-// A byte that tells keys apart, most of the time, and gives nothing away.
+// A one-byte key id that usually differs between keys and does not reveal the key.
 std::uint8_t name_of(Bytes key) {
   return std::to_integer<std::uint8_t>(hmac_of(key, name_label)[0]);
 }
@@ -45,7 +45,7 @@ evp_mac_ctx_st* mac_with(Bytes gossip_key) {
   EVP_MAC* const algorithm = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
   CHECK(algorithm != nullptr);
   evp_mac_ctx_st* const context = EVP_MAC_CTX_new(algorithm);
-  EVP_MAC_free(algorithm);  // the context holds it, too
+  EVP_MAC_free(algorithm);  // the context holds a reference
   CHECK(context != nullptr);
   std::array<char, 7> digest{"SHA256"};
   const std::array<OSSL_PARAM, 2> parameters{
@@ -61,18 +61,18 @@ evp_mac_ctx_st* mac_with(Bytes gossip_key) {
 TokenDigest hmac_of(evp_mac_ctx_st* context, Bytes message) {
   TokenDigest digest;
   std::size_t size = 0;
-  CHECK(EVP_MAC_init(context, nullptr, 0, nullptr) == 1);  // again with its key
+  CHECK(EVP_MAC_init(context, nullptr, 0, nullptr) == 1);  // reuses the key
   CHECK(EVP_MAC_update(context, raw(message), message.size()) == 1);
   CHECK(EVP_MAC_final(context, reinterpret_cast<unsigned char*>(digest.data()), &size,
                       digest.size()) == 1);
   return digest;
 }
 
-// What a token is of: all that fits into a note fits here. Texts have their length before them, so
-// that no two events give the same bytes.
+// The bytes that a token covers; any event that fits in a direct message fits here. Strings are
+// length-prefixed, so that the encoding is unambiguous.
 class TokenMessage {
  public:
-  TokenMessage(const Stamp& stamp, std::string_view name, Bytes payload) : out_(room_) {
+  TokenMessage(const Stamp& stamp, std::string_view name, Bytes payload) : out_(buffer_) {
     for (const std::string_view text : {stamp.topic, stamp.sender, name}) {
       put_varint(text.size(), out_);
       out_.put(as_bytes(text));
@@ -84,7 +84,7 @@ class TokenMessage {
   Bytes bytes() const { return out_.written(); }
 
  private:
-  std::array<std::byte, direct_message_bytes_max> room_{};
+  std::array<std::byte, direct_message_bytes_max> buffer_{};
   Writer out_;
 };
 

@@ -1,14 +1,13 @@
-// Tokens: what proves that the sequencer has given an event its place.
+// Tokens, which prove that a sequencer has ordered an event.
 //
-// A token is an HMAC-SHA256, cut to 16 bytes, of everything that matters of the event: topic,
-// sender, both marks, the mark before, name and payload. Its key is made of a gossip key, so there
-// is nothing to configure, and tokens follow the keyring through every rotation. A cluster without
-// encryption has a fixed key; there a token is only a checksum. Whoever holds a gossip key can make
-// tokens. Clusters that do not trust all their members have the sequencer sign instead: Ed25519,
-// with a public key at every member, and then nothing else counts.
+// A token is an HMAC-SHA256, truncated to 16 bytes, over topic, sender, id, submitted timestamp,
+// predecessor, name and payload. Its key is derived from a gossip key, so it needs no configuration
+// and follows key rotation. Without encryption the key is fixed, and a token is only a checksum.
+// Any holder of a gossip key can create tokens. Clusters that do not trust all members use Ed25519
+// signatures instead, with the public key on every member; HMAC tokens are then rejected.
 //
-// Each side has a TokenKeys, used by one thread. Making or checking a token takes below a
-// microsecond, a signature some hundred.
+// A TokenKeys is single-threaded. Creating or checking a token takes under a microsecond, a
+// signature a few hundred.
 #pragma once
 
 #include <memory>
@@ -29,40 +28,40 @@ inline constexpr std::size_t signature_bytes = 64;
 static_assert(signature_bytes <= token_bytes_max);
 
 struct Token {
-  std::uint8_t key = 0;  // a byte by which its key is found among several
+  std::uint8_t key = 0;  // a one-byte key id
   std::uint8_t size = 0;
   std::array<std::byte, token_bytes_max> bytes{};
   Bytes view() const { return Bytes(bytes).first(size); }
 };
 
-// Both halves of a key for signatures, 32 bytes each.
+// An Ed25519 key pair, 32 bytes each.
 struct SigningKey {
   static constexpr std::size_t half_bytes = 32;
   std::array<std::byte, half_bytes> secret{};
-  std::array<std::byte, half_bytes> open{};  // for everybody
+  std::array<std::byte, half_bytes> open{};  // the public key
   static SigningKey draw();
   ~SigningKey() { wipe(secret); }
 };
 
 class TokenKeys {
  public:
-  // Without keys: the fixed one.
+  // An empty keyring selects the fixed key.
   explicit TokenKeys(const Keyring& keyring = {});
   ~TokenKeys();
   TokenKeys(TokenKeys&&) noexcept;
   TokenKeys& operator=(TokenKeys&&) noexcept;
 
-  // Tokens of keys that are gone no longer count; the sequencer makes them anew.
+  // Tokens of removed keys become invalid. The sequencer creates new ones on fetch.
   void rekey(const Keyring& keyring);
-  // From now on make() signs. False: this is no such key.
+  // Switches make() to signatures. Returns false if the key is invalid.
   bool sign_with(Bytes secret);
-  // From now on only signatures of these keys count; without any, tokens again. False: one of them
-  // is no such key, and nothing has changed.
+  // Accepts only signatures of these public keys, or HMAC tokens if there are none. Returns false,
+  // without changes, if a key is invalid.
   bool trust(std::span<const Bytes> open_keys);
 
-  // The stamp's own token is not looked at. An event that no note can carry gets an empty token.
+  // Ignores the stamp's own token. An event too large for a direct message gets an empty token.
   Token make(const Stamp& stamp, std::string_view name, Bytes payload);
-  // Whether the stamp's token is right.
+  // Whether the stamp's token is valid.
   bool check(const Stamp& stamp, std::string_view name, Bytes payload);
 
  private:
@@ -74,14 +73,14 @@ class TokenKeys {
   };
   struct Secret {
     std::uint8_t name = 0;
-    std::unique_ptr<evp_mac_ctx_st, FreeMac> mac;  // has its key
+    std::unique_ptr<evp_mac_ctx_st, FreeMac> mac;  // already keyed
   };
   struct Signer {
     std::uint8_t name = 0;
     std::unique_ptr<evp_pkey_st, FreeKey> key;
   };
 
-  std::vector<Secret> secrets_;  // the first makes tokens
+  std::vector<Secret> secrets_;  // the first creates tokens
   std::optional<Signer> signer_;
   std::vector<Signer> trusted_;
 };

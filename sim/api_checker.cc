@@ -27,7 +27,7 @@ void ApiChecker::on_start(NodeId node) {
 
 void ApiChecker::on_answer(Instant now, NodeId node, std::uint64_t request_id) {
   if (asked_[index_of(node)].erase(request_id) == 1) return;
-  violations_.add(Rule::answer_unasked, now, node, "token " + std::to_string(request_id));
+  violations_.add(Rule::answer_unasked, now, node, "request id " + std::to_string(request_id));
 }
 
 std::size_t ApiChecker::unanswered(NodeId node, std::uint64_t request_id) const {
@@ -43,7 +43,7 @@ void ApiChecker::on_stats(Instant now, NodeId node, const Stats& stats,
     violations_.add(Rule::clock_fell, now, node, "");
   }
   if (stats.incarnation < clocks.incarnation) {
-    violations_.add(Rule::incarnation_fell, now, node, "its own");
+    violations_.add(Rule::incarnation_fell, now, node, "local member");
   }
   clocks = {stats.member_time, stats.event_time, stats.query_time, stats.incarnation};
 
@@ -53,7 +53,7 @@ void ApiChecker::on_stats(Instant now, NodeId node, const Stats& stats,
         Rule::over_bound, now, node,
         std::string(what) + " " + std::to_string(value) + " > " + std::to_string(limit));
   };
-  // One statement for each node ever listed, and one refutation of each that is hosted.
+  // One update for each node ever listed, plus one refutation for each hosted member.
   bound("membership queue", stats.membership_queue,
         clocks_.size() + limits_.shards + limits_.hosted_max - 1);
   bound("intent queue", stats.intent_queue, limits_.serf_queue_max);
@@ -67,8 +67,8 @@ void ApiChecker::on_stats(Instant now, NodeId node, const Stats& stats,
   const auto same = [&](std::string_view what, std::uint32_t engine, std::uint32_t events) {
     if (engine == events || limits_.shards > 1) return;
     violations_.add(Rule::numbers_disagree, now, node,
-                    std::string(what) + ": " + std::to_string(engine) + ", by its events " +
-                        std::to_string(events));
+                    std::string(what) + ": stats report " + std::to_string(engine) +
+                        ", events imply " + std::to_string(events));
   };
   same("nodes", stats.nodes, expected.nodes);
   same("suspicions", stats.suspicions, expected.suspicions);

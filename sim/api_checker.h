@@ -1,8 +1,8 @@
-// Holds the dealings between an engine and its owner against their contract: commands are answered
-// once, counts agree with events, queues and packets stay in bounds, a shard comes to rest.
+// Checks the contract between an engine and its application: each command completes once, counts
+// agree with events, queues and packets stay within their limits, and every shard becomes idle.
 //
-// core/engine/shard.h, core/api/commands.h, core/api/options.h. Owned by the Checkers; one
-// thread.
+// See core/engine/shard.h, core/api/commands.h and core/api/options.h. Owned by Checkers;
+// single-threaded.
 #pragma once
 
 #include <set>
@@ -19,17 +19,18 @@ struct ApplicationLimits {
   std::size_t serf_queue_max = 0;
   std::uint32_t streams_max = 0;
   std::uint32_t polls_at_one_instant_max = 1000;
-  // Several shards add their numbers up one after the other, while events go on: their sum is not
-  // of one instant, and is not compared with what the events say.
+  // With several shards, the stats are summed shard by shard while events continue. The sum is not
+  // a consistent snapshot, so the checker does not compare it with the events.
   std::uint32_t shards = 1;
-  std::uint32_t hosted_max = 1;  // members that one engine hosts at a time
+  std::uint32_t hosted_max = 1;  // maximum number of members that one engine hosts
 
-  // udp_buffer_bytes bounds gossip, labels and encryption included; a checksum and one length may
-  // come on top (protocol/memberlist section 4.6). Direct user messages know no budget but theirs.
+  // udp_buffer_bytes limits gossip packets, including label and encryption. A checksum and one
+  // length field may exceed it (protocol/memberlist section 4.6). Unicast user messages have only
+  // their own size limits.
   static ApplicationLimits of(const EngineOptions& options);
 };
 
-// What the checkers know themselves about a node's numbers.
+// The counts that the checkers derive from a node's events.
 struct ExpectedNumbers {
   std::uint32_t nodes = 0;
   std::uint32_t suspicions = 0;
@@ -44,7 +45,8 @@ class ApiChecker {
   ApiChecker(const ApplicationLimits& limits, std::size_t nodes, Violations& violations);
 
   void on_start(NodeId node);
-  // It drains its events late until its next process: reports are held back, counts run ahead.
+  // Until the node restarts, its application drains events late, so its counts may be ahead of
+  // them.
   void on_slow_application(NodeId node) { slow_[index_of(node)] = true; }
   void on_command(NodeId node, std::uint64_t request_id) {
     asked_[index_of(node)].insert(request_id);
@@ -52,10 +54,10 @@ class ApiChecker {
   void on_answer(Instant now, NodeId node, std::uint64_t request_id);
   void on_stats(Instant now, NodeId node, const Stats& stats, const ExpectedNumbers& expected);
   void on_packet(Instant now, NodeId node, std::size_t bytes);
-  // `polls`: how often the shard was polled at this instant without coming to rest.
+  // `polls` is the number of times that the shard was polled at this instant without becoming idle.
   void on_polls(Instant now, NodeId node, std::uint32_t polls);
 
-  // Of the commands up to this one.
+  // Returns the number of incomplete commands with an id up to and including `request_id`.
   std::size_t unanswered(NodeId node, std::uint64_t request_id) const;
 
  private:

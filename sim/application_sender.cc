@@ -18,19 +18,19 @@ order::ReplyTo asker_of(const events::DirectMessage& note) {
   return {.at = note.at, .cookie = note.cookie, .proven = note.proven};
 }
 
-ApplicationSender::ApplicationSender(World& world, NodeId node, std::function<void()> turn)
-    : world_(world), node_(node), life_(world.life(node)), turn_(std::move(turn)) {}
+ApplicationSender::ApplicationSender(World& world, NodeId node, std::function<void()> on_wake)
+    : world_(world), node_(node), life_(world.life(node)), turn_(std::move(on_wake)) {}
 
 void ApplicationSender::wake_at(Instant when) {
   when = std::max(when, world_.now());
   if (when >= *alarm_) return;
   *alarm_ = when;
   world_.at_instant(when, [this, when, weak = std::weak_ptr(alarm_)] {
-    if (const auto alarm = weak.lock(); alarm && *alarm == when) ring();
+    if (const auto alarm = weak.lock(); alarm && *alarm == when) on_timer();
   });
 }
 
-void ApplicationSender::ring() {
+void ApplicationSender::on_timer() {
   *alarm_ = Instant::max();
   if (!running()) return;
   if (world_.paused(node_)) return wake_at(world_.now() + paused_application_interval);
@@ -42,7 +42,7 @@ void ApplicationSender::tell(const commands::DirectMessage& note) {
 }
 
 void ApplicationSender::send(std::string_view member, Bytes note) {
-  if (member.empty()) return;  // which would mean anybody
+  if (member.empty()) return;  // an empty name would select any peer
   tell({.to = member, .at = {}, .content = note});
 }
 

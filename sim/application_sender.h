@@ -1,7 +1,8 @@
-// What the owner of one simulated process has for the machines of order/: a clock, an alarm, and
-// notes that its engine carries, as agent/cluster/direct_dispatcher.h sends them.
+// The environment that a simulated application provides to the state machines of order/: a clock, a
+// timer, and direct messages sent through its engine, as in agent/cluster/direct_dispatcher.h.
 //
-// Owned by that owner; one thread. Once its process has ended it sends nothing and wakes nobody.
+// Owned by the simulated application; single-threaded. After its process has exited, it sends no
+// messages and runs no callbacks.
 #pragma once
 
 #include <functional>
@@ -13,22 +14,24 @@
 
 namespace starling::sim {
 
-// Clocks may differ, so for some time after its start an inbox does not insist on anything.
+// To allow for clock skew, a hold-back queue does not wait for missing events for this long after
+// its start.
 inline constexpr Duration holdback_settling = std::chrono::seconds(15);
 
-// Microseconds since 1970, the same at all nodes.
+// Returns the wall clock in microseconds since 1970. All nodes have the same clock.
 Hlc clock_of(Instant now);
 order::ReplyTo asker_of(const events::DirectMessage& note);
 
 class ApplicationSender final : public order::DirectSender {
  public:
-  // For the process that runs there now.
-  ApplicationSender(World& world, NodeId node, std::function<void()> turn);
+  // Binds to the process that currently runs on `node`.
+  ApplicationSender(World& world, NodeId node, std::function<void()> on_wake);
   ApplicationSender(const ApplicationSender&) = delete;
   ApplicationSender& operator=(const ApplicationSender&) = delete;
 
   bool running() const { return world_.running(node_) && world_.life(node_) == life_; }
-  // Has `turn` called then at the latest, or after a pause. Each turn has to ask for the next.
+  // Schedules the callback for `when` at the latest, or for the end of a pause. The callback must
+  // schedule its next call.
   void wake_at(Instant when);
 
   void send(std::string_view member, Bytes note) override;
@@ -37,13 +40,14 @@ class ApplicationSender final : public order::DirectSender {
 
  private:
   void tell(const commands::DirectMessage& note);
-  void ring();
+  void on_timer();
 
   World& world_;
   const NodeId node_;
   const std::uint32_t life_;
   std::function<void()> turn_;
-  // The world cancels no appointments: those that are void find this changed, or gone.
+  // The world cannot cancel scheduled actions. A stale action finds this value changed or
+  // destroyed.
   std::shared_ptr<Instant> alarm_ = std::make_shared<Instant>(Instant::max());
 };
 

@@ -16,8 +16,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 Profile draw_profile(Random& random) {
-  const std::uint64_t draw = random.below(10);
-  return draw < 6 ? Profile::lan : draw < 9 ? Profile::local : Profile::wan;
+  const std::uint64_t roll = random.below(10);
+  return roll < 6 ? Profile::lan : roll < 9 ? Profile::local : Profile::wan;
 }
 
 LatencyModel draw_latency(Random& random) {
@@ -40,8 +40,8 @@ void switch_everything_on(WorldOptions& world) {
   world.label = "cluster-a";
   if (world.hosted_members == 0) world.hosted_members = 2;
   if (!world.swim.detect_others) world.swim.detect_others.within = seconds(3);
-  // Not both: Serf's members hand over their list by a stream alone.
-  if (world.strangers == 0) world.streamless = 0.5;
+  // Not both: Serf peers transfer their member list only over a stream.
+  if (world.serf_share == 0) world.streamless = 0.5;
 }
 
 std::string describe(const WorldOptions& options) {
@@ -52,19 +52,21 @@ std::string describe(const WorldOptions& options) {
                                               : "lan";
   if (options.encrypted) text += ", encrypted";
   if (options.compress) text += ", compressed";
-  if (!options.label.empty()) text += ", labelled";
-  if (options.hosted_members > 0) text += ", " + std::to_string(options.hosted_members) + " guests";
+  if (!options.label.empty()) text += ", labeled";
+  if (options.hosted_members > 0) {
+    text += ", " + std::to_string(options.hosted_members) + " hosted members";
+  }
   if (options.largest_meta) text += ", largest metadata";
-  if (options.strangers > 0) text += ", some as Serf's";
+  if (options.serf_share > 0) text += ", some Serf peers";
   if (options.streamless > 0) text += ", some without streams";
   if (options.swim.detect_others) {
-    text += ", failures known in " +
-            std::to_string(options.swim.detect_others.within / seconds(1)) + " s";
+    text +=
+        ", detection time " + std::to_string(options.swim.detect_others.within / seconds(1)) + " s";
   }
   return text;
 }
 
-// The phases of one run, in order. Each says what it expects and for how long.
+// The phases of one run, in order. Each phase has an expectation and a time bound.
 class Run {
  public:
   Run(std::uint64_t seed, const RunOptions& options, TraceSink sink)
@@ -75,10 +77,10 @@ class Run {
     result_.seed = seed;
     result_.cluster = describe(world_.options());
     if (options.everything || Random(seed).fork("with order").chance(0.3)) {
-      ordered_.emplace(world_, Random(seed).fork("ordered"));
+      causal_.emplace(world_, Random(seed).fork("ordered"));
       total_.emplace(world_, Random(seed).fork("total"));
       map_.emplace(world_, Random(seed).fork("map"));
-      result_.cluster += ", ordered events, map";
+      result_.cluster += ", ordered events, KV store";
     }
   }
 
@@ -105,7 +107,8 @@ class Run {
     world_.checkers().violations().add(rule, world_.now(), NodeId{0}, std::move(text));
   }
 
-  // Runs until `holds`, looked at whenever a view may have changed; false after `bound`.
+  // Runs until `holds` is true, testing it whenever a view may have changed. Returns false if
+  // `bound` elapses first.
   bool wait(Duration bound, const std::function<bool()>& holds) {
     std::uint64_t seen = ~std::uint64_t{0};
     return world_.run_until(world_.now() + bound, [&] {
@@ -126,7 +129,7 @@ class Run {
     world_.run_until(world_.now() + seconds(2));
     if (!wait(bound, [&] { return settled(world_); })) {
       fail(Rule::not_converged,
-           "after boot: " + disagreement(world_).value_or("somebody is still suspected"));
+           "after boot: " + disagreement(world_).value_or("a member is still suspected"));
     }
   }
 
@@ -136,7 +139,7 @@ class Run {
                                options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
     Chaos chaos(world_, questions_, std::move(plan));
-    if (ordered_) ordered_->talk_for(length);
+    if (causal_) causal_->talk_for(length);
     if (total_) total_->talk_for(length);
     if (map_) map_->talk_for(length);
     world_.run_until(world_.now() + length + milliseconds(1));
@@ -146,34 +149,34 @@ class Run {
     if (world_.report()[Count::moves] + world_.report()[Count::hosted_members_admitted] > 0) {
       result_.convergence_bound += moved(swim(), members());
     }
-    // Islands have to find each other first.
+    // Groups that moves have isolated must first find each other.
     if (world_.report()[Count::moves] > 0) {
       result_.convergence_bound += world_.options().look_round_interval;
     }
     if (!wait(result_.convergence_bound, [&] { return settled(world_); })) {
       fail(Rule::not_converged,
-           "after the calm: " + disagreement(world_).value_or("somebody is still suspected"));
+           "after the faults: " + disagreement(world_).value_or("a member is still suspected"));
     }
     result_.converged_after = world_.now() - calm;
     old_views_end();
     if (map_) map_->expect_equal();
     chaos_events_arrive(chaos);
-    if (ordered_) ordered_->expect_all();
+    if (causal_) causal_->expect_all();
     if (total_) total_->expect_all();
   }
 
-  // A state that was under way when all agreed may be older than that. Where gossip has missed the
-  // join intent of a member that left and came back, such a state shows it as leaving once more.
+  // A push/pull that was in flight at convergence may carry older state. If gossip missed the join
+  // intent of a member that left and rejoined, that state shows the member as leaving again.
   void old_views_end() {
     world_.run_until(world_.now() + 2 * swim().stream_timeout);
     if (!wait(stayers(world_.options().serf), [&] { return settled(world_); })) {
-      fail(Rule::not_converged,
-           "long after the calm: " + disagreement(world_).value_or("somebody is still suspected"));
+      fail(Rule::not_converged, "after late push/pulls: " +
+                                    disagreement(world_).value_or("a member is still suspected"));
     }
   }
 
-  // What was sent in the chaos by a process that still runs has reached every process that ran then
-  // and still does.
+  // Checks events sent during fault injection. If the sending process still runs, the event must
+  // have reached every process that has run since it was sent.
   void chaos_events_arrive(const Chaos& chaos) {
     if (chaos.sent_events().empty()) return;
     world_.run_until(world_.now() + delivery(swim(), members()));
@@ -183,7 +186,7 @@ class Run {
         if (world_.life(node) != event.lives[index_of(node)]) continue;
         if (world_.checkers().serf().deliveries(node, event.name) == 1) continue;
         fail(Rule::event_lost,
-             name_of(node) + " never got " + event.name + " of " + name_of(event.sender));
+             name_of(node) + " never received " + event.name + " from " + name_of(event.sender));
       }
     }
   }
@@ -204,11 +207,12 @@ class Run {
       return true;
     };
     if (!world_.run_until(world_.now() + delivery(swim(), members()), all_have_them)) {
-      fail(Rule::event_lost, "in the quiet");
+      fail(Rule::event_lost, "in the fault-free phase");
     }
   }
 
-  // Gossip alone carries queries, nothing repairs what it misses; but whoever hears one is heard.
+  // Only gossip carries queries, and nothing repairs its misses. But the reply of every node that
+  // receives the query must arrive.
   void somebody_asks() {
     const LatencyModel& latency = world_.options().latency;
     const Duration one_way = latency.floor_max + latency.jitter_max;
@@ -222,17 +226,17 @@ class Run {
                                 .timeout = {},
                                 .want_acks = true,
                                 .relay_factor = relays})) {
-      return fail(Rule::over_bound, "no room for a query command");
+      return fail(Rule::over_bound, "command ring full: query");
     }
-    world_.report().add(Count::queries_asked);
+    world_.report().add(Count::queries_started);
     QueryChecker& queries = world_.checkers().queries();
     if (!world_.run_until(world_.now() + delivery(swim(), members()),
                           [&] { return queries.is_over(name); })) {
-      fail(Rule::query_end, "in the quiet: never");
+      fail(Rule::query_end, "query in the fault-free phase never ended");
     }
     world_.report().add(Count::quiet_hearers_meant, nodes());
     world_.report().add(Count::quiet_hearers, queries.heard_by(name));
-    if (queries.heard_by(name) < 2) fail(Rule::query_lost, "by all but the one who asked");
+    if (queries.heard_by(name) < 2) fail(Rule::query_lost, "only the sender received the query");
     queries.expect_answers(world_.now(), name, one_way);
   }
 
@@ -247,13 +251,14 @@ class Run {
 
   void somebody_leaves() {
     const NodeId node = draw_node();
-    const std::vector<NodeId> hosted_members = hosted_members_of(node);  // they leave with it
-    if (!world_.leave(node)) return fail(Rule::over_bound, "no room for a leave command");
+    // they leave with their node
+    const std::vector<NodeId> hosted_members = hosted_members_of(node);
+    if (!world_.leave(node)) return fail(Rule::over_bound, "command ring full: leave");
     const Duration bound = 2 * world_.options().serf.broadcast_timeout +
                            world_.options().serf.leave_propagate_delay +
                            delivery(swim(), members());
-    // A node that missed the intent learns of the leave by push/pull, unless the others have
-    // forgotten the member before: then it stays failed there, in Serf as here.
+    // A node that missed the intent learns of the leave by push/pull. If its peers have already
+    // reaped the member, the node keeps it as failed, as Serf does.
     const bool forgotten_early = world_.options().serf.tombstone_timeout < bound;
     const auto seen = [&] {
       if (!std::ranges::all_of(hosted_members, [&](NodeId hosted_member) {
@@ -264,7 +269,7 @@ class Run {
       return forgotten_early ? all_gone(world_, node) : all_show(world_, node, MemberStatus::left);
     };
     if (!wait(bound, seen)) {
-      fail(Rule::not_converged, name_of(node) + " left, but not all say so");
+      fail(Rule::not_converged, name_of(node) + " left, but not all nodes report it");
     }
     world_.stop(node, false);
     left_ = node;
@@ -282,10 +287,10 @@ class Run {
           gone, [&](NodeId each) { return all_show(world_, each, MemberStatus::failed); });
     };
     if (!wait(detection(swim(), members()), all_say_so)) {
-      fail(Rule::not_converged, name_of(node) + " crashed, but not all say so");
+      fail(Rule::not_converged, name_of(node) + " crashed, but not all nodes report it");
     }
     if (const std::optional<std::string> text = disagreement(world_)) {
-      fail(Rule::not_converged, "after a crash in the quiet: " + *text);
+      fail(Rule::not_converged, "after a crash in the fault-free phase: " + *text);
     }
   }
 
@@ -295,7 +300,7 @@ class Run {
     for (const NodeId node : world_.all_nodes()) {
       if (!world_.running(node)) continue;
       if (world_.checkers().queries().unfinished(world_.now(), node, seconds(10)) > 0) {
-        fail(Rule::query_end, name_of(node) + " still waits for answers");
+        fail(Rule::query_end, name_of(node) + " has an unfinished query");
       }
       const std::size_t missing = world_.checkers().owner().unanswered(node, last);
       if (missing == 0) continue;
@@ -318,7 +323,7 @@ class Run {
   RunResult result_;
   World world_;
   QueryWorkload questions_;
-  std::optional<CausalOrderWorkload> ordered_;
+  std::optional<CausalOrderWorkload> causal_;
   std::optional<TotalOrderWorkload> total_;
   std::optional<KvWorkload> map_;
   NodeId left_{};
@@ -342,17 +347,17 @@ WorldOptions draw_world(std::uint64_t seed, const RunOptions& options) {
   world.event_ring_bytes = random.chance(0.5) ? 1u << 16 : 1u << 20;
   world.largest_meta = random.chance(0.2);
   Random kinds = Random(seed).fork("kinds");
-  if (kinds.chance(0.4)) world.strangers = kinds.unit();
-  // Among others who all are of their kind: those can be joined by datagrams.
-  if (world.strangers == 0 && Random(seed).fork("streamless kinds").chance(0.2))
+  if (kinds.chance(0.4)) world.serf_share = kinds.unit();
+  // Only among starling peers, which accept joins by datagram.
+  if (world.serf_share == 0 && Random(seed).fork("streamless kinds").chance(0.2))
     world.streamless = 0.5;
   world.remember_incarnations = Random(seed).fork("snapshots").chance(0.5);
-  // Some members say how soon their failure is to be known.
+  // Set a detection time in a third of the runs.
   Random times = Random(seed).fork("detect");
   if (times.chance(0.33)) {
     world.swim.detect_others.within = times.chance(0.5) ? milliseconds(1'000) : milliseconds(3'000);
   }
-  // Members that left are forgotten soon in half of the runs, so that Serf's reaper has work.
+  // In half of the runs, a short tombstone timeout exercises Serf's reaper.
   if (random.chance(0.5)) world.serf.tombstone_timeout = seconds(30);
   if (options.everything) switch_everything_on(world);
   return world;

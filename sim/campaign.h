@@ -1,9 +1,9 @@
-// One seed from beginning to end, and what it found.
+// Runs one seed from start to finish and returns the result.
 //
-// A run: draw a cluster and a fault plan, boot, chaos, calm, converge within the bound; then, in
-// the quiet, user events reach everybody once, a graceful leave is seen as one, a crash is
-// detected. The checkers watch all of it. Used by tests and by the starling_sim program; one
-// thread.
+// The seed selects a cluster and a fault plan. The run boots the cluster, injects the faults, and
+// expects convergence within a bound. A fault-free phase then checks that user events reach every
+// node once, a graceful leave is reported as a leave, and a crash is detected. The checkers run
+// throughout. Used by tests and by starling_sim; single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -17,10 +17,10 @@
 namespace starling::sim {
 
 struct RunOptions {
-  FaultMask without;                 // kinds of fault left out
-  std::optional<std::size_t> nodes;  // instead of the seed's own choice
-  std::uint32_t shards = 1;          // of every node
-  bool everything = false;           // features and kinds of fault are not drawn: all are on
+  FaultMask without;                 // disabled kinds of fault
+  std::optional<std::size_t> nodes;  // overrides the count that the seed selects
+  std::uint32_t shards = 1;          // shards per node
+  bool everything = false;           // enables all features and kinds of fault
 };
 
 struct RunResult {
@@ -32,13 +32,13 @@ struct RunResult {
   std::string cluster;  // "9 nodes, lan, encrypted"
   std::vector<std::string> faults;
   Duration lasted{};           // virtual time
-  Duration converged_after{};  // the calm
+  Duration converged_after{};  // measured from the end of the faults
   Duration convergence_bound{};
 
   bool ok() const { return violations == 0; }
 };
 
-// The cluster that a seed means.
+// Returns the cluster configuration that the seed selects.
 WorldOptions draw_world(std::uint64_t seed, const RunOptions& options);
 
 RunResult run_seed(std::uint64_t seed, const RunOptions& options = {}, TraceSink sink = {});

@@ -24,7 +24,7 @@ struct CausalOrderWorkload::Sent {
   Order order{};
   Hlc mark{};
   Instant at{};
-  std::set<std::size_t> seen;  // that its sender had been told, in causal order
+  std::set<std::size_t> seen;  // causal events that the sender had delivered
 };
 
 class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
@@ -42,17 +42,19 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
   void on_event(const order::OrderedEvent& event) override {
     const auto found = std::ranges::find(talk_.sent_, event.name, &Sent::name);
     if (found == talk_.sent_.end() || found->mark != event.stamp.mark) {
-      return fault(Rule::foreign_event, "the stamp of " + std::string(event.name));
+      return fault(Rule::foreign_event, "invalid stamp on " + std::string(event.name));
     }
     Hlc& last = last_of_[{found->sender, found->life, found->order}];
-    if (found->mark <= last) fault(Rule::out_of_order, found->name + " after a later one");
+    if (found->mark <= last)
+      fault(Rule::out_of_order, found->name + " delivered after a later event");
     last = found->mark;
     for (const std::size_t earlier : found->seen) {
-      // A gap is told of the chain that has waited, whosever event was missing.
+      // A gap is reported for the chain that waited, regardless of which sender's event was
+      // missing.
       if (!misses(earlier) || talk_.sent_[earlier].mark < last_gap_end_) continue;
-      fault(Rule::out_of_order, found->name + " before " + talk_.sent_[earlier].name);
+      fault(Rule::out_of_order, found->name + " delivered before " + talk_.sent_[earlier].name);
     }
-    told.insert(static_cast<std::size_t>(found - talk_.sent_.begin()));
+    delivered.insert(static_cast<std::size_t>(found - talk_.sent_.begin()));
     talk_.world_.report().add(Count::ordered_events);
   }
   void on_gap(const order::Gap& gap) override {
@@ -60,14 +62,14 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
     last_gap_end_ = std::max(last_gap_end_, gap.before);
   }
 
-  // Whether it is owed this event, and has heard nothing of it.
+  // Returns true if this process must receive the event but has neither the event nor a gap for it.
   bool misses(std::size_t number) const {
     const Sent& sent = talk_.sent_[number];
     const auto covers = [&](const Announced& gap) {
       return (gap.sender.empty() || gap.sender == name_of(sent.sender)) && gap.after < sent.mark &&
              sent.mark <= gap.before;
     };
-    return sent.at >= started + holdback_settling && !told.contains(number) &&
+    return sent.at >= started + holdback_settling && !delivered.contains(number) &&
            !told_plainly.contains(sent.name) && std::ranges::none_of(gaps_, covers);
   }
   void fault(Rule rule, std::string text) {
@@ -79,8 +81,8 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
   const Instant started;
   order::HoldbackQueue holdback;
   order::Stamper stamper;
-  std::set<std::size_t> told;
-  std::set<std::string> told_plainly;  // a push/pull of Serf's has lost their stamps
+  std::set<std::size_t> delivered;
+  std::set<std::string> told_plainly;  // events whose stamps a Serf push/pull dropped
 
  private:
   struct Announced {
@@ -98,7 +100,7 @@ CausalOrderWorkload::CausalOrderWorkload(World& world, Random random)
   world_.add_listener([this](Instant, NodeId node, const Event& event) {
     if (const auto* const user = event.as<events::User>()) on_event(node, *user);
   });
-  turn();
+  tick();
 }
 
 CausalOrderWorkload::~CausalOrderWorkload() = default;
@@ -137,7 +139,7 @@ void CausalOrderWorkload::publish(NodeId node) {
   if (!world_.send_user_event(node, sent.name, "", {}, out.written())) {
     return owner->stamper.take_back(order, "web", stamp->mark);
   }
-  for (const std::size_t seen : owner->told) {
+  for (const std::size_t seen : owner->delivered) {
     if (order == Order::causal && sent_[seen].order == order) sent.seen.insert(seen);
   }
   sent_.push_back(std::move(sent));
@@ -151,7 +153,8 @@ void CausalOrderWorkload::on_event(NodeId node, const events::User& event) {
     return;
   }
   const auto stamp = decode_stamp(event.stamp);
-  if (!stamp) return owner->fault(Rule::foreign_event, "the stamp of " + std::string(event.name));
+  if (!stamp)
+    return owner->fault(Rule::foreign_event, "invalid stamp on " + std::string(event.name));
   if (stamp->order == Order::total) return;
   owner->holdback.take(world_.now(), clock_of(world_.now()),
                        {.raw_stamp = event.stamp,
@@ -159,16 +162,16 @@ void CausalOrderWorkload::on_event(NodeId node, const events::User& event) {
                         .time = event.time,
                         .name = event.name,
                         .payload = event.payload,
-                        .told = event.repeated});
+                        .already_delivered = event.repeated});
 }
 
-void CausalOrderWorkload::turn() {
+void CausalOrderWorkload::tick() {
   for (const NodeId node : world_.all_nodes()) {
     Delegate* const owner = owner_of(node);
     if (owner == nullptr || world_.paused(node)) continue;
     owner->holdback.turn(world_.now(), clock_of(world_.now()));
   }
-  world_.at_instant(world_.now() + holdback_interval, [this] { turn(); });
+  world_.at_instant(world_.now() + holdback_interval, [this] { tick(); });
 }
 
 void CausalOrderWorkload::expect_all() {
@@ -188,7 +191,7 @@ void CausalOrderWorkload::expect_all() {
   while (first_missed() && world_.now() < end) world_.run_until(world_.now() + holdback_interval);
   if (const auto lost = first_missed()) {
     const Sent& sent = sent_[lost->second];
-    lost->first->fault(Rule::event_lost, sent.name + " of " + name_of(sent.sender));
+    lost->first->fault(Rule::event_lost, sent.name + " from " + name_of(sent.sender));
   }
 }
 

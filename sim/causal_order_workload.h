@@ -1,10 +1,13 @@
-// Ordered events beside everything else that happens in a run, and the rules for them.
+// A workload of FIFO and causal events that runs alongside the faults, and its checks.
 //
-// Each process of a starling has an outbox and an inbox, as an agent has, and publishes now and
-// then, in the order of its sender or in causal order. Nobody may be told two events of a chain
-// swapped or twice, nor an answer before its question; and what is sent while both ends run comes,
-// unless a gap is announced. Total order is in total_order_workload.h. Owned by a
-// campaign, and gone before its world runs again; one thread.
+// Like an agent, each starling process has a stamper and a hold-back queue. It publishes at random
+// times. The workload checks that:
+//  - the events of a chain are delivered in order and at most once;
+//  - no event is delivered before its causal predecessors;
+//  - an event sent while both processes run is delivered, or a gap is reported.
+//
+// total_order_workload.h covers total order. Owned by a campaign; single-threaded. The world must
+// not run after the workload is destroyed.
 #pragma once
 
 #include <memory>
@@ -21,19 +24,20 @@ class CausalOrderWorkload {
   CausalOrderWorkload(const CausalOrderWorkload&) = delete;
   CausalOrderWorkload& operator=(const CausalOrderWorkload&) = delete;
 
-  // Some dozens of events, from now on for so long.
+  // Schedules a few dozen events at random times within the next `length`.
   void talk_for(Duration length);
-  // Runs the world until nothing can be held back any more, and looks for what has not come.
+  // Runs the world until no event can still be held back, then reports a missing event.
   void expect_all();
 
  private:
   struct Sent;
   class Delegate;
-  // Of the process that runs there now; none where that plays Serf, or none runs.
+  // Returns the delegate of the node's current process, or nullptr for a Serf peer or a stopped
+  // node.
   Delegate* owner_of(NodeId node);
   void publish(NodeId node);
   void on_event(NodeId node, const events::User& event);
-  void turn();
+  void tick();
 
   World& world_;
   Random random_;

@@ -5,8 +5,8 @@
 
 namespace starling::sim {
 
-Question question_of(const Fault& fault, std::uint32_t number) {
-  // Different digits of one draw.
+Question query_of(const Fault& fault, std::uint32_t number) {
+  // Each choice uses different digits of the same random number.
   const auto draw = [&](unsigned step, unsigned below) {
     return static_cast<unsigned>(fault.amount * step * below) % below;
   };
@@ -42,7 +42,7 @@ StopRule draw_rule(Random random) {
 }
 
 namespace {
-// One of a thousand, from a fault whose kind needs no probability.
+// Returns a random number below 1000, for a kind of fault that does not use `amount` otherwise.
 std::uint64_t draw_of(const Fault& fault) {
   return static_cast<std::uint64_t>(fault.amount * 1000);
 }
@@ -111,8 +111,8 @@ void Chaos::begin(std::uint32_t number) {
       break;
     }
     case FaultKind::query:
-      if (questions_.ask(fault.node, question_of(fault, number))) {
-        report.add(Count::queries_asked);
+      if (questions_.ask(fault.node, query_of(fault, number))) {
+        report.add(Count::queries_started);
       }
       break;
     case FaultKind::move:
@@ -129,7 +129,7 @@ void Chaos::begin(std::uint32_t number) {
     case FaultKind::rotate_keys:
       world_.keys().rotate();
       break;
-    case FaultKind::claim:
+    case FaultKind::name_conflict:
       world_.claim(fault.node, fault.other, draw_of(fault) % 2 == 0 ? fault.node : fault.other);
       break;
     case FaultKind::odd_message:
@@ -171,7 +171,7 @@ void Chaos::end(std::uint32_t number) {
       world_.go_on(fault.node);
       break;
     case FaultKind::leave:
-      if (!world_.leaving(fault.node)) break;  // started again meanwhile
+      if (!world_.leaving(fault.node)) break;  // already restarted
       world_.stop(fault.node, false);
       world_.start(fault.node);
       break;
@@ -188,7 +188,7 @@ void Chaos::end(std::uint32_t number) {
     case FaultKind::query:
     case FaultKind::host:
     case FaultKind::rotate_keys:
-    case FaultKind::claim:
+    case FaultKind::name_conflict:
     case FaultKind::odd_message:
       break;
     case FaultKind::loss:
@@ -202,7 +202,7 @@ void Chaos::end(std::uint32_t number) {
   }
 }
 
-// The probability that at least one of the episodes under way strikes.
+// Returns the probability that at least one active fault of this kind takes effect.
 double Chaos::combined(FaultKind kind) const {
   double spared = 1;
   for (std::size_t i = 0; i < plan_.faults.size(); ++i) {
@@ -230,7 +230,7 @@ void Chaos::set_conditions() {
 
 void Chaos::calm() {
   over_ = true;
-  world_.trace().note(world_.now(), "calm");
+  world_.trace().note(world_.now(), "faults end");
   std::fill(active_.begin(), active_.end(), false);
   set_conditions();
   world_.links().heal_all();

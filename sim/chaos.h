@@ -1,7 +1,7 @@
-// Carries a fault plan out on a world, and ends it.
+// Executes a fault plan on a world.
 //
-// Faults may overlap: probabilities combine, partitions and closed directions stack, a node that is
-// already down does not crash again. Owned by a campaign, beside the world; one thread.
+// Faults may overlap: probabilities combine, partitions and one-way blocks stack, and a node that
+// is already down does not crash again. Owned by a campaign; single-threaded.
 #pragma once
 
 #include <vector>
@@ -12,25 +12,25 @@
 
 namespace starling::sim {
 
-// A user event of the chaos, and who ran at that moment: those processes must get it.
+// A user event sent during fault injection, and the processes that must receive it.
 struct SentEvent {
   std::string name;
   NodeId sender{};
-  std::vector<std::uint32_t> lives;  // by node; 0: did not run
+  std::vector<std::uint32_t> lives;  // process generation by node; 0 if the node was down
 };
 
-// What a fault of the kind query asks.
-Question question_of(const Fault& fault, std::uint32_t number);
+// Returns the query that a fault of kind `query` sends.
+Question query_of(const Fault& fault, std::uint32_t number);
 
-// How an event travels: each rule as often, with its defaults or with limits of its own.
+// Picks a stop rule uniformly at random, with default or random parameters.
 StopRule draw_rule(Random random);
 
 class Chaos {
  public:
-  // The plan's instants count from now.
+  // Times in `plan` are relative to now.
   Chaos(World& world, QueryWorkload& questions, FaultPlan plan);
 
-  // Ends every fault: the network is sound, everybody runs and goes on. From here the cluster must
+  // Ends all faults: repairs the network and starts or resumes every node. The cluster must then
   // converge within a bound.
   void calm();
 

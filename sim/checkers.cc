@@ -25,7 +25,7 @@ std::optional<NodeId> node_named(std::string_view name, std::size_t nodes) {
   return name == name_of(node) ? std::optional(node) : std::nullopt;
 }
 
-// Traces that speak of a member's swim state by name.
+// Returns true for traces that refer to the SWIM state of a named member.
 bool about_a_member(TraceKind kind) {
   switch (kind) {
     case TraceKind::suspect_started:
@@ -75,7 +75,7 @@ void Checkers::on_hosted(NodeId hosted_member, NodeId node, const Endpoint& endp
   swim_.on_hosted(hosted_member, node);
   serf_.on_address(hosted_member, endpoint);
   serf_.on_meta(hosted_member, meta);
-  on_claim(hosted_member);  // what is said of its earlier place
+  on_claim(hosted_member);  // updates with its previous address may still circulate
 }
 
 void Checkers::on_slow_application(NodeId node) {
@@ -91,7 +91,7 @@ std::optional<NodeId> Checkers::subject_of(Instant now, NodeId observer, std::st
   return subject;
 }
 
-// What each kind of event is checked for.
+// Dispatches each kind of event to its checkers.
 struct Checkers::Check {
   Checkers& checkers;
   Instant now;

@@ -1,7 +1,7 @@
-// All checkers behind one door: every event of every node passes through here.
+// The entry point to all checkers. Every event of every node passes through it.
 //
-// Finds out which node an event speaks of, counts what was exercised, and hands the event to the
-// checker of its layer. Owned by the world; one thread.
+// It resolves the member that an event refers to, updates the coverage counts, and passes the event
+// to the checker for its layer. Owned by the world; single-threaded.
 #pragma once
 
 #include "sim/api_checker.h"
@@ -14,17 +14,18 @@ namespace starling::sim {
 
 class Checkers {
  public:
-  // `options` are those of any node: limits do not differ between nodes. `nodes` counts the guests.
+  // `options` may be those of any node, since all have the same limits. `nodes` includes hosted
+  // members.
   Checkers(const EngineOptions& options, std::size_t nodes, Report& report);
 
   void on_start(NodeId node, std::string_view meta);
   void on_leave(NodeId node);
-  // A guest is about to be taken in by `node`, which lives at `endpoint`.
+  // Call before `node`, whose address is `endpoint`, starts to host the member.
   void on_hosted(NodeId hosted_member, NodeId node, const Endpoint& endpoint,
                  std::string_view meta);
-  // From now on some other process says that it is `node`, or did before it moved.
+  // Allows name conflicts for `node` from now on: its name was forged, or it changed its address.
   void on_claim(NodeId node) { claimed_[index_of(node)] = true; }
-  // It drains its events late from now on.
+  // Call when the node's application stops draining events.
   void on_slow_application(NodeId node);
   void on_event(Instant now, NodeId observer, const Event& event);
 

@@ -17,7 +17,7 @@ std::optional<Number> number_from(std::string_view text) {
   return value;
 }
 
-// Reads "a,b,c".
+// Parses a comma-separated list of fault kinds into `mask`.
 bool read_kinds(std::string_view text, FaultMask& mask) {
   while (!text.empty()) {
     const std::size_t comma = text.find(',');
@@ -33,37 +33,37 @@ bool read_kinds(std::string_view text, FaultMask& mask) {
 }  // namespace
 
 std::string_view usage() {
-  return "starling_sim SEED                 a readable trace of one seed\n"
-         "starling_sim --seeds N            N seeds in a row (0: until stopped); fails with the\n"
-         "                                  first seed that breaks a rule\n"
-         "starling_sim --reduce SEED        which kinds of fault a failing seed needs\n"
-         "starling_sim --detect             when do nodes know of a death; raw samples as JSON\n"
-         "starling_sim --disseminate        when do nodes have an update; raw samples as JSON\n"
-         "starling_sim --weak-links         what is shown of members that are half there: 2 of\n"
-         "                                  128, always one shard; exit status as for --stalls\n"
-         "starling_sim --stalls             who is taken for dead while some members are "
-         "overloaded:\n"
-         "                                  Lifeguard's experiment, 80 clusters of 128; exit "
-         "status\n"
-         "                                  1 when a healthy member is, at a healthy one\n"
+  return "starling_sim SEED            Print the trace of one seed.\n"
+         "starling_sim --seeds N       Run N consecutive seeds (0: unlimited). Stop at the\n"
+         "                             first seed that violates an invariant.\n"
+         "starling_sim --reduce SEED   Find the kinds of fault that a failing seed needs.\n"
+         "starling_sim --detect        Measure failure detection time. Writes JSON.\n"
+         "starling_sim --disseminate   Measure how fast an update spreads. Writes JSON.\n"
+         "starling_sim --stalls        Run Lifeguard's overload experiment on 80 clusters of\n"
+         "                             128 nodes. Exits with 1 if a healthy member marks\n"
+         "                             another healthy member as failed.\n"
+         "starling_sim --weak-links    Measure how 2 of 128 members with heavy packet loss\n"
+         "                             are reported. Always uses one shard. The exit status\n"
+         "                             is as for --stalls.\n"
          "\n"
-         "  --first SEED        the first seed of --seeds, or of the repetitions (1)\n"
-         "  --without A,B       leave kinds of fault out: loss duplicate reorder corrupt one_way\n"
-         "                      partition crash power_loss pause stall slow_streams stream_loss\n"
-         "                      leave set_meta user_event force_leave query move host\n"
-         "                      rotate_keys claim odd_message slow_owner\n"
-         "  --everything        every feature and every kind of fault in each seed\n"
-         "  --nodes N           instead of what the seed draws; for measurements 64\n"
-         "  --quiet             no line per seed\n"
-         "  --demand-all        fail when a kind of fault or behaviour was never seen\n"
-         "  --repeat R          repetitions of a measurement (20)\n"
-         "  --shards L           shards of every node (1)\n"
-         "  --victims V         nodes that die at once in --detect (1)\n"
-         "  --within TIME       the detection time of all nodes, for measurements\n"
-         "  --loss PERCENT      of datagrams, in --detect\n"
-         "  --dark              in --detect whole machines die, not processes\n"
-         "  --profile P         lan, wan or local, for measurements (lan)\n"
-         "  --json FILE         where a measurement goes (standard output)\n";
+         "  --first SEED     First seed of a campaign or measurement (default 1).\n"
+         "  --without A,B    Disable kinds of fault: loss duplicate reorder corrupt one_way\n"
+         "                   partition crash power_loss pause stall slow_streams stream_loss\n"
+         "                   leave set_meta user_event force_leave query move host\n"
+         "                   rotate_keys name_conflict invalid_message slow_application\n"
+         "  --everything     Enable every feature and kind of fault in each seed.\n"
+         "  --nodes N        Number of nodes (default: set by the seed; 64 for --detect and\n"
+         "                   --disseminate).\n"
+         "  --quiet          Do not print a line for each passing seed.\n"
+         "  --demand-all     Fail if a kind of fault or behavior never occurs.\n"
+         "  --repeat R       Repetitions of a measurement (default 20).\n"
+         "  --shards N       Shards per node (default 1).\n"
+         "  --victims V      Nodes that fail at the same time in --detect (default 1).\n"
+         "  --within TIME    Detection time of all nodes in measurements.\n"
+         "  --loss PERCENT   Datagram loss in --detect.\n"
+         "  --dark           In --detect, power off machines instead of killing processes.\n"
+         "  --profile P      Timing profile for measurements: lan (default), wan or local.\n"
+         "  --json FILE      Output file for a measurement (default: standard output).\n";
 }
 
 std::expected<CommandLine, std::string> read_command_line(
@@ -103,20 +103,21 @@ std::expected<CommandLine, std::string> read_command_line(
     }
     if (!argument.starts_with("-")) {
       const auto seed = number_from<std::uint64_t>(argument);
-      if (!seed) return std::unexpected("not a seed: " + std::string(argument));
+      if (!seed) return std::unexpected("invalid seed: " + std::string(argument));
       line.task = Task::trace;
       line.seed = *seed;
       continue;
     }
     if (i + 1 == arguments.size()) {
-      return std::unexpected(std::string(argument) + " needs a value, or is unknown");
+      return std::unexpected(std::string(argument) + ": unknown option or missing value");
     }
     const std::string_view value = arguments[++i];
     const auto number = number_from<std::uint64_t>(value);
     const bool wants_number = argument != "--without" && argument != "--profile" &&
                               argument != "--json" && argument != "--within";
     if (wants_number && !number) {
-      return std::unexpected(std::string(argument) + " is unknown, or needs a number");
+      return std::unexpected(std::string(argument) +
+                             ": unknown option, or the value is not a number");
     }
     if (argument == "--seeds") {
       line.task = Task::campaign;
@@ -127,10 +128,10 @@ std::expected<CommandLine, std::string> read_command_line(
     } else if (argument == "--first") {
       line.first_seed = line.probe.first_seed = line.stalls.seed = line.weak_links.seed = *number;
     } else if (argument == "--nodes") {
-      if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes: 2 to 4096");
+      if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes must be 2 to 4096");
       line.run.nodes = line.probe.nodes = line.stalls.nodes = line.weak_links.nodes = *number;
     } else if (argument == "--shards") {
-      if (*number < 1 || *number > shards_max) return std::unexpected("--shards: 1 to 32");
+      if (*number < 1 || *number > shards_max) return std::unexpected("--shards must be 1 to 32");
       line.run.shards = line.probe.shards = line.stalls.shards =
           static_cast<std::uint32_t>(*number);
     } else if (argument == "--repeat") {
@@ -139,20 +140,20 @@ std::expected<CommandLine, std::string> read_command_line(
       line.probe.victims = *number;
     } else if (argument == "--without") {
       if (!read_kinds(value, line.run.without)) {
-        return std::unexpected("no such kind of fault: " + std::string(value));
+        return std::unexpected("unknown kind of fault: " + std::string(value));
       }
     } else if (argument == "--profile") {
       const std::optional<Profile> profile = profile_from(value);
-      if (!profile) return std::unexpected("no such profile: " + std::string(value));
+      if (!profile) return std::unexpected("unknown profile: " + std::string(value));
       line.probe.profile = *profile;
     } else if (argument == "--json") {
       line.json = value;
     } else if (argument == "--within") {
       const std::optional<DetectTime> within = detect_time_from(value);
-      if (!within) return std::unexpected("no such time: " + std::string(value));
+      if (!within) return std::unexpected("invalid detection time: " + std::string(value));
       line.probe.within = line.stalls.within = line.weak_links.within = *within;
     } else if (argument == "--loss") {
-      if (*number > 99) return std::unexpected("--loss: 0 to 99");
+      if (*number > 99) return std::unexpected("--loss must be 0 to 99");
       line.probe.loss = static_cast<double>(*number) / 100;
     } else {
       return std::unexpected("unknown option: " + std::string(argument));

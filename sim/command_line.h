@@ -1,6 +1,4 @@
-// The options of the starling_sim program.
-//
-// A value read from the arguments; the error is a sentence. One thread.
+// Parses the command line of starling_sim. Errors are returned as messages for the user.
 #pragma once
 
 #include <cstdint>
@@ -28,16 +26,16 @@ struct CommandLine {
     help
   };
   Task task = Task::help;
-  std::uint64_t seed = 0;        // trace, reduce
-  std::uint64_t seeds = 0;       // campaign; 0: until stopped
-  std::uint64_t first_seed = 1;  // campaign: this one and the next ones
-  bool quiet = false;            // campaign: no line per seed
-  bool demand_all = false;       // campaign: fail when something was never exercised
+  std::uint64_t seed = 0;        // for trace and reduce
+  std::uint64_t seeds = 0;       // number of seeds in a campaign; 0: unlimited
+  std::uint64_t first_seed = 1;  // a campaign runs consecutive seeds from this one
+  bool quiet = false;            // suppresses the line for each passing seed
+  bool demand_all = false;       // fails a campaign if any coverage count is 0
   RunOptions run;
   ProbeOptions probe;
   StallOptions stalls;
   WeakLinkOptions weak_links;
-  std::string json;  // probes: the file; empty: standard output
+  std::string json;  // output file for measurements; empty: standard output
 };
 
 std::expected<CommandLine, std::string> read_command_line(

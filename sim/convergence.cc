@@ -21,9 +21,9 @@ std::optional<std::string> disagreement(const World& world) {
       const bool shown_there =
           row.status == MemberStatus::alive || row.status == MemberStatus::leaving;
       const auto who = [&] { return name_of(observer) + " about " + name_of(subject) + ": "; };
-      if (world.waits_for_host(subject)) return name_of(subject) + " is not taken in yet";
+      if (world.waits_for_host(subject)) return name_of(subject) + " is not hosted yet";
       if (!stays(world, subject)) {
-        if (shown_there) return who() + "shown as there, but it is gone";
+        if (shown_there) return who() + "shown as alive or leaving, but it is gone";
         continue;
       }
       if (row.status != MemberStatus::alive) return who() + "not shown as alive";

@@ -1,7 +1,7 @@
-// Judges whether all running nodes agree on who is there, and says where they do not.
+// Checks whether all running nodes agree on the membership.
 //
-// Read from the member rows that the nodes' own events build up (protocol/serf section 6). Pure
-// functions of a world.
+// The functions read the member rows that SerfChecker builds from each node's events (protocol/serf
+// section 6). They do not modify the world. An active node is one that is running and not leaving.
 #pragma once
 
 #include <optional>
@@ -11,18 +11,19 @@
 
 namespace starling::sim {
 
-// The first disagreement in words; nullopt when every running node that has not left shows every
-// such node alive with its newest metadata, and shows nobody else alive or leaving. A guest that
-// moves has to have arrived: all may agree for a moment that it is dead.
+// Describes the first disagreement. Returns nullopt if every active node shows each active member
+// as alive, with its current metadata and address, and no other member as alive or leaving. A
+// migrating hosted member counts as a disagreement until its new node hosts it, because all nodes
+// may briefly agree that it is dead.
 std::optional<std::string> disagreement(const World& world);
 
-// The same, and no node suspects another any more: nothing that began earlier is still to come.
+// Returns true if there is no disagreement and no active node has a running suspicion.
 bool settled(const World& world);
 
-// True when every running, staying node shows `subject` with this status.
+// Returns true if every other active node shows `subject` with this status.
 bool all_show(const World& world, NodeId subject, MemberStatus status);
 
-// Nobody who stays shows it as alive or leaving: left, failed or forgotten.
+// Returns true if every other active node shows `subject` as left or failed, or has reaped it.
 bool all_gone(const World& world, NodeId subject);
 
 }  // namespace starling::sim

@@ -9,10 +9,18 @@ namespace starling::sim {
 namespace {
 
 constexpr std::array<std::string_view, fault_kinds> fault_names = {
-    "loss",  "duplicate",   "reorder",    "corrupt",     "one_way",      "partition",
-    "crash", "power_loss",  "pause",      "stall",       "slow_streams", "stream_loss",
-    "leave", "set_meta",    "user_event", "force_leave", "query",        "move",
-    "host",  "rotate_keys", "claim",      "odd_message", "slow_owner"};
+    "loss",  "duplicate",   "reorder",       "corrupt",         "one_way",         "partition",
+    "crash", "power_loss",  "pause",         "stall",           "slow_streams",    "stream_loss",
+    "leave", "set_meta",    "user_event",    "force_leave",     "query",           "move",
+    "host",  "rotate_keys", "name_conflict", "invalid_message", "slow_application"};
+
+// Returns the label that seeds the random stream of a kind. Changing it changes every seed's plan.
+constexpr std::string_view seed_label(FaultKind kind) {
+  if (kind == FaultKind::name_conflict) return "claim";
+  if (kind == FaultKind::odd_message) return "odd_message";
+  if (kind == FaultKind::slow_application) return "slow_owner";
+  return fault_names[static_cast<std::size_t>(kind)];
+}
 
 constexpr bool ends(FaultKind kind) {
   switch (kind) {
@@ -22,7 +30,7 @@ constexpr bool ends(FaultKind kind) {
     case FaultKind::query:
     case FaultKind::host:
     case FaultKind::rotate_keys:
-    case FaultKind::claim:
+    case FaultKind::name_conflict:
     case FaultKind::odd_message:
       return false;
     default:
@@ -30,13 +38,13 @@ constexpr bool ends(FaultKind kind) {
   }
 }
 
-// How many episodes of one kind a run has, at most.
+// Returns the maximum number of faults of this kind in one run.
 constexpr std::size_t episodes_max(FaultKind kind) {
   switch (kind) {
     case FaultKind::user_event:
     case FaultKind::set_meta:
     case FaultKind::query:
-    case FaultKind::claim:
+    case FaultKind::name_conflict:
     case FaultKind::odd_message:
       return 8;
     case FaultKind::crash:
@@ -66,7 +74,7 @@ double draw_amount(FaultKind kind, double draw) {
   }
 }
 
-// Every kind of fault makes the same draws.
+// Consumes the same random numbers for every kind of fault.
 Fault draw_fault(FaultKind kind, Random& random, std::size_t nodes, Duration length) {
   Fault fault;
   fault.kind = kind;
@@ -74,7 +82,7 @@ Fault draw_fault(FaultKind kind, Random& random, std::size_t nodes, Duration len
   const Duration lasts = random.across(std::chrono::milliseconds(50), length);
   fault.end = ends(kind) ? std::min(fault.begin + lasts, length) : fault.begin;
   fault.node = NodeId{static_cast<std::uint16_t>(random.below(nodes))};
-  // Never itself: one of the nodes after it, counted round.
+  // Pick a different node: one of the following ones, wrapping around.
   fault.other = NodeId{
       static_cast<std::uint16_t>((index_of(fault.node) + 1 + random.below(nodes - 1)) % nodes)};
   fault.amount = draw_amount(kind, random.unit());
@@ -110,7 +118,7 @@ std::string to_text(const Fault& fault) {
   switch (fault.kind) {
     case FaultKind::one_way:
     case FaultKind::force_leave:
-    case FaultKind::claim:
+    case FaultKind::name_conflict:
     case FaultKind::odd_message:
       text += " " + name_of(fault.node) + ">" + name_of(fault.other);
       break;
@@ -153,7 +161,7 @@ FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask
   FaultPlan plan;
   for (std::size_t i = 0; i < fault_kinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
-    Random own = random.fork(to_text(kind));
+    Random own = random.fork(seed_label(kind));
     const bool on = own.chance(0.55) || every_kind;
     const std::uint64_t episodes = own.between(1, episodes_max(kind));
     for (std::uint64_t episode = 0; episode < episodes; ++episode) {

@@ -1,9 +1,9 @@
-// The plan of a run: which faults begin and end when, and what the users do meanwhile.
+// The fault plan of a run: when each fault and user operation begins and ends.
 //
-// Drawn whole from the seed before the run. Swarm testing switches some kinds off, because a run
-// with every fault at once rarely gets far enough to show the subtle ones. All draws are made for
-// every kind, also for one that is off, so that leaving a kind out (when reducing a failure) keeps
-// the schedule of the others. A value; built and read by one thread.
+// The whole plan is generated from the seed before the run. Some kinds are disabled (swarm
+// testing), because a run with every fault at once rarely gets far enough to expose subtle defects.
+// Random numbers are consumed for disabled kinds too, so disabling a kind to reduce a failure
+// preserves the schedule of the others. Value types; single-threaded.
 #pragma once
 
 #include <bitset>
@@ -21,28 +21,28 @@ namespace starling::sim {
 
 enum class FaultKind : std::uint8_t {
   loss,              // `amount`: probability per datagram
-  duplicate,         // `amount`
-  reorder,           // `amount`
-  corrupt,           // `amount`
-  one_way,           // `node` no longer reaches `other`
-  partition,         // `group_of_node`
+  duplicate,         // `amount`: probability per datagram
+  reorder,           // `amount`: probability per datagram
+  corrupt,           // `amount`: probability per datagram
+  one_way,           // traffic from `node` to `other` is dropped
+  partition,         // splits the nodes by `group_of_node`
   crash,             // the process of `node` dies; its kernel resets its streams
-  power_loss,        // the machine of `node` falls silent
-  pause,             // `node` is stopped and goes on later
-  stall,             // messages to and from `node` wait while its timers run (Lifeguard's case)
-  slow_streams,      // `amount`: bytes per second and stream
+  power_loss,        // the machine of `node` loses power and sends nothing
+  pause,             // the process of `node` is suspended, then resumed
+  stall,             // messages to and from `node` wait while its timers run, as in Lifeguard
+  slow_streams,      // `amount`: bytes per second per stream
   stream_loss,       // `amount`: probability per chunk
-  leave,             // `node` leaves on purpose, and starts again at the end
+  leave,             // `node` leaves gracefully and restarts at the end
   set_meta,          // `node` changes its metadata; no end
   user_event,        // `node` sends a user event; no end
-  force_leave,       // `node` declares that `other` has left, alive or not; no end
-  query,             // `node` asks everybody, itself and `other`, or `other`: `amount`; no end
-  move,              // the process of `node` dies and starts again at another address
-  host,              // `node` takes over one of the guests (`amount`); no end
-  rotate_keys,       // a new key for everybody, in steps; no end
-  claim,             // somebody tells `other` that `node` lives elsewhere; no end
-  odd_message,       // `other` gets a message that it must refuse: `amount`; no end
-  slow_application,  // the owner of `node` takes no events
+  force_leave,       // `node` force-leaves `other`, even if that is alive; no end
+  query,             // `node` sends a query; `amount` selects filters and options; no end
+  move,              // the process of `node` dies and restarts at another address
+  host,              // the hosted member that `amount` selects migrates to `node`; no end
+  rotate_keys,       // rotates the encryption key on all nodes; no end
+  name_conflict,     // `node` sends `other` a forged address for one of the two; no end
+  odd_message,       // `other` receives the invalid message that `amount` selects; no end
+  slow_application,  // the application of `node` stops draining events
 };
 inline constexpr std::size_t fault_kinds =
     static_cast<std::size_t>(FaultKind::slow_application) + 1;
@@ -52,7 +52,7 @@ std::optional<FaultKind> fault_kind_from(std::string_view text);
 
 struct Fault {
   FaultKind kind{};
-  // From the start of the chaos. A crash or power loss ends with a restart.
+  // Relative to the start of fault injection. A crash or power loss ends with a restart.
   Duration begin{};
   Duration end{};
   NodeId node{};
@@ -64,19 +64,20 @@ struct Fault {
 std::string to_text(const Fault& fault);
 
 struct FaultPlan {
-  std::vector<Fault> faults;  // of the kinds that are on
+  std::vector<Fault> faults;  // of the enabled kinds only
 
-  // A moment at which the world has something to do.
+  // The beginning or end of one fault.
   struct Change {
     Duration at;
-    std::uint32_t fault;  // index
+    std::uint32_t fault;  // index into `faults`
     bool begins;
   };
-  // All begins and ends, in order of time.
+  // Returns all beginnings and ends, sorted by time.
   std::vector<Change> changes() const;
 };
 
-// `without` takes kinds away from what the seed's own mask allows; `every_kind`: it allows all.
+// Generates a plan. The seed selects the enabled kinds, unless `every_kind` enables all of them.
+// The kinds in `without` are then removed.
 FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
                     bool every_kind = false);
 

@@ -36,7 +36,7 @@ Forger::Forger(const EngineOptions& options)
 Bytes Forger::sealed(Bytes message) {
   Nonce nonce{};
   std::memcpy(nonce.data(), &++nonces_, sizeof nonces_);
-  nonce.back() = std::byte{0xf0};  // engines draw theirs
+  nonce.back() = std::byte{0xf0};  // engines use random nonces
   const std::size_t bytes =
       envelope_encoder_.datagram(message, false, policy_, cipher_, nonce, datagram_);
   CHECK(bytes > 0);
@@ -57,13 +57,13 @@ Bytes Forger::odd_message(std::uint64_t draw) {
   Writer out(message_);
   const auto user = [&] { out.u8(static_cast<std::uint8_t>(MessageType::user)); };
   switch (draw % odd_kinds) {
-    case 0:  // more version bytes than there are versions
+    case 0:  // too many version bytes
       encode(stranger(as_bytes(long_text).first(5000)), out);
       break;
     case 1:
       encode(stranger(Bytes(good_versions).first(5)), out);
       break;
-    case 2: {  // speaks what nobody understands
+    case 2: {  // unsupported protocol version
       std::array<std::byte, 6> odd = good_versions;
       odd[2] = std::byte{9};
       encode(stranger(odd), out);
@@ -90,7 +90,7 @@ Bytes Forger::odd_message(std::uint64_t draw) {
     case 6:
       encode(Ping{.sequence = SequenceNumber{1}, .node = long_text, .source = {}}, out);
       break;
-    case 7:  // at the end of time, where no clock may follow
+    case 7:  // the maximum Lamport time, which no clock may adopt
       user();
       encode(
           UserEvent{.time = LamportTime{~std::uint64_t{0}}, .name = stranger_name, .payload = {}},

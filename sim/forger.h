@@ -1,5 +1,5 @@
-// Datagrams that no engine would send, in the cluster's own envelope: what a broken or hostile
-// member can say. A value made for one moment: it has the keys of that moment.
+// Builds datagrams that only a broken or hostile member would send, in the cluster's envelope. A
+// Forger copies the keyring at construction, so create a new one for each use.
 #pragma once
 
 #include <cstdint>
@@ -12,20 +12,21 @@
 
 namespace starling::sim {
 
-// A name that no node has. Whoever lists it has believed a forgery.
+// A name that no node has. A node that lists it has accepted a forged message.
 inline constexpr std::string_view stranger_name = "stranger";
 
 class Forger {
  public:
-  // `options` are those of any engine of the cluster.
+  // `options` may be those of any engine in the cluster.
   explicit Forger(const EngineOptions& options);
 
-  // "`name` lives at `endpoint`", in an incarnation that is older than any.
+  // Returns an alive message that puts `name` at `endpoint`, with the lowest incarnation.
   Bytes claim(std::string_view name, const Endpoint& endpoint);
-  // Something that everybody must refuse without a trace in its tables; `draw` picks it.
+  // Returns a message that every node must reject without changing its tables. The argument selects
+  // which one.
   Bytes odd_message(std::uint64_t draw);
 
-  // What odd_message chooses from.
+  // Number of different invalid messages.
   static constexpr std::size_t odd_kinds = 9;
 
  private:

@@ -39,16 +39,16 @@ void SimHostedMembers::move(NodeId hosted_member, NodeId node) {
   if (moved.home == node) return;
   if (world_.running(moved.home)) {
     const std::string name = name_of(hosted_member);
-    // The owner's ring is full: it stays.
+    // If the command ring is full, the member stays where it is.
     if (!world_.command(moved.home, commands::Abandon{.name = name})) return;
   }
   moved = {.home = node};
-  ask(index_of(hosted_member) - nodes_);
+  try_host(index_of(hosted_member) - nodes_);
 }
 
 void SimHostedMembers::on_start(NodeId node) {
   for (std::size_t i = 0; i < hosted_members_.size(); ++i) {
-    if (hosted_members_[i].home == node) ask(i);
+    if (hosted_members_[i].home == node) try_host(i);
   }
 }
 
@@ -58,7 +58,7 @@ void SimHostedMembers::on_stop(NodeId node) {
   }
 }
 
-void SimHostedMembers::ask(std::size_t number) {
+void SimHostedMembers::try_host(std::size_t number) {
   SimHostedMember& hosted_member = hosted_members_[number];
   hosted_member.request_id = 0;
   if (hosted_member.taken_in || !world_.running(hosted_member.home) ||
@@ -67,7 +67,7 @@ void SimHostedMembers::ask(std::size_t number) {
   const NodeId who = member(number);
   const std::string name = name_of(who), meta = "\xff\x81\xa4role\xa5guest";
   const Endpoint endpoint = world_.links().endpoint(hosted_member.home);
-  // The engine reports it before it answers.
+  // The engine reports the member before it completes the command.
   world_.checkers().on_hosted(who, hosted_member.home, endpoint, meta);
   const commands::Host host{.advertise = endpoint, .name = name, .meta = as_bytes(meta)};
   if (!world_.command(hosted_member.home, host)) return ask_later(number);
@@ -76,7 +76,7 @@ void SimHostedMembers::ask(std::size_t number) {
 
 void SimHostedMembers::ask_later(std::size_t number) {
   world_.at_instant(world_.now() + ask_again_after, [this, number] {
-    if (hosted_members_[number].request_id == 0) ask(number);
+    if (hosted_members_[number].request_id == 0) try_host(number);
   });
 }
 

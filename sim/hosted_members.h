@@ -1,8 +1,8 @@
-// Members that the nodes host besides themselves, and that move from one node to another.
+// Simulated hosted members, which can migrate between nodes.
 //
-// Guest i is numbered after the last node. It lives where it was put last: the node takes it in
-// again after a restart, and tries again while the others still see it alive elsewhere, as the
-// owner of a gateway would. Owned by the world; one thread.
+// Their ids follow those of the nodes. Each has a home node. Like the application of a gateway, the
+// home node hosts the member again after a restart, and retries while peers still see the member
+// alive elsewhere. Owned by the world; single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ class World;
 
 class SimHostedMembers {
  public:
-  // All of them on the nodes in turn, as soon as those start.
+  // Assigns `count` members to the nodes round-robin. A node hosts its members when it starts.
   SimHostedMembers(World& world, std::size_t nodes, std::size_t count);
 
   std::size_t count() const { return hosted_members_.size(); }
@@ -27,34 +27,34 @@ class SimHostedMembers {
   NodeId member(std::size_t number) const {
     return NodeId{static_cast<std::uint16_t>(nodes_ + number)};
   }
-  // Where it is, or is to be taken in.
+  // Returns the node that hosts the member or is about to.
   NodeId home_of(NodeId hosted_member) const {
     return hosted_members_[index_of(hosted_member) - nodes_].home;
   }
-  // The node that has taken it in; nothing while none has.
+  // Returns the node that hosts the member now, if any.
   std::optional<NodeId> host_of(NodeId hosted_member) const;
-  std::size_t at(NodeId node) const;  // guests that live there
-  // It lives nowhere now, and a node that stays is to take it in.
+  std::size_t at(NodeId node) const;  // number of members that `node` hosts
+  // Returns true if the member is not hosted yet and its home node is running and not leaving.
   bool waits(NodeId hosted_member) const;
 
-  // It ends where it is, as if its machine had died, and `node` is to take it in.
+  // Abandons the member on its current node, as if its machine had died, and hosts it on `node`.
   void move(NodeId hosted_member, NodeId node);
 
-  // What the world does and hears.
+  // Notifications from the world.
   void on_start(NodeId node);
   void on_stop(NodeId node);
   void on_done(NodeId node, std::uint64_t request_id, CommandResult result);
 
  private:
   struct SimHostedMember {
-    NodeId home{};          // where it is to live
-    bool taken_in = false;  // and does
+    NodeId home{};          // the node assigned to host the member
+    bool taken_in = false;  // `home` has accepted the Host command
     std::uint64_t request_id = 0;
   };
   SimHostedMember& of(NodeId hosted_member) {
     return hosted_members_[index_of(hosted_member) - nodes_];
   }
-  void ask(std::size_t number);
+  void try_host(std::size_t number);
   void ask_later(std::size_t number);
 
   World& world_;

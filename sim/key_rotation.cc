@@ -45,11 +45,11 @@ void KeyRotation::everybody(Change change, const AesKey& key) {
     if (!world_.running(node)) continue;
     std::deque<Step>& steps = asked_[index_of(node)].steps;
     steps.push_back({change, key});
-    if (steps.size() == 1) ask(node);
+    if (steps.size() == 1) send_step(node);
   }
 }
 
-void KeyRotation::ask(NodeId node) {
+void KeyRotation::send_step(NodeId node) {
   Asked& asked = asked_[index_of(node)];
   if (asked.steps.empty() || !world_.running(node)) return;
   const Step& step = asked.steps.front();
@@ -58,7 +58,7 @@ void KeyRotation::ask(NodeId node) {
     return;
   }
   world_.at_instant(world_.now() + refused_again_after, [this, node, life = world_.life(node)] {
-    if (world_.life(node) == life) ask(node);
+    if (world_.life(node) == life) send_step(node);
   });
 }
 
@@ -67,10 +67,10 @@ void KeyRotation::on_done(NodeId node, std::uint64_t request_id, CommandResult r
   if (asked.steps.empty() || asked.request_id != request_id) return;
   if (result == CommandResult::ok) {
     asked.steps.pop_front();
-    return ask(node);
+    return send_step(node);
   }
   world_.at_instant(world_.now() + refused_again_after, [this, node, life = world_.life(node)] {
-    if (world_.life(node) == life) ask(node);
+    if (world_.life(node) == life) send_step(node);
   });
 }
 

@@ -1,8 +1,8 @@
-// The keys of the cluster, and their change while everything runs.
+// The cluster's keyring, and key rotation during a run.
 //
-// A rotation goes as operators do it: everybody installs a new key, then everybody uses it, then
-// everybody forgets the old one, some seconds apart. A node that refuses a step, because the one
-// before is still on its way to all of its shards, is asked again. Owned by the world; one thread.
+// A rotation has three steps, a few seconds apart: all nodes install a new key, use it, and remove
+// the old one. A node rejects a step while the previous one has not reached all its shards; the
+// step is then retried. Owned by the world; single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -24,14 +24,14 @@ class KeyRotation {
   // Without encryption there are no keys, and rotate() does nothing.
   KeyRotation(World& world, std::size_t nodes, Random random, bool encrypted);
 
-  // What a process starts with at this moment.
+  // Returns the keyring for a process that starts now.
   const Keyring& keyring() const { return keyring_; }
-  std::uint64_t changes() const { return changes_; }  // of that, so far
+  std::uint64_t changes() const { return changes_; }  // number of keyring changes so far
 
-  // Void while a rotation is under way.
+  // Starts a rotation, unless one is in progress.
   void rotate();
 
-  // What the world does and hears.
+  // Notifications from the world.
   void on_start(NodeId node) { asked_[index_of(node)] = {}; }
   void on_done(NodeId node, std::uint64_t request_id, CommandResult result);
 
@@ -43,10 +43,10 @@ class KeyRotation {
   };
   struct Asked {
     std::deque<Step> steps;
-    std::uint64_t request_id = 0;  // of the first
+    std::uint64_t request_id = 0;  // request id of the first step
   };
   void everybody(Change change, const AesKey& key);
-  void ask(NodeId node);
+  void send_step(NodeId node);
   AesKey draw_key();
 
   World& world_;

@@ -9,8 +9,8 @@ namespace starling::sim {
 
 namespace {
 constexpr int map_writes_a_run = 12;
-constexpr std::uint64_t map_keys_drawn = 4;  // so few that writers meet
-// An empty map asks twice a minute, and may ask another empty one: some such rounds.
+constexpr std::uint64_t map_keys_drawn = 4;  // few keys, so that writes conflict
+// An empty replica syncs twice a minute and may pick another empty one, so allow several rounds.
 constexpr Duration maps_equal_within = std::chrono::minutes(3);
 constexpr Duration maps_looked_at_interval = std::chrono::milliseconds(500);
 }  // namespace
@@ -18,7 +18,7 @@ constexpr Duration maps_looked_at_interval = std::chrono::milliseconds(500);
 struct KvWorkload::Written {
   std::string key, value, writer;
   bool deletes = false;
-  Hlc mark{};  // 0: it is being written
+  Hlc mark{};  // 0 while the write is in progress
 
   bool is(const order::MapEntry& entry) const {
     return entry.key == key && entry.value == value && entry.writer == writer &&
@@ -30,10 +30,10 @@ class KvWorkload::Keeper {
  public:
   Keeper(KvWorkload& talk, NodeId at)
       : node(at),
-        post(talk.world_, at, [this] { post.wake_at(sync.turn(time())); }),
+        sender(talk.world_, at, [this] { sender.wake_at(sync.turn(time())); }),
         map({}),
         sync(
-            map, post, {.seed = talk.random_.next()},
+            map, sender, {.seed = talk.random_.next()},
             [this](const order::MapEntry& entry) { on_change(entry); }, talk.world_.now()),
         talk_(talk) {
     count_members();
@@ -44,15 +44,15 @@ class KvWorkload::Keeper {
     const SerfChecker& serf = talk_.world_.checkers().serf();
     sync.set_members(serf.rows(node, MemberStatus::alive) + serf.rows(node, MemberStatus::leaving),
                      talk_.world_.now());
-    post.wake_at(sync.next_turn());
+    sender.wake_at(sync.next_turn());
   }
   void take(const events::DirectMessage& note) {
     const std::uint64_t before = sync.counters().entries_in;
     sync.take(asker_of(note), note.content, time());
     talk_.world_.report().add(Count::map_entries_learnt, sync.counters().entries_in - before);
-    post.wake_at(sync.next_turn());
+    sender.wake_at(sync.next_turn());
   }
-  // Whether the map has this write, or a later one of its key.
+  // Returns true if the replica has this write or a later one to the same key.
   bool has(std::size_t number) const {
     const auto entry = map.find(talk_.written_[number].key);
     return entry && std::ranges::any_of(std::span(talk_.written_).subspan(number),
@@ -63,10 +63,10 @@ class KvWorkload::Keeper {
   }
 
   const NodeId node;
-  ApplicationSender post;
+  ApplicationSender sender;
   order::LwwMap map;
   order::KvReplica sync;
-  std::vector<std::size_t> known;  // writes that the map has ever had
+  std::vector<std::size_t> known;  // writes that the replica has ever held
 
  private:
   void on_change(const order::MapEntry& entry) {
@@ -99,7 +99,7 @@ KvWorkload::~KvWorkload() = default;
 KvWorkload::Keeper* KvWorkload::keeper_of(NodeId node) {
   if (keepers_.empty() || !world_.running(node)) return nullptr;
   std::unique_ptr<Keeper>& keeper = keepers_[index_of(node)];
-  if (keeper && keeper->post.running()) return keeper.get();
+  if (keeper && keeper->sender.running()) return keeper.get();
   if (!is_serf_peer(world_.options(), node)) keeper = std::make_unique<Keeper>(*this, node);
   return keeper.get();
 }
@@ -124,7 +124,7 @@ void KvWorkload::write(NodeId node) {
   Keeper* const keeper = keeper_of(node);
   if (keeper == nullptr || world_.paused(node)) return;
   const bool deletes = random_.chance(0.2);
-  // Some so long that two do not fit into a note.
+  // Some values are so long that two do not fit into one direct message.
   const std::string filler(random_.chance(0.3) ? 900 : 0, 'v');
   written_.push_back({.key = "key-" + std::to_string(random_.below(map_keys_drawn)),
                       .value = deletes ? "" : std::to_string(written_.size()) + filler,
@@ -136,9 +136,9 @@ void KvWorkload::write(NodeId node) {
       keeper->time());
   if (!entry) return written_.pop_back();
   write.mark = entry->mark;
-  world_.trace().note(world_.now(), "map write " + write.writer + " " + write.key);
+  world_.trace().note(world_.now(), "kv write " + write.writer + " " + write.key);
   world_.report().add(Count::map_writes);
-  keeper->post.wake_at(keeper->sync.next_turn());
+  keeper->sender.wake_at(keeper->sync.next_turn());
 }
 
 void KvWorkload::expect_equal() {
@@ -153,7 +153,7 @@ void KvWorkload::expect_equal() {
   keepers_.clear();
 }
 
-// By the entries themselves: the sums are among what is being tested.
+// Compares entries instead of checksums, because the checksums are under test.
 void KvWorkload::judge(const std::vector<Keeper*>& all) {
   std::vector<bool> kept(written_.size());
   for (const Keeper* const keeper : all) {
@@ -165,11 +165,12 @@ void KvWorkload::judge(const std::vector<Keeper*>& all) {
       return keeper->map.find(write.key) != all[0]->map.find(write.key);
     });
     if (differs != written_.end()) {
-      keeper->fault(Rule::maps_differ, differs->key + ", from " + name_of(all[0]->node));
+      keeper->fault(Rule::maps_differ, differs->key + " differs from " + name_of(all[0]->node));
     }
     for (std::size_t number = 0; number < written_.size(); ++number) {
       if (!kept[number] || keeper->has(number)) continue;
-      keeper->fault(Rule::write_lost, written_[number].key + " of " + written_[number].writer);
+      keeper->fault(Rule::write_lost,
+                    written_[number].key + " written by " + written_[number].writer);
       break;
     }
   }

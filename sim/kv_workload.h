@@ -1,10 +1,14 @@
-// The shared map beside everything else that happens in a run, and the rules for it.
+// A workload of KV writes that runs alongside the faults, and its checks.
 //
-// Each process of a starling has a map that it keeps equal by notes, as an agent without a file
-// does (agent/cluster/kv_manager.cc), and now and then sets or deletes one of a few keys. No map
-// ever holds what nobody wrote. After the calm all are equal, and have each write or a later one of
-// its key, unless all processes that knew of it have ended. Owned by a campaign, and gone before
-// its world runs again; one thread.
+// Each starling process has an in-memory replica that it synchronizes by direct messages, as in
+// agent/cluster/kv_manager.cc. It sets or deletes one of a few keys at random times. The workload
+// checks that:
+//  - a replica holds only entries that were written;
+//  - all replicas are equal after the faults end;
+//  - each replica has every write, or a later one to the same key, unless all processes that knew
+//    the write have exited.
+//
+// Owned by a campaign; single-threaded. The world must not run after the workload is destroyed.
 #pragma once
 
 #include <memory>
@@ -21,16 +25,17 @@ class KvWorkload {
   KvWorkload(const KvWorkload&) = delete;
   KvWorkload& operator=(const KvWorkload&) = delete;
 
-  // A dozen writes, from now on for so long.
+  // Schedules a dozen writes at random times within the next `length`.
   void talk_for(Duration length);
-  // Runs the world until the maps are equal, and judges them. That is their end: their questions
-  // would make the rest of a run much slower.
+  // Runs the world until the replicas are equal, then checks them. Destroys the replicas afterward,
+  // because their sync requests would slow down the rest of the run.
   void expect_equal();
 
  private:
   struct Written;
   class Keeper;
-  // Of the process that runs there now; none where that plays Serf, or none runs.
+  // Returns the replica of the node's current process, or nullptr for a Serf peer or a stopped
+  // node.
   Keeper* keeper_of(NodeId node);
   std::vector<Keeper*> keepers();
   void write(NodeId node);
@@ -38,8 +43,8 @@ class KvWorkload {
 
   World& world_;
   Random random_;
-  std::vector<std::unique_ptr<Keeper>> keepers_;  // by node; empty after the end
-  std::vector<Written> written_;                  // in the order of time
+  std::vector<std::unique_ptr<Keeper>> keepers_;  // by node; empty after expect_equal()
+  std::vector<Written> written_;                  // in chronological order
 };
 
 }  // namespace starling::sim

@@ -16,7 +16,7 @@ void Links::heal(std::uint32_t number) {
 
 void Links::open_again(NodeId from, NodeId to) {
   std::uint16_t& closed = deaf_[at(from, to)];
-  if (closed > 0) --closed;  // heal_all() may have come first
+  if (closed > 0) --closed;  // heal_all() may already have reset it
 }
 
 void Links::heal_all() {

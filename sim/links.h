@@ -1,7 +1,7 @@
-// What can reach what right now, and how long it takes: partitions, deaf directions, latency.
+// Connectivity and latency between nodes: partitions, one-way blocks and powered-off machines.
 //
-// Owned by the world; the datagram and the stream model both ask it, so that a partition cuts both.
-// Values; one thread.
+// The datagram and stream models share one instance, so a partition affects both. Owned by the
+// world; single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -16,21 +16,22 @@
 namespace starling::sim {
 
 struct LatencyModel {
-  // Each directed link draws its own floor once, between these.
+  // Each directed link has a fixed base latency, sampled from this range.
   Duration floor_min = std::chrono::microseconds(50);
   Duration floor_max = std::chrono::microseconds(500);
-  // On top, per datagram or segment: mostly little, sometimes up to this (the cube of a unit draw).
+  // Maximum jitter per datagram or segment. The jitter is this value times the cube of a uniform
+  // random number, so it is usually small.
   Duration jitter_max = std::chrono::microseconds(500);
-  // Every node has a place in a square of this side, one way across it; a link takes the way
-  // between two places on top of its floor. Zero: all nodes are at one place.
+  // Each node has a position in a square whose side has this one-way latency. The distance between
+  // two nodes adds to the base latency. Zero puts all nodes at the same position.
   Duration plane_side = Duration::zero();
-  // Draws the whole time instead of all that, if there is such a function.
+  // If set, samples the whole latency and overrides the fields above.
   std::function<Duration(NodeId from, NodeId to, Random& random)> drawn;
 };
 
 class Links {
  public:
-  // `seed` decides the floors: they do not depend on how often latency() is drawn.
+  // `seed` determines the base latencies, independently of calls to latency().
   Links(std::size_t nodes, const LatencyModel& model, std::uint64_t seed)
       : nodes_(nodes),
         model_(model),
@@ -41,7 +42,7 @@ class Links {
 
   std::size_t nodes() const { return nodes_; }
 
-  // Addresses. A node that moves has another one from now on; nobody answers at the old one.
+  // Gives the node a new address. The old address becomes unreachable.
   void move(NodeId node) { ++homes_[index_of(node)]; }
   Endpoint endpoint(NodeId node) const { return endpoint_of(node, homes_[index_of(node)]); }
   std::optional<NodeId> who_lives_at(const Endpoint& endpoint) const {
@@ -49,16 +50,16 @@ class Links {
     return node && this->endpoint(*node) == endpoint ? node : std::nullopt;
   }
 
-  // Nodes of different groups stop hearing each other until heal() of the same number. Several
-  // partitions may be in force; a link is open when all of them allow it.
+  // Separates nodes of different groups until heal() is called with the same number. Several
+  // partitions may be active; a link is open only if all of them allow it.
   void split(std::uint32_t number, std::vector<std::uint8_t> group_of_node);
   void heal(std::uint32_t number);
-  // One direction loses everything. Nests: as many opens as closes.
+  // Drops all traffic in one direction. Calls nest: each needs one open_again().
   void close(NodeId from, NodeId to) { ++deaf_[at(from, to)]; }
   void open_again(NodeId from, NodeId to);
-  // The machine is off: nothing leaves or arrives, nobody answers for it.
+  // Powers the machine off or on. While off, it sends and receives nothing, not even resets.
   void set_dark(NodeId node, bool dark) { dark_[index_of(node)] = dark; }
-  // Ends partitions and deaf directions; machines that are off stay off.
+  // Ends all partitions and one-way blocks. Machines that are off stay off.
   void heal_all();
 
   bool open(NodeId from, NodeId to) const {
@@ -68,9 +69,9 @@ class Links {
   bool deaf(NodeId from, NodeId to) const { return deaf_[at(from, to)] != 0; }
   bool parted(NodeId a, NodeId b) const;
 
-  // What a link takes at the least.
+  // Returns the minimum latency of a link.
   Duration floor(NodeId from, NodeId to) const;
-  // One draw.
+  // Samples the latency of one datagram or segment.
   Duration latency(NodeId from, NodeId to, Random& random) const;
 
  private:
@@ -78,7 +79,7 @@ class Links {
     std::uint32_t number;
     std::vector<std::uint8_t> group_of_node;
   };
-  // The time that light takes from one place to another.
+  // Returns the propagation delay between the positions of two nodes.
   Duration way(NodeId from, NodeId to) const;
   std::size_t at(NodeId from, NodeId to) const { return index_of(from) * nodes_ + index_of(to); }
 

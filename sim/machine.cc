@@ -8,8 +8,8 @@
 namespace starling::sim {
 
 namespace {
-constexpr std::size_t socket_datagrams_max = 256;  // what a kernel keeps for a process that sleeps
-// What waits to be sent; more is lost.
+constexpr std::size_t socket_datagrams_max = 256;  // capacity of the kernel's socket buffer
+// Maximum number of datagrams held back during a stall. Further ones are dropped.
 constexpr std::size_t unsent_max = 16'384;
 constexpr std::size_t burst_max = 32;
 constexpr std::size_t events_drained_max = 1u << 20;
@@ -22,7 +22,7 @@ Machine::Machine(NodeId id, std::size_t tx_buffer_bytes, HostOutlet& outlet, dou
       buffers_(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)),
       tx_buffers_(Shard::tx_buffers_preferred) {
   received_.reserve(burst_max);
-  // Once: a shard sets address and length of each blank that it takes, and leaves the rest alone.
+  // Initialize once: a shard sets only the address and length of each tx buffer that it uses.
   for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
     tx_buffers_[i] = {.to = {}, .buffer = buffers_[i], .bytes = 0, .user_data = i};
   }
@@ -78,17 +78,17 @@ bool Machine::send(const Command& command) {
 }
 
 Machine::Seat& Machine::seat_for(const Datagram& datagram) {
-  // Any function of the sender that spreads neighbours.
+  // Any hash of the sender that spreads consecutive ids will do.
   const std::size_t mixed = (index_of(datagram.from) + 1) * 0x9e37'79b9u >> 7;
   return seats_[mixed % seats_.size()];
 }
 
 void Machine::put(Datagram&& datagram, Network& network) {
-  if (!running() || seat_for(datagram).holdback.size() >= socket_datagrams_max) {
+  if (!running() || seat_for(datagram).rx_queue.size() >= socket_datagrams_max) {
     network.recycle(std::move(datagram.bytes));
     return;
   }
-  seat_for(datagram).holdback.push_back(std::move(datagram));
+  seat_for(datagram).rx_queue.push_back(std::move(datagram));
 }
 
 void Machine::on_stream(Instant now, const StreamEvent& event) {
@@ -119,7 +119,7 @@ std::uint32_t Machine::poll(Instant now, Random& random, Network& network,
   return polls;
 }
 
-// Every shard that has something to do turns once, in an order drawn from the seed.
+// Polls each shard that has work once, in random order.
 void Machine::poll_once(Instant now, Random& random, Network& network) {
   std::array<std::size_t, shards_max> order;
   std::size_t count = 0;
@@ -138,7 +138,7 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
   Seat& seat = seats_[number];
   seat.dirty = false;
   received_.clear();
-  for (const Datagram& each : seat.holdback) {
+  for (const Datagram& each : seat.rx_queue) {
     if (stalled() || received_.size() == burst_max) break;
     received_.push_back({each.source, each.bytes, each.order});
   }
@@ -158,15 +158,15 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
   }
   outlet_.on_stream_ops(id_, shard.take_stream_ops());
   for (std::uint32_t i = 0; i < turn.rx_consumed; ++i) {
-    network.recycle(std::move(seat.holdback.front().bytes));
-    seat.holdback.pop_front();
+    network.recycle(std::move(seat.rx_queue.front().bytes));
+    seat.rx_queue.pop_front();
   }
   seat.due = turn.next_due;
-  // As real shards are woken: by who has written to them, or they do not lie down.
+  // As in production, a shard runs again if it has pending messages or another shard wakes it.
   seat.dirty |= shard.has_shard_messages();
   for (std::size_t i = 0; i < seats_.size(); ++i)
     seats_[i].dirty |= (turn.shards_to_wake >> i & 1) != 0;
-  unread_ = stalled() ? 0 : seat.holdback.size();
+  unread_ = stalled() ? 0 : seat.rx_queue.size();
   if (application_slow_) return;
   engine.events().drain(events_drained_max,
                         [&](const Event& event) { outlet_.on_event(id_, event); });

@@ -1,7 +1,7 @@
-// The machine of one node: its process when one runs, its socket's buffer, and when it is due.
+// The simulated machine of one node: its process, socket buffers and poll deadlines.
 //
-// The world puts datagrams and stream events in and polls; what the shard produces goes to the
-// outlet. Owned by the world; one thread.
+// The world delivers datagrams and stream events to the machine and polls it. The shards' output
+// goes to a MachineOutput. Owned by the world; single-threaded.
 #pragma once
 
 #include <deque>
@@ -14,8 +14,8 @@
 
 namespace starling::sim {
 
-// Where a shard's products go. Bytes and events are valid during the call only, except that the
-// bytes of a stream write stay valid as StreamOp says.
+// Receives the output of a machine. Bytes and events are valid only during the call, except that
+// the bytes of a stream write stay valid as documented for StreamOp.
 class HostOutlet {
  public:
   virtual ~HostOutlet() = default;
@@ -26,51 +26,51 @@ class HostOutlet {
 
 class Machine {
  public:
-  // `tx_buffer_bytes` as EngineOptions asks for it. `short_polls`: the share of polls in which
-  // the port takes but a few packets.
+  // `tx_buffer_bytes` is the size that EngineOptions requires. `short_polls` is the share of polls
+  // in which the transport offers only a few tx buffers.
   Machine(NodeId id, std::size_t tx_buffer_bytes, HostOutlet& outlet, double short_polls = 0.05);
 
   bool running() const { return process_ != nullptr; }
   bool paused() const { return paused_ > 0; }
   void start(const EngineOptions& options, Instant now);
   void stop();
-  // Nest. True when the state changed.
+  // Suspend and resume the process. Calls nest. Return true if the state changed.
   bool pause();
   bool resume();
-  // The same for its messages alone: what it is sent waits in the socket, what it sends waits
-  // behind it, and its timers run. Nest. What has waited goes out at the end.
+  // A stall holds back incoming and outgoing datagrams while the timers keep running. Calls nest.
+  // The held datagrams are sent when the stall ends.
   void stall();
   void go_on();
   bool stalled() const { return stalled_ > 0; }
 
   bool send(const Command& command);
-  // Into the socket's buffer; lost when it is full or nobody listens.
+  // Adds a datagram to the socket buffer. Drops it if the buffer is full or no process runs.
   void put(Datagram&& datagram, Network& network);
   void on_stream(Instant now, const StreamEvent& event);
-  // A slow owner takes no events until it is told otherwise.
+  // While the application is slow, it drains no events.
   void set_application_slow(bool slow);
   bool application_slow() const { return application_slow_; }
-  // Datagrams that the shard polled last has not taken yet.
+  // Returns the number of datagrams that the most recently polled shard has not consumed.
   std::size_t unread() const { return unread_; }
 
-  // Instant::max() when it waits for the outside only.
+  // Returns Instant::max() if the machine only waits for input.
   Instant next_due() const;
   bool ready(Instant now) const { return running() && !paused() && next_due() <= now; }
-  // Polls until the shard comes to rest; how many polls that took. Gives up after `polls_max`.
+  // Polls until the shards are idle and returns the number of polls. Gives up after `polls_max`.
   std::uint32_t poll(Instant now, Random& random, Network& network, std::uint32_t polls_max);
 
  private:
-  // One shard of the process: its socket's buffer, and when it wants to be polled.
+  // Per-shard state: the socket buffer and the next poll deadline.
   struct Seat {
-    std::deque<Datagram> holdback;
+    std::deque<Datagram> rx_queue;
     Instant due = Instant::max();
-    bool dirty = false;  // has commands or stream events to look at
+    bool dirty = false;  // commands or stream events are pending
   };
 
-  // Which shard a datagram reaches: the system hashes addresses.
+  // Selects the shard for a datagram by hashing the sender, as the kernel does.
   Seat& seat_for(const Datagram& datagram);
   bool has_input(const Seat& seat) const {
-    return seat.dirty || (!stalled() && !seat.holdback.empty());
+    return seat.dirty || (!stalled() && !seat.rx_queue.empty());
   }
   void poll_once(Instant now, Random& random, Network& network);
   void poll_shard(std::size_t shard, Instant now, Random& random, Network& network);
@@ -83,7 +83,7 @@ class Machine {
   bool application_slow_ = false;
   std::size_t unread_ = 0;
   std::uint32_t stalled_ = 0;
-  std::vector<std::pair<Endpoint, std::vector<std::byte>>> unsent_;  // while it is stalled
+  std::vector<std::pair<Endpoint, std::vector<std::byte>>> unsent_;  // held back during a stall
   std::vector<Seat> seats_;
   std::vector<std::vector<std::byte>> buffers_;
   std::vector<TxPacket> tx_buffers_;

@@ -10,18 +10,17 @@
 namespace starling::sim {
 namespace {
 
-// The seed under way, for the last words of a process that a CHECK ends.
+// The current seed, which on_abort() prints if a CHECK aborts the process.
 volatile std::sig_atomic_t aborted = 0;
 std::uint64_t seed_under_way = 0;
 
 void on_abort(int) {
   if (aborted != 0) return;
   aborted = 1;
-  std::fprintf(stderr, "seed %llu ended the process\n",
-               static_cast<unsigned long long>(seed_under_way));
+  std::fprintf(stderr, "seed %llu aborted\n", static_cast<unsigned long long>(seed_under_way));
 }
 
-// Less means that queries are not passed on as they should be.
+// Minimum share of nodes that queries must reach. A lower share means that forwarding is broken.
 constexpr double heard_share_min = 0.97;
 
 double seconds_of(Duration time) {
@@ -36,14 +35,14 @@ void print_violations(const RunResult& result) {
   if (result.violations > result.kept.size()) {
     std::printf("  and %zu more\n", result.violations - result.kept.size());
   }
-  std::printf("again: scripts/sim %llu, with the same options\n",
+  std::printf("to reproduce: scripts/sim %llu, with the same options\n",
               static_cast<unsigned long long>(result.seed));
 }
 
 void print_result(const RunResult& result) {
   std::printf(
-      "seed %llu: %s, %s, %.1f s, converged %.1f s after the calm (bound %.0f s), "
-      "trace %016llx\n",
+      "seed %llu: %s, %s, %.1f s, converged %.1f s after the faults (bound %.0f s), trace "
+      "%016llx\n",
       static_cast<unsigned long long>(result.seed), result.ok() ? "ok" : "FAILED",
       result.cluster.c_str(), seconds_of(result.lasted), seconds_of(result.converged_after),
       seconds_of(result.convergence_bound), static_cast<unsigned long long>(result.hash));
@@ -77,13 +76,13 @@ int run_campaign(const CommandLine& line) {
   for (const Count count : missing) {
     std::printf("never seen: %s\n", std::string(to_text(count)).c_str());
   }
-  // Gossip without faults misses few: as Serf's with the same number of transmissions.
+  // Without faults gossip misses few nodes, like Serf's with the same number of transmissions.
   const bool unheard = total.heard_share() < heard_share_min;
   if (unheard) std::printf("queries reached only %.3f of the nodes\n", total.heard_share());
   return line.demand_all && (unheard || !missing.empty()) ? 1 : 0;
 }
 
-// Leaves out one kind of fault after the other while the seed still fails.
+// Disables one kind of fault after another, as long as the seed still fails.
 int reduce(const CommandLine& line) {
   FaultMask without = line.run.without;
   const auto run_without = [&](const FaultMask& mask) {
@@ -126,10 +125,10 @@ int measure(const CommandLine& line) {
   return 0;
 }
 
-// Every cell of the experiment's table is a cluster of its own.
+// Runs a separate cluster for each parameter combination.
 int measure_stalls(const CommandLine& line) {
   StallReports sum;
-  std::printf("stalled  for     goes on  at healthy members  at all\n");
+  std::printf("stalled  stall     resumed  at healthy members  at any\n");
   for (StallOptions options : stall_grid(line.stalls)) {
     seed_under_way = options.seed;
     const StallReports reports = run_stalls(options);
@@ -141,7 +140,7 @@ int measure_stalls(const CommandLine& line) {
     sum.at_healthy += reports.at_healthy;
     sum.at_all += reports.at_all;
   }
-  std::printf("healthy members reported as failed: %llu times at healthy ones, %llu at all\n",
+  std::printf("healthy members reported as failed: %llu times by healthy members, %llu by any\n",
               static_cast<unsigned long long>(sum.at_healthy),
               static_cast<unsigned long long>(sum.at_all));
   return sum.at_healthy == 0 ? 0 : 1;
@@ -158,9 +157,9 @@ int measure_weak_links(WeakLinkOptions options) {
     wrong += reports.healthy_failed;
   };
   seed_under_way = options.seed;
-  std::printf("two members lose        shown as failed  changes a minute  healthy failed\n");
-  row("80 % of what is sent", 0.8, {});
-  row("all, each other 20 s", 1, std::chrono::seconds(20));
+  std::printf("loss at two members     shown as failed    changes/minute  healthy failed\n");
+  row("80 % inbound", 0.8, {});
+  row("100 %, 20 s on and off", 1, std::chrono::seconds(20));
   return wrong == 0 ? 0 : 1;
 }
 

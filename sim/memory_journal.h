@@ -1,7 +1,8 @@
-// A journal in memory that several sequencers share, for tests and campaigns: each has a door of
-// its own, and one of them may write. Answers wait until the test lets them through, so a door can
-// be slow, and the test says what comes of each append. Nothing that was answered `durable` is ever
-// lost.
+// An in-memory journal that several sequencers share, for tests and campaigns.
+//
+// Each sequencer has its own handle, and only one handle may write. An append stays pending until
+// the test completes it, so the test controls its latency and result. A batch that finish() has
+// reported as `durable` is never lost.
 #pragma once
 
 #include <deque>
@@ -39,7 +40,8 @@ class MemoryJournal {
       shared_->leave(*this);
     }
 
-    // Opens it if nobody writes. Call it when the writer may have gone.
+    // Completes a pending open() if no other handle is the writer. Call when the writer may be
+    // gone.
     void try_to_open() {
       if (!wants_) return;
       if (shared_->writer_ != nullptr && shared_->writer_ != this) {
@@ -53,11 +55,11 @@ class MemoryJournal {
     }
 
     bool appending() const { return pending_.has_value(); }
-    // The append under way ends so. `written`: whether the batch is there after a failure.
+    // Completes the pending append with `result`. `written` stores the batch despite a failure.
     void finish(Result result, bool written = false) {
       CHECK(pending_.has_value());
       if (shared_->writer_ != this) {
-        result = Result::not_writer;  // whatever was wanted: this is what a journal is for
+        result = Result::not_writer;  // fencing overrides the requested result
         written = false;
       }
       if (result == Result::durable || written) shared_->take(std::move(*pending_));
@@ -67,7 +69,7 @@ class MemoryJournal {
       }
       user_->on_appended(result, "");
     }
-    // It is called durable, and is nowhere.
+    // Reports the pending append as durable without storing it.
     void lie() {
       CHECK(pending_.has_value());
       pending_.reset();
@@ -83,18 +85,18 @@ class MemoryJournal {
     std::optional<Batch> pending_;
   };
 
-  // Takes the writer's place away, as a lease that has run out does. The writer does not know.
+  // Revokes the writer's role without notifying it, as an expired lease does.
   void depose() { writer_ = nullptr; }
   bool has_writer() const { return writer_ != nullptr; }
-  // Keeps so many batches, or more where they are needed.
+  // Sets how many batches are retained. Batches that are still needed are kept beyond that.
   void set_kept(std::size_t batches) { kept_ = batches; }
-  // The disk is an old copy, with so many batches. Nobody may be the writer.
+  // Simulates restoring an old backup that has only the first `batches`. There must be no writer.
   void restore(std::size_t batches) {
     CHECK(writer_ == nullptr && batches <= batches_.size());
     batches_.erase(batches_.begin() + static_cast<std::ptrdiff_t>(batches), batches_.end());
   }
   const std::deque<order::Journal::Batch>& batches() const { return batches_; }
-  std::size_t dropped() const { return dropped_; }  // batches before those
+  std::size_t dropped() const { return dropped_; }  // number of batches trimmed from the front
 
  private:
   void take(order::Journal::Batch batch) {

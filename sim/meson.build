@@ -1,9 +1,9 @@
-# Judges what members were told in total order, in tests and from the lines of real agents.
+# Checks total-order deliveries, both in tests and in histories recorded from real agents.
 order_rules_lib = static_library('starling_order_rules', 'order_checker.cc', 'order_lines.cc',
   include_directories: root, dependencies: [dependency('nlohmann_json')])
 order_rules = declare_dependency(link_with: order_rules_lib, include_directories: root)
 
-# A simulated cluster and the lab's models: the part that the agent has, too.
+# The simulated cluster and the lab's models. The agent links this part too.
 world_sources = files(
   'bounds.cc',
   'checkers.cc',
@@ -37,7 +37,7 @@ world_lib = static_library('starling_world', world_sources, include_directories:
   dependencies: [core], override_options: simulated_options)
 sim_world = declare_dependency(link_with: world_lib, include_directories: root, dependencies: [core])
 
-# What campaigns and studies do to it.
+# Campaigns and experiments that drive the simulated cluster.
 campaign_sources = files(
   'campaign.cc',
   'chaos.cc',
@@ -56,8 +56,8 @@ campaigns_lib = static_library('starling_campaigns', campaign_sources, include_d
 sim = declare_dependency(link_with: campaigns_lib, include_directories: root,
   dependencies: [sim_world, order, order_rules])
 
-# Not a part of starling itself: the program behind scripts/sim.
+# The program behind scripts/sim. It is not part of starling itself.
 starling_sim = executable('starling_sim', 'main.cc', dependencies: [sim])
 
-# The same judge for the lines of real agents.
+# The total-order checker as a program, for histories recorded from real agents.
 order_check = executable('order_check', 'order_check.cc', dependencies: [order_rules])

@@ -5,7 +5,7 @@
 namespace starling::sim {
 
 namespace {
-// A heap with the earliest on top: "later" is less. Equal arrivals keep the order of sending.
+// Heap order that puts the earliest arrival on top. Equal arrivals keep the order of sending.
 bool later(const Datagram& a, const Datagram& b) {
   return a.arrival != b.arrival ? a.arrival > b.arrival : a.order > b.order;
 }
@@ -30,7 +30,7 @@ Fate Network::send(Instant now, NodeId from, const Endpoint& to, Bytes bytes) {
   report_.add(Count::datagrams_sent);
   const std::optional<NodeId> target = links_.who_lives_at(to);
   const NodeId receiver = target.value_or(from);
-  // All draws first, in a fixed order and number.
+  // Sample everything first, in a fixed order, whether or not it is used.
   Draws draws{};
   draws.lost = random_.chance(conditions_.loss);
   draws.duplicated = random_.chance(conditions_.duplicate);

@@ -1,11 +1,11 @@
-// Datagrams in flight: loss, duplication, reordering, corruption, latency, bounded.
+// The datagram network: latency, loss, duplication, reordering and corruption, with bounded memory.
 //
-// The world sends what the shards filled and takes out what is due. Datagrams of one instant come
-// out in the order they were sent. Every send makes the same number of draws whatever the
-// conditions are, so that switching one fault off keeps the fate of all other datagrams.
+// The world submits the shards' datagrams and pops those that are due. Datagrams due at the same
+// instant arrive in the order sent. Every send consumes the same amount of randomness under any
+// conditions, so disabling one fault does not change what happens to other datagrams.
 //
-// A flipped bit reaches the receiver only when the cluster encrypts: UDP's own checksum catches it
-// otherwise, and the datagram is gone. Owned by the world; one thread.
+// A corrupted datagram reaches the receiver only in an encrypted cluster. Otherwise it is dropped,
+// as if by the UDP checksum. Owned by the world; single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@ namespace starling::sim {
 struct NetworkConditions {
   double loss = 0;
   double duplicate = 0;
-  double reorder = 0;  // held back by up to reorder_delay_max
+  double reorder = 0;  // delayed by up to reorder_delay_max
   double corrupt = 0;  // one to three bits flipped
   Duration reorder_delay_max = std::chrono::milliseconds(200);
 };
@@ -37,33 +37,33 @@ struct Datagram {
   std::uint64_t order = 0;
   NodeId from{};
   NodeId to{};
-  Endpoint source;  // where the sender lived when it sent it
+  Endpoint source;  // the sender's address at the time of sending
   std::vector<std::byte> bytes;
 };
 
-// What became of a datagram at the moment of sending, for the trace.
+// The outcome of sending a datagram, for the trace.
 enum class Fate : std::uint8_t { sent, lost, blocked, misaddressed, overflow };
 
 class Network {
  public:
-  // `in_flight_max` bounds memory; what exceeds it is lost, as in a full switch.
+  // `in_flight_max` bounds memory. Datagrams beyond it are dropped, as by a full switch.
   Network(const Links& links, Random random, bool deliver_corrupted, Report& report,
           std::size_t in_flight_max = 1u << 20);
 
   NetworkConditions& conditions() { return conditions_; }
-  // The share of datagrams to this node that is lost besides.
+  // Sets an additional loss probability for datagrams to `node`.
   void set_loss_to(NodeId node, double loss) { loss_to_[node] = loss; }
 
   Fate send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
-  // Arrives at this very instant, if the link is open, and whatever the conditions are.
-  Fate send_at_once(Instant now, NodeId from, NodeId to, Bytes bytes) {
+  // Delivers at the current instant if the link is open, ignoring the network conditions.
+  Fate send_immediately(Instant now, NodeId from, NodeId to, Bytes bytes) {
     return put(now, from, to, bytes, std::nullopt);
   }
 
-  // Instant::max() when nothing is in flight.
+  // Returns Instant::max() if nothing is in flight.
   Instant next_due() const;
-  // The next datagram that arrives at `now` or before; its link may have closed meanwhile, then it
-  // is dropped here. Give the bytes back with recycle().
+  // Returns the next datagram due at or before `now`. Drops datagrams whose link has closed since
+  // they were sent. The caller returns the bytes with recycle().
   std::optional<Datagram> pop_due(Instant now);
   void recycle(std::vector<std::byte>&& bytes);
 

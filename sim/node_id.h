@@ -1,7 +1,7 @@
-// How the simulator numbers its nodes, and the name and address that go with a number.
+// Node ids in the simulator, and the name and address derived from an id.
 //
-// A node keeps its number and name across crashes and restarts, and its address unless it moves;
-// `life` counts the processes that ran under it. Values.
+// A node keeps its id and name across restarts, and its address unless it moves. Its generation
+// counts the processes that it has started.
 #pragma once
 
 #include <cstdint>
@@ -25,14 +25,14 @@ inline std::string name_of(NodeId node) {
   std::string digits = std::to_string(index_of(node));
   return "n" + std::string(digits.size() < 3 ? 3 - digits.size() : 0, '0') + digits;
 }
-// 10.home.high.low:7946. `home` counts the addresses that a node had; see Links::move.
+// Returns 10.home.high.low:7946, where `home` is the number of moves; see Links::move.
 inline Endpoint endpoint_of(NodeId node, std::uint8_t home = 0) {
   const auto number = static_cast<std::uint16_t>(node);
   return {IpAddress::v4(10, home, static_cast<std::uint8_t>(number >> 8),
                         static_cast<std::uint8_t>(number & 0xff)),
           node_port};
 }
-// Whose address it is or was; nothing when no node can have it.
+// Returns the node that has or had this address, or nullopt if no node can have it.
 inline std::optional<NodeId> node_at(const Endpoint& endpoint, std::size_t nodes) {
   const Bytes octets = endpoint.address.bytes();
   if (octets.size() != 4 || endpoint.port != node_port) return std::nullopt;

@@ -1,5 +1,5 @@
-// Reads what agents did and said (sim/order_lines.h) from its standard input, and prints each rule
-// of total order that was broken. Exit status 1: there is one; 2: a line makes no sense.
+// Reads a history of real agents (see sim/order_lines.h) from standard input and prints each
+// violation of total order. Exits with 1 if there is a violation, and with 2 if a line is invalid.
 #include <iostream>
 #include <string>
 
@@ -18,6 +18,6 @@ int main() {
   const std::vector<std::string> broken = checker.broken();
   for (const std::string& sentence : broken) std::cout << sentence << "\n";
   std::cout << checker.calls() << " events published, " << checker.deliveries() << " delivered, "
-            << checker.gaps() << " gaps, " << broken.size() << " rules broken\n";
+            << checker.gaps() << " gaps, " << broken.size() << " violations\n";
   return broken.empty() ? 0 : 1;
 }

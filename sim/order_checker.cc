@@ -12,7 +12,7 @@ namespace {
 using Outcome = OrderedCall::Outcome;
 
 std::string name_of(std::string_view sender, std::string_view payload) {
-  return "'" + std::string(payload) + "' of " + std::string(sender);
+  return "'" + std::string(payload) + "' from " + std::string(sender);
 }
 std::string name_of(const OrderedCall& call) {
   return name_of(call.member, call.payload);
@@ -56,7 +56,7 @@ void OrderChecker::lives(const std::string& name, std::uint64_t since_us) {
   }
 }
 
-// Judges one topic.
+// Checks one topic.
 class OrderChecker::Judge {
  public:
   Judge(const std::string& name, const Topic& topic, std::vector<std::string>& broken)
@@ -65,7 +65,7 @@ class OrderChecker::Judge {
   void calls() {
     for (const OrderedCall& call : topic_.calls) {
       if (!by_content_.try_emplace({call.member, call.payload}, &call).second) {
-        say(name_of(call) + " was published twice, so nobody can tell them apart");
+        say(name_of(call) + " was published twice, so its deliveries are ambiguous");
       }
       if (call.outcome != Outcome::acknowledged) continue;
       if (call.id == 0) say(name_of(call) + " was acknowledged without an id");
@@ -78,39 +78,39 @@ class OrderChecker::Judge {
     ids_grow_with_time();
   }
 
-  // What was told anywhere: it was published, and is the same everywhere.
+  // Checks that each delivered event was published and has the same id on all members.
   void contents() {
     std::map<const OrderedCall*, std::uint64_t> ids;
     for (const auto& [id, call] : events_) ids.emplace(call, id);
     for (const auto& [member, all] : topic_.told) {
-      for (const Told& told : all) {
+      for (const Delivery& told : all) {
         if (told.after) continue;
         const std::string what =
-            member + " was told " + name_of(told.sender, told.payload) + " as " + text(told.id);
+            member + " delivered " + name_of(told.sender, told.payload) + " as " + text(told.id);
         const auto call = by_content_.find({told.sender, told.payload});
         if (call == by_content_.end()) {
-          say(what + ", and nobody has published it");
+          say(what + ", but it was never published");
           continue;
         }
         if (call->second->outcome == Outcome::refused) {
-          say(what + ", and it was refused");
+          say(what + ", but it was refused");
           continue;
         }
         const std::uint64_t id = ids.try_emplace(call->second, told.id).first->second;
         if (id != told.id) {
-          say(what + ", and it has the id " + text(id));
+          say(what + ", but its id is " + text(id));
           continue;
         }
         const OrderedCall* const known = events_.try_emplace(told.id, call->second).first->second;
-        if (known != call->second) say(what + ", and that is " + name_of(*known));
+        if (known != call->second) say(what + ", but that id belongs to " + name_of(*known));
       }
     }
   }
 
   void member(const std::string& name, const Member& member) {
-    static const std::vector<Told> nothing;
+    static const std::vector<Delivery> nothing;
     const auto found = topic_.told.find(name);
-    const std::vector<Told>& all = found == topic_.told.end() ? nothing : found->second;
+    const std::vector<Delivery>& all = found == topic_.told.end() ? nothing : found->second;
     order(name, all);
     for (std::uint32_t memory = 0; memory <= member.memory; ++memory) {
       completeness(name, all, memory,
@@ -122,7 +122,7 @@ class OrderChecker::Judge {
   static std::string text(std::uint64_t id) { return std::to_string(id); }
   void say(const std::string& what) { broken_.push_back("topic '" + name_ + "': " + what); }
 
-  // The greatest id that was acknowledged before each call began.
+  // Compares each call with the greatest id that was acknowledged before the call began.
   void ids_grow_with_time() {
     std::vector<const OrderedCall*> by_begin, by_end;
     for (const OrderedCall& call : topic_.calls) {
@@ -138,17 +138,17 @@ class OrderChecker::Judge {
         if (greatest == nullptr || (*ended)->id > greatest->id) greatest = *ended;
       }
       if (greatest == nullptr || greatest->id <= call->id) continue;
-      say(name_of(*call) + " has the id " + text(call->id) + ", and " + name_of(*greatest) +
-          ", acknowledged before it was published, has " + text(greatest->id));
+      say(name_of(*call) + " has id " + text(call->id) + ", but " + name_of(*greatest) +
+          ", acknowledged before it was published, has id " + text(greatest->id));
     }
   }
 
-  // In each life of the member ids grow.
-  void order(const std::string& name, const std::vector<Told>& all) {
+  // Checks that ids increase within each run of the member.
+  void order(const std::string& name, const std::vector<Delivery>& all) {
     std::uint32_t life = 0;
     std::uint64_t last = 0;
     std::set<std::uint64_t> told_in_life;
-    for (const Told& told : all) {
+    for (const Delivery& told : all) {
       if (std::exchange(life, told.life) != told.life) {
         last = 0;
         told_in_life.clear();
@@ -158,20 +158,21 @@ class OrderChecker::Judge {
         continue;
       }
       if (!told_in_life.insert(told.id).second) {
-        say(name + " was told " + text(told.id) + " twice");
+        say(name + " delivered " + text(told.id) + " twice");
       } else if (told.id <= last) {
-        say(name + " was told " + text(told.id) + " after " + text(last));
+        say(name + " delivered " + text(told.id) + " after " + text(last));
       }
       last = std::max(last, told.id);
     }
   }
 
-  // Between the first and the last that it was told there is no hole; what it is owed is there.
-  void completeness(const std::string& name, const std::vector<Told>& all, std::uint32_t memory,
+  // Checks that there is no hole between the first and the last delivery, and that every required
+  // event was delivered.
+  void completeness(const std::string& name, const std::vector<Delivery>& all, std::uint32_t memory,
                     std::optional<std::uint64_t> since) {
     std::set<std::uint64_t> has;
     std::map<std::uint64_t, std::uint64_t> gaps;  // the greatest `before` by `after`
-    for (const Told& told : all) {
+    for (const Delivery& told : all) {
       if (told.memory != memory) continue;
       if (told.after) {
         std::uint64_t& before = gaps[*told.after];
@@ -180,17 +181,18 @@ class OrderChecker::Judge {
         has.insert(told.id);
       }
     }
-    std::uint64_t covered = 0;  // everything before it that is not in a gap that begins later
+    std::uint64_t covered = 0;  // lower ids are covered by the gaps seen so far
     auto gap = gaps.begin();
     for (const auto& [id, call] : events_) {
       for (; gap != gaps.end() && gap->first < id; ++gap) covered = std::max(covered, gap->second);
       if (id < covered || has.contains(id)) continue;
       if (!has.empty() && id > *has.begin() && id < *has.rbegin()) {
         const auto next = has.upper_bound(id);
-        say(name + " was told " + text(*std::prev(next)) + " and " + text(*next) +
-            ", but neither " + name_of(*call) + " between them, " + text(id) + ", nor a gap");
+        say(name + " delivered " + text(*std::prev(next)) + " and " + text(*next) +
+            ", but skipped " + name_of(*call) + " with id " + text(id) + " without a gap");
       } else if (since && call->outcome == Outcome::acknowledged && call->begin_us >= *since) {
-        say(name + " was never told " + name_of(*call) + ", which was acknowledged as " + text(id));
+        say(name + " never delivered " + name_of(*call) + ", which was acknowledged as " +
+            text(id));
       }
     }
   }
@@ -199,7 +201,7 @@ class OrderChecker::Judge {
   const Topic& topic_;
   std::vector<std::string>& broken_;
   std::map<std::pair<std::string_view, std::string_view>, const OrderedCall*> by_content_;
-  std::map<std::uint64_t, const OrderedCall*> events_;  // all that have a place, by id
+  std::map<std::uint64_t, const OrderedCall*> events_;  // all sequenced events, by id
 };
 
 std::vector<std::string> OrderChecker::broken() const {

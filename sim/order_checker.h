@@ -1,18 +1,18 @@
-// Holds what members were told in total order against what was published.
+// Checks the events delivered in total order against the events published.
 //
-// Events carry their places, so nobody has to search for an order that fits: sorting is enough.
+// Each event carries its id, so sorting suffices and no search for a valid order is needed.
 //
-//   1. Each acknowledged event has an id of its own in its topic. If one was acknowledged before
-//      another was submitted, it has the smaller id.
-//   2. What a member is told of a topic grows by id, without holes but for announced gaps. So any
-//      two members agree on all that both have.
-//   3. In the end every member was told every acknowledged event that was published since it lives,
-//      or a gap that covers it.
-//   4. Nobody is told what was not published, or was refused, or was told before.
+//   1. Each acknowledged event has a unique id in its topic. An event acknowledged before another
+//      was submitted has the smaller id.
+//   2. A member delivers the events of a topic in increasing id order, without holes other than
+//      reported gaps. Any two members therefore agree on the events that both have.
+//   3. Every member eventually delivers every acknowledged event published since it started, or a
+//      gap that covers the event.
+//   4. No member delivers an event that was not published, was refused, or was already delivered.
 //
-// It knows texts and numbers only, and so it judges simulated members and real agents (sim/
-// order_lines.h) alike. Calls and deliveries of different members may be told in any order; those
-// of one member in theirs. Owned by a test; one thread. Keeps all that it is told.
+// The input is only strings and numbers, so it can come from simulated members or from real agents
+// (sim/order_lines.h). Records of different members may be interleaved freely; those of one member
+// must be in order. The checker keeps all records. Owned by a test; single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -27,15 +27,15 @@ namespace starling::sim {
 struct OrderedCall {
   enum class Outcome : std::uint8_t {
     acknowledged,
-    refused,  // nobody will ever be told of it
-    unknown,  // it may still come
+    refused,  // must never be delivered
+    unknown,  // may or may not be delivered
   };
   std::string member, topic;
-  // By it the event is known again: a member uses each payload once in a topic.
+  // Identifies the event: a member uses each payload only once per topic.
   std::string payload;
-  std::uint64_t begin_us = 0, end_us = 0;  // of one clock for all members
+  std::uint64_t begin_us = 0, end_us = 0;  // all members share one clock
   Outcome outcome{};
-  std::uint64_t id = 0;  // of an acknowledged one
+  std::uint64_t id = 0;  // set if acknowledged
 };
 
 struct OrderedDelivery {
@@ -44,7 +44,7 @@ struct OrderedDelivery {
   std::string sender, payload;
 };
 
-// The member was told that events between these two ids are lost.
+// A notification to the member that the events between these two ids are lost.
 struct OrderedGap {
   std::string member, topic;
   std::uint64_t after = 0, before = 0;
@@ -55,13 +55,14 @@ class OrderChecker {
   void published(OrderedCall call);
   void ordered(const OrderedDelivery& delivery);
   void gap(const OrderedGap& gap);
-  // The member is owed what is published from then on, by the clock of the calls. Whoever is not
-  // named here may end early, or begin late. The second time it has started without memory.
+  // Requires the member to deliver everything published from `since_us` on, by the clock of the
+  // calls. Members not registered here may start late or stop early. A second call records a
+  // restart without saved state.
   void lives(const std::string& member, std::uint64_t since_us);
-  // It has started again and goes on where it was. What it was told last may come once more.
+  // Records a restart with saved state. The member's most recent deliveries may be repeated.
   void restarted(const std::string& member) { ++members_[member].life; }
 
-  // A sentence for each time that a rule was broken.
+  // Returns one message for each violation.
   std::vector<std::string> broken() const;
 
   std::size_t calls() const { return calls_; }
@@ -70,12 +71,12 @@ class OrderChecker {
 
  private:
   struct Member {
-    std::uint32_t life = 0;                   // restarts so far
-    std::uint32_t memory = 0;                 // those without memory
-    std::optional<std::uint64_t> since = {};  // of the last memory
+    std::uint32_t life = 0;                   // number of restarts
+    std::uint32_t memory = 0;                 // number of restarts without saved state
+    std::optional<std::uint64_t> since = {};  // since_us of the latest start without saved state
   };
-  // An event, or the gap between `after` and `id`.
-  struct Told {
+  // A delivered event, or the gap between `after` and `id`.
+  struct Delivery {
     std::uint32_t life = 0, memory = 0;
     std::uint64_t id = 0;
     std::optional<std::uint64_t> after;
@@ -83,7 +84,7 @@ class OrderChecker {
   };
   struct Topic {
     std::vector<OrderedCall> calls;
-    std::map<std::string, std::vector<Told>> told;  // by member
+    std::map<std::string, std::vector<Delivery>> told;  // by member
   };
   class Judge;
 

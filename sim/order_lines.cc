@@ -8,16 +8,16 @@ namespace starling::sim {
 
 namespace {
 
-// The fields of one line. Remembers the first that is missing or of another type.
+// Reads the fields of one line. Records an error for the first field that is missing or mistyped.
 class Fields {
  public:
   explicit Fields(const nlohmann::json& line) : line_(line) {}
 
-  // An empty payload is null.
+  // Accepts null, which represents an empty payload.
   std::string text(const char* key) {
     const auto found = line_.find(key);
     if (found != line_.end() && found->is_string()) return found->get<std::string>();
-    if (found == line_.end() || !found->is_null()) fail(key, "a text");
+    if (found == line_.end() || !found->is_null()) fail(key, "a string");
     return {};
   }
   std::uint64_t number(const char* key) {
@@ -28,7 +28,7 @@ class Fields {
   }
   bool has(const char* key) const { return line_.contains(key); }
   void fail(const char* key, const char* wanted) {
-    if (problem_.empty()) problem_ = std::string("\"") + key + "\" has to be " + wanted;
+    if (problem_.empty()) problem_ = std::string("\"") + key + "\" must be " + wanted;
   }
   const std::string& problem() const { return problem_; }
 
@@ -77,7 +77,7 @@ void read_gap(Fields& fields, OrderChecker& checker) {
 
 std::expected<void, std::string> read_order_line(std::string_view line, OrderChecker& checker) {
   const nlohmann::json read = nlohmann::json::parse(line, nullptr, false);
-  if (!read.is_object()) return std::unexpected("this is not a JSON object");
+  if (!read.is_object()) return std::unexpected("not a JSON object");
   Fields fields(read);
   const std::string event = fields.text("event");
   const std::string order = fields.has("order") ? fields.text("order") : "";
@@ -96,7 +96,7 @@ std::expected<void, std::string> read_order_line(std::string_view line, OrderChe
     const std::string member = fields.text("member");
     if (fields.problem().empty()) checker.restarted(member);
   } else if (event != "tentative" && event != "void") {
-    fields.fail("event", "one of sim/order_lines.h");
+    fields.fail("event", "an event listed in sim/order_lines.h");
   }
   if (!fields.problem().empty()) return std::unexpected(fields.problem());
   return {};

@@ -16,8 +16,8 @@ std::string_view word(Profile profile) {
   return profile == Profile::lan ? "lan" : profile == Profile::wan ? "wan" : "local";
 }
 
-// Watches `subjects` after `cause` has struck each; `noticed` gives the name of the member of whom
-// an event says so, or nothing.
+// Applies `cause` to each subject and records when each other node notices. `noticed` returns the
+// name of the member for which an event reports the change, or an empty string.
 std::vector<ProbeSample> watch(World& world, const std::vector<NodeId>& subjects,
                                const std::function<void(NodeId)>& cause,
                                const std::function<std::string_view(const Event&)>& noticed) {
@@ -103,7 +103,7 @@ WorldOptions probed_world(const ProbeOptions& options, std::uint64_t seed) {
   world.shards = options.shards;
   world.swim = SwimOptions::of(options.profile);
   world.swim.detect_others = options.within;
-  // Loopback: what the real clusters beside it run on.
+  // Loopback latency, as in the real clusters used for comparison.
   world.latency = {.floor_min = std::chrono::microseconds(30),
                    .floor_max = std::chrono::microseconds(60),
                    .jitter_max = std::chrono::microseconds(200)};

@@ -1,8 +1,8 @@
-// Measurements on a sound simulated cluster: how long until a death, or an update, is everywhere.
+// Measures how long a failure or an update takes to reach all nodes of a simulated cluster.
 //
-// The raw samples have the shape of those that bench/peers/cluster takes of real clusters, so that
-// bench/peers/compare can put the two side by side. Each repetition is a fresh world with its own
-// seed. One thread.
+// The samples have the format that bench/peers/cluster writes for real clusters, so that
+// bench/peers/compare can compare the two. Each repetition uses a new world and seed.
+// Single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -16,40 +16,41 @@ namespace starling::sim {
 
 struct ProbeOptions {
   std::size_t nodes = 64;
-  std::uint32_t shards = 1;  // of every node
+  std::uint32_t shards = 1;  // shards per node
   std::size_t repeats = 20;
-  std::size_t victims = 1;  // detection: how many die at the same moment
+  std::size_t victims = 1;  // number of nodes that fail at the same time
   std::uint64_t first_seed = 1;
   Profile profile = Profile::lan;
   DetectTime within;  // the detection time of all nodes
-  double loss = 0;    // of datagrams, 0 to 1
-  bool dark = false;  // whole machines die: they say nothing, and nobody says it for them
+  double loss = 0;    // datagram loss, 0 to 1
+  bool dark = false;  // power off whole machines, so that peers receive no resets
 };
 
-// The cluster of such a measurement: everybody on one machine, as the real ones beside it.
+// Returns the cluster for a measurement. It has loopback latency, like the real clusters.
 WorldOptions probed_world(const ProbeOptions& options, std::uint64_t seed);
-// Starts everybody and runs until all agree; then on to any phase of everybody's timers.
+// Starts all nodes, runs until they converge, then runs for a random time to vary the timer phases.
 void settle(World& world, Random& random);
 
-// When the others noticed what happened to one node, ascending.
+// The times at which the other nodes noticed a change to one node, in ascending order.
 struct ProbeSample {
   std::string subject;
-  std::size_t observers = 0;         // how many should notice
-  std::vector<double> milliseconds;  // one for each that did in time
+  std::size_t observers = 0;         // number of nodes expected to notice
+  std::vector<double> milliseconds;  // one entry per node that noticed in time
 };
 
-// Processes die; a sample is when a node holds the victim for dead, by its own suspicion or by
-// somebody's word, as memberlist reports it.
+// Kills processes and records when each node marks a victim as dead, through its own suspicion or a
+// dead message. memberlist reports failures at the same point.
 std::vector<ProbeSample> probe_detection(const ProbeOptions& options);
-// One node changes its metadata; a sample is when a node has the new one.
+// Changes the metadata of one node and records when each other node has the update.
 std::vector<ProbeSample> probe_dissemination(const ProbeOptions& options);
 
+// Formats the samples as
 // {"implementation": ..., "nodes": ..., "profile": ..., "detections": [{"victim": ...,
-// "survivors": ..., "first_ms": ..., "all_ms": ..., "observers_ms": [...]}]}; -1 for never.
+// "survivors": ..., "first_ms": ..., "all_ms": ..., "observers_ms": [...]}]}; -1 means never.
 std::string detections_to_json(const ProbeOptions& options,
                                const std::vector<ProbeSample>& samples);
-// The same with "disseminations": [{"origin": ..., "others": ..., "all_ms": ..., "times_ms":
-// [...]}].
+// Like detections_to_json(), but with the list
+// "disseminations": [{"origin": ..., "others": ..., "all_ms": ..., "times_ms": [...]}].
 std::string disseminations_to_json(const ProbeOptions& options,
                                    const std::vector<ProbeSample>& samples);
 

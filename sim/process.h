@@ -1,7 +1,7 @@
 // One running process of a node: a production engine with its own zeroed memory.
 //
-// The memory is fresh pages, as a real process has them; they go when the process goes, so that
-// whatever still points into them is found. Owned by the world; one thread.
+// The memory is mapped at start and unmapped at exit, so that any dangling pointer into it faults.
+// Owned by the world; single-threaded.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@ namespace starling::sim {
 
 class Process {
  public:
-  // Options that the engine refuses are a mistake of the simulator, hence a CHECK.
+  // Aborts if the engine rejects `options`, which is a bug in the simulator.
   Process(const EngineOptions& options, Instant start);
 
   Engine& engine() { return *engine_; }

@@ -43,11 +43,11 @@ std::size_t QueryChecker::responses(const std::string& name) const {
       asked->parts, [](const auto& part) { return part.second.response_came; }));
 }
 
-void QueryChecker::on_asked(Instant now, NodeId asker, std::uint64_t request_id,
+void QueryChecker::on_asked(Instant now, NodeId sender, std::uint64_t request_id,
                             const Question& question) {
   names_[request_id] = question.name;
   asked_[question.name] = {
-      .question = question, .asker = asker, .life = lives_[index_of(asker)], .at = now};
+      .question = question, .sender = sender, .life = lives_[index_of(sender)], .at = now};
 }
 
 void QueryChecker::on_command_done(Instant now, NodeId observer, const events::Done& event) {
@@ -65,7 +65,7 @@ void QueryChecker::on_command_done(Instant now, NodeId observer, const events::D
 void QueryChecker::on_answered(Instant now, NodeId node, const std::string& name,
                                const std::string& payload) {
   Part& part = find(name)->parts[node];
-  part.answers.insert(payload);
+  part.payloads.insert(payload);
   if (!part.answered_at) part.answered_at = now;
 }
 
@@ -78,14 +78,14 @@ void QueryChecker::on_query(Instant now, NodeId observer, const events::Query& e
   const std::string name(event.name);
   Asked* const asked = find(name);
   if (asked == nullptr || asked->question.payload != as_text(event.payload) ||
-      event.from != name_of(asked->asker)) {
+      event.from != name_of(asked->sender)) {
     return violations_.add(Rule::foreign_query, now, observer, name);
   }
-  // Those with a filter by tags are handed to owners who then find that they are not meant.
+  // A query with a tag filter goes to every application, which evaluates the filter itself.
   const bool by_name_only = event.filter_count == 0;
   if (by_name_only != !asked->question.tagged.has_value() ||
       (by_name_only && !asked->question.is_for(observer))) {
-    violations_.add(Rule::foreign_query, now, observer, name + " is for others");
+    violations_.add(Rule::foreign_query, now, observer, name + " does not match its filters");
   }
   Part& part = asked->parts[observer];
   if (!part.lives.insert(lives_[index_of(observer)]).second) {
@@ -98,7 +98,7 @@ QueryChecker::Asked* QueryChecker::open_at(Instant now, NodeId observer, std::ui
                                            std::string_view what) {
   const auto name = names_.find(request_id);
   Asked* const asked = name == names_.end() ? nullptr : find(name->second);
-  if (asked != nullptr && asked->asker == observer && asked->life == lives_[index_of(observer)] &&
+  if (asked != nullptr && asked->sender == observer && asked->life == lives_[index_of(observer)] &&
       !asked->over) {
     const Duration timeout = asked->question.timeout;
     const bool past = timeout > Duration::zero() && asked->begun && now > *asked->begun + timeout;
@@ -108,8 +108,9 @@ QueryChecker::Asked* QueryChecker::open_at(Instant now, NodeId observer, std::ui
     }
     return asked;
   }
-  violations_.add(Rule::foreign_answer, now, observer,
-                  std::string(what) + " to " + (asked == nullptr ? "nothing" : name->second));
+  violations_.add(
+      Rule::foreign_answer, now, observer,
+      std::string(what) + " to " + (asked == nullptr ? "an unknown query" : name->second));
   return nullptr;
 }
 
@@ -118,17 +119,17 @@ QueryChecker::Part* QueryChecker::part_of(Instant now, NodeId observer, Asked& a
   if (from && asked.question.is_for(*from)) return &asked.parts[*from];
   violations_.add(Rule::foreign_answer, now, observer,
                   std::string(what) + " to " + asked.question.name + " from " +
-                      (from ? name_of(*from) : "a stranger"));
+                      (from ? name_of(*from) : "an unknown member"));
   return nullptr;
 }
 
-bool QueryChecker::heard(const Asked& asked, NodeId node) const {
+bool QueryChecker::may_have_acked(const Asked& asked, NodeId node) const {
   const auto part = asked.parts.find(node);
   if (part != asked.parts.end() && part->second.acked_at) return true;
-  // An engine acks its own query before it reports it.
-  if (node == asked.asker || slow_.contains(node)) return true;
+  // An engine acks its own query before it reports the query.
+  if (node == asked.sender || slow_.contains(node)) return true;
   return std::ranges::any_of(hosts_[index_of(node)],
-                             [&](NodeId host) { return heard(asked, host); });
+                             [&](NodeId host) { return may_have_acked(asked, host); });
 }
 
 void QueryChecker::on_ack(Instant now, NodeId observer, std::optional<NodeId> from,
@@ -137,12 +138,12 @@ void QueryChecker::on_ack(Instant now, NodeId observer, std::optional<NodeId> fr
   if (asked == nullptr) return;
   Part* const part = part_of(now, observer, *asked, from, "ack");
   if (part == nullptr) return;
-  if (!asked->question.want_acks || !heard(*asked, *from)) {
+  if (!asked->question.want_acks || !may_have_acked(*asked, *from)) {
     violations_.add(Rule::foreign_answer, now, observer,
                     "ack to " + asked->question.name + " that " + name_of(*from) + " never sent");
   }
   if (part->ack_came) {
-    violations_.add(Rule::answer_twice, now, observer, "ack of " + name_of(*from));
+    violations_.add(Rule::answer_twice, now, observer, "ack from " + name_of(*from));
   }
   part->ack_came = true;
 }
@@ -153,13 +154,13 @@ void QueryChecker::on_response(Instant now, NodeId observer, std::optional<NodeI
   if (asked == nullptr) return;
   Part* const part = part_of(now, observer, *asked, from, "response");
   if (part == nullptr) return;
-  if (!part->answers.contains(std::string(as_text(event.payload)))) {
+  if (!part->payloads.contains(std::string(as_text(event.payload)))) {
     violations_.add(
         Rule::foreign_answer, now, observer,
-        "response to " + asked->question.name + " that " + name_of(*from) + " never gave");
+        "response to " + asked->question.name + " that " + name_of(*from) + " never sent");
   }
   if (part->response_came) {
-    violations_.add(Rule::answer_twice, now, observer, "response of " + name_of(*from));
+    violations_.add(Rule::answer_twice, now, observer, "response from " + name_of(*from));
   }
   part->response_came = true;
 }
@@ -177,18 +178,18 @@ void QueryChecker::on_done(Instant now, NodeId observer, const events::QueryDone
 void QueryChecker::expect_answers(Instant now, const std::string& name, Duration before_the_end) {
   const Asked* const asked = find(name);
   if (asked == nullptr || !asked->over) return;
-  // The end is told with the next tick; what comes in between is too late.
+  // The end is reported at the next tick. Replies between the deadline and that tick are too late.
   const Instant deadline = asked->begun.value_or(asked->at) + asked->question.timeout;
   const Instant last = std::min(*asked->over, deadline) - before_the_end;
   for (const auto& [node, part] : asked->parts) {
     if (!asked->question.is_for(node)) continue;
     if (part.acked_at && *part.acked_at <= last && !part.ack_came) {
-      violations_.add(Rule::answer_lost, now, asked->asker,
-                      "ack of " + name_of(node) + " to " + name);
+      violations_.add(Rule::answer_lost, now, asked->sender,
+                      "ack from " + name_of(node) + " to " + name);
     }
     if (part.answered_at && *part.answered_at <= last && !part.response_came) {
-      violations_.add(Rule::answer_lost, now, asked->asker,
-                      "response of " + name_of(node) + " to " + name);
+      violations_.add(Rule::answer_lost, now, asked->sender,
+                      "response from " + name_of(node) + " to " + name);
     }
   }
 }
@@ -196,7 +197,7 @@ void QueryChecker::expect_answers(Instant now, const std::string& name, Duration
 std::size_t QueryChecker::unfinished(Instant now, NodeId node, Duration late) const {
   return static_cast<std::size_t>(std::ranges::count_if(asked_, [&](const auto& each) {
     const Asked& asked = each.second;
-    return asked.asker == node && asked.life == lives_[index_of(node)] && !asked.over &&
+    return asked.sender == node && asked.life == lives_[index_of(node)] && !asked.over &&
            now > asked.at + asked.question.timeout + late;
   }));
 }

@@ -1,9 +1,9 @@
-// Holds queries and their answers against Serf's rules: who is asked, who may answer, once, in
-// time.
+// Checks queries against Serf's rules: only targeted members receive a query and reply to it, at
+// most once and before the deadline. A reply is an ack or a response.
 //
-// protocol/serf section 10. The world tells what the users ask and what the owners of the engines
-// answer; everything an engine reports must follow from that. A query goes by its name, which the
-// world uses once. Owned by the Checkers; one thread.
+// See protocol/serf section 10. The world records the queries and responses that applications
+// submit, and every engine event must follow from them. Queries are identified by their unique
+// names. Owned by Checkers; single-threaded.
 #pragma once
 
 #include <map>
@@ -20,9 +20,9 @@ namespace starling::sim {
 struct Question {
   std::string name;
   std::string payload;
-  std::vector<NodeId> nodes;     // filter by names; empty: everybody
-  std::optional<NodeId> tagged;  // filter by a tag that only this node has
-  Duration timeout{};            // zero: by Serf's formula
+  std::vector<NodeId> nodes;     // node filter; empty: all nodes
+  std::optional<NodeId> tagged;  // tag filter that matches only this node
+  Duration timeout{};            // zero: Serf's default timeout
   bool want_acks = true;
   std::uint8_t relay_factor = 0;
 
@@ -34,25 +34,26 @@ class QueryChecker {
   QueryChecker(std::size_t nodes, Violations& violations)
       : violations_(violations), lives_(nodes), hosts_(nodes) {}
 
-  // What the world did.
+  // Actions of the world.
   void on_start(NodeId node) { ++lives_[index_of(node)]; }
-  // An engine acks in the name of everybody it hosts.
+  // An engine acks on behalf of all members that it hosts.
   void on_hosted(NodeId hosted_member, NodeId node) {
     hosts_[index_of(hosted_member)].insert(node);
   }
-  // Its owner tells late what it has heard, asked and answered.
+  // The node's application drains events late, so their timing cannot be checked.
   void on_slow_application(NodeId node) { slow_.insert(node); }
-  void on_asked(Instant now, NodeId asker, std::uint64_t request_id, const Question& question);
-  // An owner answers too late, a second time or too much, by the command with this token.
+  void on_asked(Instant now, NodeId sender, std::uint64_t request_id, const Question& question);
+  // Records that command `request_id` is a late, duplicate or oversized response.
   void on_bad_answer(std::uint64_t request_id, const std::string& name) {
     bad_answers_[request_id] = name;
   }
-  // A command was done: a query runs from now on, a bad answer must have been refused.
+  // Handles a completed command: a query starts now, and an invalid response must have been
+  // rejected.
   void on_command_done(Instant now, NodeId observer, const events::Done& event);
   void on_answered(Instant now, NodeId node, const std::string& name, const std::string& payload);
   void on_acknowledged(Instant now, NodeId node, const std::string& name);
 
-  // What `observer` says.
+  // Events reported by `observer`.
   void on_query(Instant now, NodeId observer, const events::Query& event);
   void on_ack(Instant now, NodeId observer, std::optional<NodeId> from,
               const events::QueryAck& event);
@@ -60,27 +61,28 @@ class QueryChecker {
                    const events::QueryResponse& event);
   void on_done(Instant now, NodeId observer, const events::QueryDone& event);
 
-  // nullptr: nobody asked that.
+  // Returns nullptr if no query with this name was sent.
   const Question* question(const std::string& name) const;
   bool is_over(const std::string& name) const;
   std::size_t heard_by(const std::string& name) const;
   std::size_t responses(const std::string& name) const;
-  // Holds a query that is over against the quiet: whoever let its ack or its answer go this long
-  // before the asker's end and still runs has got it through.
+  // Checks a finished query of the fault-free phase. Every reply sent at least `before_the_end`
+  // before the query ended must have arrived.
   void expect_answers(Instant now, const std::string& name, Duration before_the_end);
-  // Queries of the running process of `node` that have not ended `late` after their time.
+  // Counts the queries of the node's current process that are still open `late` after their
+  // timeout.
   std::size_t unfinished(Instant now, NodeId node, Duration late) const;
 
  private:
-  struct Part {                                    // one node's in one query
-    std::set<std::uint32_t> lives;                 // the processes that heard it
-    std::set<std::string> answers;                 // that may come, of any process
-    std::optional<Instant> acked_at, answered_at;  // the first time
+  struct Part {                      // one node's part in one query
+    std::set<std::uint32_t> lives;   // generations of the processes that received the query
+    std::set<std::string> payloads;  // valid response payloads, from any process
+    std::optional<Instant> acked_at, answered_at;  // time of the first ack and the first response
     bool ack_came = false, response_came = false;
   };
   struct Asked {
     Question question;
-    NodeId asker{};
+    NodeId sender{};
     std::uint32_t life = 0;
     std::optional<Instant> begun, over;
     Instant at{};
@@ -88,9 +90,9 @@ class QueryChecker {
   };
   Asked* find(const std::string& name);
   const Asked* find(const std::string& name) const;
-  // Whether a process in which `node` lives has heard it, or lived once.
-  bool heard(const Asked& asked, NodeId node) const;
-  // The query that a report with this token is of; nullptr, and a violation, if it is not open.
+  // Returns true if `node`, or any node that has ever hosted it, may have acked the query.
+  bool may_have_acked(const Asked& asked, NodeId node) const;
+  // Returns the open query with this request id. Otherwise records a violation and returns nullptr.
   Asked* open_at(Instant now, NodeId observer, std::uint64_t request_id, std::string_view what);
   Part* part_of(Instant now, NodeId observer, Asked& asked, std::optional<NodeId> from,
                 std::string_view what);
@@ -98,9 +100,9 @@ class QueryChecker {
   Violations& violations_;
   std::vector<std::uint32_t> lives_;
   std::vector<std::set<NodeId>> hosts_;
-  std::set<NodeId> slow_;  // at any time
+  std::set<NodeId> slow_;  // nodes whose application was ever slow
   std::map<std::string, Asked> asked_;
-  std::map<std::uint64_t, std::string> names_;  // by token
+  std::map<std::uint64_t, std::string> names_;  // query names by request id
   std::map<std::uint64_t, std::string> bad_answers_;
 };
 

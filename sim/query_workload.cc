@@ -6,11 +6,11 @@ namespace starling::sim {
 
 namespace {
 
-// Longer ones are refused by every engine of the world: some would be packed into too much, some
-// are too much alone.
+// Response sizes in bytes. Every engine rejects the long ones: some exceed the limit only after
+// encoding, others already as payloads.
 constexpr std::size_t short_answer_max = 300;
 constexpr std::size_t long_answer = 1000;
-// The tag by which Question::tagged picks a member; its owner knows it by the name.
+// The tag that QuerySpec::tagged filters on. The application compares it with the node's name.
 constexpr std::string_view tag_of_name = "node";
 
 bool lets_through(NodeId node, const events::Query& event) {
@@ -56,7 +56,7 @@ bool QueryWorkload::ask(NodeId asker, const Question& question) {
 }
 
 void QueryWorkload::on_query(NodeId node, const events::Query& event) {
-  // Drawn whatever becomes of it, so that one answer does not shift the next.
+  // Sample everything first, so that one response does not change the random choices for the next.
   const bool late = random_.chance(0.2), twice = random_.chance(0.2), large = random_.chance(0.1);
   const Duration patience = event.deadline - world_.now();
   const double share = random_.unit();
@@ -80,7 +80,7 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
       });
     }
   }
-  // The late ones come until half as long again after the deadline.
+  // Late responses are delayed by up to 1.5 times the remaining time.
   const Duration wait = late ? Duration(static_cast<Duration::rep>(
                                    1.5 * share * static_cast<double>(patience.count())))
                              : Duration::zero();

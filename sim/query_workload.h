@@ -1,8 +1,8 @@
-// Users who ask the cluster, and the owners of the engines who answer them.
+// A workload that sends queries and plays the applications that respond to them.
 //
-// An owner judges the filters by tags, then answers as scripts do: at once or late, now and then
-// twice, or with more than fits. What came of it is the checkers' business. Takes the world's
-// event hook. Owned by a campaign, beside the world; one thread.
+// An application evaluates the tag filters, then responds like a handler script: at once or late,
+// sometimes twice or with an oversized payload. QueryChecker checks the results. The workload takes
+// over the world's event hook. Owned by a campaign; single-threaded.
 #pragma once
 
 #include "sim/world.h"
@@ -15,7 +15,8 @@ class QueryWorkload {
   QueryWorkload(const QueryWorkload&) = delete;
   QueryWorkload& operator=(const QueryWorkload&) = delete;
 
-  // False when the node is not running or its ring is full. The name was never used before.
+  // Sends a query, whose name must be unique. Returns false if the node is not running or its
+  // command ring is full.
   bool ask(NodeId asker, const Question& question);
 
  private:
@@ -23,7 +24,7 @@ class QueryWorkload {
   struct Answer {
     NodeId node{};
     std::uint32_t life = 0;
-    std::uint64_t query = 0;  // as the engine numbers it
+    std::uint64_t query = 0;  // the engine's number for the query
     Instant deadline{};
     std::string name, payload;
     bool again = false;

@@ -1,8 +1,8 @@
-// The simulator's randomness: small independent streams, all grown from the one seed.
+// The simulator's random numbers: independent streams derived from one seed.
 //
-// Every purpose (latency of datagrams, order of polling, the fault plan ...) forks its own stream,
-// so that switching one kind of fault off does not shift the draws of another. A draw is made
-// whether or not its outcome is used. Values; one thread.
+// Each purpose, such as datagram latency, poll order or the fault plan, forks its own stream, so
+// disabling one kind of fault does not change the random choices of another. Callers consume a
+// number whether or not they use it. Value type; single-threaded.
 #pragma once
 
 #include <cmath>
@@ -16,7 +16,7 @@
 
 namespace starling::sim {
 
-// SplitMix64: 64 bits of state, passes the usual statistical batteries, seeds itself well.
+// SplitMix64. It has 64 bits of state, passes the usual statistical tests, and accepts any seed.
 class Random {
  public:
   explicit Random(std::uint64_t seed) : state_(seed) {}
@@ -26,7 +26,7 @@ class Random {
     return mix(state_);
   }
 
-  // A stream for one purpose. Does not advance this one.
+  // Returns an independent stream for one purpose. Does not advance this stream.
   Random fork(std::string_view purpose, std::uint64_t number = 0) const {
     std::uint64_t hash = mix(state_ ^ 0x5851f42d4c957f2dULL);
     for (const char letter : purpose) {
@@ -35,7 +35,8 @@ class Random {
     return Random(mix(hash ^ mix(number + 1)));
   }
 
-  // 0 .. bound-1. The bias of the multiplication is below 2^-32 for every bound used here.
+  // Returns 0 to bound - 1. The bias of the multiplication is below 2^-32 for every bound used
+  // here.
   std::uint64_t below(std::uint64_t bound) {
     CHECK(bound > 0 && bound <= 0xffff'ffffULL);
     return ((next() >> 32) * bound) >> 32;
@@ -51,7 +52,7 @@ class Random {
     return low +
            Duration(static_cast<Duration::rep>(unit() * static_cast<double>((high - low).count())));
   }
-  // Evenly over the orders of magnitude: as many draws between 10 and 100 ms as between 1 and 10 s.
+  // Log-uniform: a value between 10 and 100 ms is as likely as one between 1 and 10 s.
   Duration across(Duration low, Duration high) {
     const double from = std::log(static_cast<double>(low.count()));
     const double to = std::log(static_cast<double>(high.count()));

@@ -26,11 +26,11 @@ constexpr std::array<std::string_view, count_kinds> count_names = {
     "leaves",
     "forced_leaves",
     "moves",
-    "guests_taken_in",
+    "hosted_members_admitted",
     "key_rotations",
-    "false_claims",
-    "odd_messages",
-    "slow_owners",
+    "name_conflicts",
+    "invalid_messages",
+    "slow_applications",
     "probes_failed",
     "indirect_probes",
     "stream_pings_acked",
@@ -38,7 +38,7 @@ constexpr std::array<std::string_view, count_kinds> count_names = {
     "confirmations",
     "suspicions_timed_out",
     "quorum_probes_alive",
-    "juries_gone",
+    "quorum_probes_failed",
     "quorum_probes_inconclusive",
     "refutations",
     "deaths",
@@ -55,21 +55,21 @@ constexpr std::array<std::string_view, count_kinds> count_names = {
     "total_submitted",
     "total_acknowledged",
     "total_failed",
-    "total_told",
+    "total_delivered",
     "total_fetched",
     "total_resumed",
     "journals_reopened",
-    "map_writes",
-    "map_entries_learnt",
-    "maps_compared",
-    "queries_asked",
-    "queries_heard",
+    "kv_store_writes",
+    "kv_entries_received",
+    "kv_replicas_compared",
+    "queries_started",
+    "queries_delivered",
     "query_acks",
     "query_responses",
-    "answers_relayed",
-    "quiet_hearers_meant",
-    "quiet_hearers",
-    "answers_refused",
+    "replies_relayed",
+    "clean_query_targets",
+    "clean_query_receivers",
+    "responses_rejected",
     "health_changes",
     "checks",
 };
@@ -101,7 +101,7 @@ std::string Report::to_text() const {
   std::string text;
   for (std::size_t i = 0; i < count_kinds; ++i) {
     std::string line(count_names[i]);
-    line.resize(24, ' ');
+    line.resize(28, ' ');
     text += line + std::to_string(counts_[i]) + "\n";
   }
   return text;

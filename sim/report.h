@@ -1,7 +1,7 @@
-// What a run exercised: counts of faults injected and of protocol behaviour seen.
+// Coverage of a run: counts of the faults injected and the protocol behavior observed.
 //
-// A campaign adds the reports of its seeds and fails when something that it was meant to exercise
-// was never seen: a simulator that injects nothing finds nothing. Values; one thread.
+// A campaign sums the reports of its seeds. With --demand-all it fails if any count is zero,
+// because the simulator cannot find defects in behavior that it never exercises. Value types.
 #pragma once
 
 #include <array>
@@ -34,11 +34,11 @@ enum class Count : std::uint8_t {
   stalls,
   leaves,
   forced_leaves,
-  moves,                    // a node came back at another address
-  hosted_members_admitted,  // hosted members, again each time
-  key_rotations,            // of all steps
-  false_claims,             // to be a member that lives elsewhere
-  odd_messages,             // that everybody must refuse
+  moves,                    // restarts at another address
+  hosted_members_admitted,  // successful Host commands
+  key_rotations,            // completed rotations
+  false_claims,             // forged alive messages with a wrong address
+  odd_messages,             // forged messages that every node must reject
   slow_applications,
   probes_failed,
   indirect_probes,
@@ -60,25 +60,25 @@ enum class Count : std::uint8_t {
   member_updates,
   member_reaps,
   user_events,
-  ordered_events,  // told in their places
+  ordered_events,  // FIFO and causal deliveries
   total_submitted,
   total_acknowledged,
-  total_failed,       // refused, or nobody said what became of them
-  total_told,         // to members, in their places
-  total_fetched,      // answers of the sequencer with events that gossip had not brought
-  total_resumed,      // members that went on after a restart where they were
-  journals_reopened,  // with events in them
+  total_failed,       // submissions that were refused or have an unknown outcome
+  total_told,         // total-order deliveries
+  total_fetched,      // fetch responses with events that gossip had missed
+  total_resumed,      // members that resumed at their saved position after a restart
+  journals_reopened,  // opens of a non-empty journal
   map_writes,
-  map_entries_learnt,  // from other members
-  maps_compared,       // after the calm
-  queries_asked,
+  map_entries_learnt,  // entries received from peers
+  maps_compared,       // replicas checked after the faults
+  queries_started,
   queries_heard,
   query_acks,
   query_responses,
   answers_relayed,
-  quiet_hearers_meant,  // of the queries in the quiet: nodes that should hear them, and that did
-  quiet_hearers,
-  answers_refused,  // by the engine, of an owner who is late, says it twice or too much
+  quiet_hearers_meant,  // nodes targeted by queries in the fault-free phase
+  quiet_hearers,        // targeted nodes that received the query
+  answers_refused,      // late, duplicate or oversized responses that the engine rejected
   health_changes,
   checks,
 };
@@ -90,9 +90,9 @@ class Report {
   void add(Count count, std::uint64_t by = 1) { counts_[static_cast<std::size_t>(count)] += by; }
   std::uint64_t operator[](Count count) const { return counts_[static_cast<std::size_t>(count)]; }
   void merge(const Report& other);
-  // Of the queries in the quiet, the share of nodes that heard them; 1 without such queries.
+  // Returns the share of nodes that received the queries of the fault-free phase, or 1 without any.
   double heard_share() const;
-  // Every kind that stayed at zero.
+  // Returns every kind whose count is zero.
   std::vector<Count> never_seen() const;
   // "name value" lines, in the order of the enumeration.
   std::string to_text() const;

@@ -6,7 +6,7 @@ namespace starling::sim {
 
 namespace {
 
-// Section 6: which report may follow which status.
+// Returns true if protocol/serf section 6 allows this status transition.
 bool possible(MemberStatus before, const std::optional<MemberEventKind>& change,
               MemberStatus after) {
   using enum MemberStatus;
@@ -104,8 +104,8 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
   if (!sent_.contains({name, payload})) {
     violations_.add(Rule::foreign_event, now, observer, name);
   }
-  // It may come again with the stamp that it lacked, and marked so; or with another stamp, where
-  // the key of its token has changed.
+  // An event may be delivered again, flagged as repeated, with the stamp that it lacked. It may
+  // also be delivered with another stamp if the key for its token has changed.
   std::set<std::string>& stamps = delivered_[index_of(observer)][{name, payload, event.time}];
   if (event.repeated) stamps.erase("");
   const bool is_new = stamps.emplace(as_text(event.stamp)).second;

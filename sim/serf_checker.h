@@ -1,7 +1,8 @@
-// Holds the member rows and user events that nodes report against Serf's rules, and keeps the rows.
+// Checks the member events and user events of all nodes against Serf's rules.
 //
-// protocol/serf sections 6, 8 and 9. The rows are the mirror that any owner of an engine can build
-// from its events; convergence is judged on them. Owned by the Checkers; one thread.
+// See protocol/serf sections 6, 8 and 9. The checker builds each node's member table from its
+// events, as an application would. Convergence is checked on these tables. Owned by Checkers;
+// single-threaded.
 #pragma once
 
 #include <map>
@@ -25,16 +26,16 @@ class SerfChecker {
  public:
   SerfChecker(std::size_t nodes, Violations& violations);
 
-  // What the world did.
+  // Actions of the world.
   void on_start(NodeId node, std::string_view meta);
   void on_leave(NodeId node) { leaving_[index_of(node)] = true; }
   void on_meta(NodeId node, std::string_view meta);
-  void on_address(NodeId node, const Endpoint& endpoint);  // it lives there from now on
-  // The owner of `node` is slow: until its next process it may be told several changes as one.
+  void on_address(NodeId node, const Endpoint& endpoint);  // sets the current address
+  // Until the node restarts, its application is slow and may receive several changes as one event.
   void on_slow_application(NodeId node) { told_in_sums_[index_of(node)] = true; }
   void on_user_event_sent(std::string_view name, std::string_view payload);
 
-  // What `observer` says.
+  // Events reported by `observer`.
   void on_member(Instant now, NodeId observer, NodeId subject, const events::Member& event);
   void on_user_event(Instant now, NodeId observer, const events::User& event);
 
@@ -45,7 +46,7 @@ class SerfChecker {
   std::uint32_t rows(NodeId observer, MemberStatus status) const;
   const std::string& meta(NodeId node) const { return meta_[index_of(node)]; }
   const Endpoint& endpoint(NodeId node) const { return endpoint_[index_of(node)]; }
-  // Times the running process of `node` got the event.
+  // Returns how often the node's current process has delivered the event.
   std::size_t deliveries(NodeId node, std::string_view name) const;
 
  private:
@@ -55,13 +56,13 @@ class SerfChecker {
   Violations& violations_;
   std::vector<MemberRow> rows_;
   std::vector<bool> leaving_;
-  std::vector<std::string> meta_;                 // of the running process
-  std::vector<std::set<std::string>> meta_ever_;  // by node
+  std::vector<std::string> meta_;                 // metadata of the current process, by node
+  std::vector<std::set<std::string>> meta_ever_;  // all metadata so far, by node
   std::vector<Endpoint> endpoint_;
   std::vector<std::vector<Endpoint>> endpoints_ever_;
   std::vector<bool> told_in_sums_;
   std::set<std::pair<std::string, std::string>> sent_;
-  // The stamps with which each was told; "": none.
+  // By node, the stamps with which each event was delivered; "" means no stamp.
   std::vector<std::map<std::tuple<std::string, std::string, LamportTime>, std::set<std::string>>>
       delivered_;
 };

@@ -11,7 +11,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// How long the cluster may take to come to rest after the last stall.
+// Time allowed for convergence after the last stall.
 constexpr Duration rest_max = std::chrono::minutes(2);
 
 void stall_and_go_on(World& world, const std::vector<NodeId>& nodes, const StallOptions& options,

@@ -1,8 +1,9 @@
-// Lifeguard's experiment: some members are overloaded again and again, and who is taken for dead?
+// Lifeguard's overload experiment (Dadgar, Phillips, Currey 2018): counts false positives while
+// some members stall repeatedly.
 //
-// While a member stalls its messages wait, in and out, and its timers run: it hears no answers and
-// accuses everybody. Then it goes on for a moment and all that has waited moves at once. The
-// healthy members must not believe it (Dadgar, Phillips and Currey: Lifeguard, 2018). One thread.
+// During a stall, a member's incoming and outgoing messages wait while its timers run. It receives
+// no acks and suspects the peers that it probes. It then resumes briefly, and all waiting messages
+// move at once. Healthy members must not mark each other as failed. Single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -15,25 +16,25 @@ namespace starling::sim {
 
 struct StallOptions {
   std::size_t nodes = 128;
-  std::uint32_t shards = 1;  // of every node
-  std::size_t stalled = 4;   // members that stall, all at the same time
+  std::uint32_t shards = 1;  // shards per node
+  std::size_t stalled = 4;   // number of members that stall, all at the same time
   Duration stall = std::chrono::seconds(2);
   Duration go_on = std::chrono::milliseconds(16);
   Duration length = std::chrono::minutes(2);
   std::uint64_t seed = 1;
-  DetectTime within;  // of all members
+  DetectTime within;  // detection time of all members
 };
 
-// Reports, by the engines to their owners, that a member which never stalled has failed.
+// False positives: failure events for members that never stalled.
 struct StallReports {
-  std::uint64_t at_healthy = 0;  // by engines that never stalled either
+  std::uint64_t at_healthy = 0;  // reported by engines that never stalled
   std::uint64_t at_all = 0;
-  bool settled = false;  // two minutes later everybody showed everybody as alive
+  bool settled = false;  // all nodes converged within two minutes after the last stall
 };
 
 StallReports run_stalls(const StallOptions& options);
 
-// The 80 cells of the experiment's table: so many members, so long, with such pauses.
+// Returns the experiment's 80 combinations of member count, stall time and time between stalls.
 std::vector<StallOptions> stall_grid(const StallOptions& common);
 
 }  // namespace starling::sim

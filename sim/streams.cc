@@ -40,12 +40,12 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
       continue;
     }
     const auto found = by_id_.find({node, op.stream});
-    if (found == by_id_.end()) continue;  // it ended while the operation was being made
+    if (found == by_id_.end()) continue;  // the stream ended before the operation was submitted
     const auto [number, side] = found->second;
     Side& self = connections_.at(number).sides[side];
     switch (op.kind) {
       case StreamOp::Kind::connect:
-      case StreamOp::Kind::keep:  // there is room for all
+      case StreamOp::Kind::keep:  // the model has no limit on kept streams
         break;
       case StreamOp::Kind::write:
         CHECK(!self.writing && !self.finishing);  // one write at a time per stream
@@ -72,7 +72,7 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
 
 void Streams::connect(Instant now, NodeId node, const StreamOp& op) {
   CHECK(!is_accepted(op.stream));
-  CHECK(!by_id_.contains({node, op.stream}));  // an id is not used again while it is known
+  CHECK(!by_id_.contains({node, op.stream}));  // an id must not be reused while it is live
   const std::uint64_t number = connections_made_++;
   Connection& connection = connections_[number];
   connection.sides[0] = {.node = node, .id = op.stream, .live = true};
@@ -87,7 +87,7 @@ void Streams::connect(Instant now, NodeId node, const StreamOp& op) {
   schedule(now + latency, number, 1, What::syn);
 }
 
-// Cuts what the window allows into chunks of drawn sizes, each arriving after the one before.
+// Splits as much as the window allows into chunks of random size, which arrive in order.
 void Streams::pump(Instant now, std::uint64_t number, std::uint8_t side) {
   Connection& connection = connections_.at(number);
   Side& self = connection.sides[side];
@@ -154,7 +154,8 @@ std::optional<StreamDelivery> Streams::pop_due(Instant now) {
   return std::nullopt;
 }
 
-// A segment met a closed link: again later, with doubling patience; true while there is any left.
+// Retransmits a segment that met a closed link, with exponential backoff. Returns false if no
+// attempts are left.
 bool Streams::retry(Instant now, Action action) {
   if (action.attempts >= attempts_max) return false;
   report_.add(Count::streams_stalled);
@@ -178,7 +179,7 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
                             action.what != What::accepted && action.error_number != EHOSTUNREACH;
   if (from_outside && !links_.open(peer.node, self.node)) {
     if (retry(now, action)) return std::nullopt;
-    // Nobody answered for too long: the sender's kernel gives up.
+    // Retransmissions are exhausted, so the sender's kernel times out.
     if (peer.live) schedule(now, action.connection, other(action.side), What::broken, ETIMEDOUT);
     return std::nullopt;
   }
@@ -239,7 +240,7 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
   return std::nullopt;
 }
 
-// The kernel accepts, also for a process that is stopped.
+// The kernel accepts connections even for a paused process.
 void Streams::on_syn(Instant now, const Action& action, Connection& connection) {
   Side& dialler = connection.sides[0];
   Side& acceptor = connection.sides[1];
@@ -266,7 +267,7 @@ std::optional<StreamDelivery> Streams::on_chunk(Instant now, const Action& actio
   sender.flight.pop_front();
   sender.flight_bytes -= delivered_.size();
   if (!self.live) {
-    // Nobody is there to read: the kernel answers with a reset.
+    // The receiver has closed the stream, so its kernel sends a reset.
     if (sender.live) {
       schedule(now + latency(self, sender), action.connection, other(action.side), What::reset,
                ECONNRESET);
@@ -291,7 +292,7 @@ void Streams::set_running(Instant now, NodeId node, bool running) {
       if (self.node != node || !self.live) continue;
       const Side& peer = connection.sides[other(side)];
       const Duration travel = latency(self, peer);
-      // A dark machine says nothing; its peers find out by their own deadlines.
+      // A powered-off machine sends no reset. Its peers rely on their own deadlines.
       if (peer.live && !links_.dark(node)) {
         schedule(now + travel, number, other(side), What::reset, ECONNRESET);
       }

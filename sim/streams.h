@@ -1,12 +1,12 @@
-// TCP in memory: connect, accept, refuse, ordered chunks, windows, slow links, resets.
+// An in-memory model of TCP: connect, accept, refuse, ordered chunks, windows, slow links, resets.
 //
-// The world hands in the operations of the shards and takes out events, with exactly the meaning of
-// core/api/streams.h. What the kernel would do is done here: a chunk that meets a closed link is
-// sent again later, data for a process that is gone is answered with a reset, a paused process
-// keeps its window shut. Bytes of a write are read from the shard's own memory until `written` is
-// due, as a port does it. Everything is bounded by the window and by the shards' session limits.
+// The world submits the shards' operations and pops events, with the semantics of
+// core/api/streams.h. The model plays the kernel: it retransmits a chunk that meets a closed link,
+// answers data for an exited process with a reset, and keeps the window of a paused process closed.
+// Like a transport, it reads the bytes of a write from the shard's memory until `written` is due.
+// The window and the shards' session limits bound its memory.
 //
-// Owned by the world; one thread.
+// Owned by the world; single-threaded.
 #pragma once
 
 #include <array>
@@ -28,7 +28,7 @@ namespace starling::sim {
 
 struct StreamConditions {
   std::uint64_t bytes_per_s = 0;  // 0: as fast as the window allows
-  double loss = 0;                // a chunk is lost and sent again after a timeout
+  double loss = 0;                // probability that a chunk is retransmitted after a timeout
 };
 
 struct StreamDelivery {
@@ -44,23 +44,23 @@ class Streams {
 
   void submit(Instant now, NodeId node, std::span<const StreamOp> ops);
 
-  // Instant::max() when nothing is due.
+  // Returns Instant::max() if nothing is scheduled.
   Instant next_due() const { return actions_.empty() ? Instant::max() : actions_.front().at; }
-  // The next event at `now` or before. Its bytes are valid until the next call.
+  // Returns the next event due at or before `now`. Its bytes are valid until the next call.
   std::optional<StreamDelivery> pop_due(Instant now);
 
-  // The process of `node` listens (true) or is gone (false). When it goes, its kernel resets its
-  // streams, unless the whole machine went dark.
+  // Sets whether a process listens on `node`. When the process exits, the kernel resets its
+  // streams, unless the machine lost power.
   void set_running(Instant now, NodeId node, bool running);
-  // Events for a paused process wait, in order.
+  // Events for a paused process are queued in order.
   void set_paused(Instant now, NodeId node, bool paused);
-  // A partition came up: each stream across it is either reset on both sides or left to stall.
+  // Call when a partition begins. Each stream across it is either reset on both sides or stalls.
   void on_partition(Instant now);
 
   std::size_t open_connections() const { return connections_.size(); }
 
  private:
-  // accepted, written and broken are the own kernel's word; the others need an open link.
+  // accepted, written and broken come from the local kernel. The others need an open link.
   enum class What : std::uint8_t {
     syn,
     accepted,
@@ -76,7 +76,7 @@ class Streams {
     Instant at;
     std::uint64_t order;
     std::uint64_t connection;
-    std::uint8_t side;  // of `connection`: who receives the event
+    std::uint8_t side;  // the side of `connection` that receives the event
     What what;
     std::uint8_t attempts;
     int error_number;
@@ -84,17 +84,17 @@ class Streams {
   struct Side {
     NodeId node{};
     StreamId id{};
-    bool live = false;       // its shard knows the id
-    bool finishing = false;  // finish was asked while a write was under way
+    bool live = false;       // the shard knows the id
+    bool finishing = false;  // finish was requested during a write
     bool fin_sent = false;
     bool writing = false;
-    Bytes rest{};                                 // of the write under way; the shard's memory
-    std::deque<std::vector<std::byte>> flight{};  // chunks towards the other side
+    Bytes rest{};  // unsent bytes of the current write, in the shard's memory
+    std::deque<std::vector<std::byte>> flight{};  // chunks in flight to the other side
     std::size_t flight_bytes = 0;
     Instant last_arrival{};
   };
   struct Connection {
-    std::array<Side, 2> sides;  // 0 dialled, 1 accepted
+    std::array<Side, 2> sides;  // 0: dialer, 1: acceptor
   };
   struct Key {
     NodeId node;

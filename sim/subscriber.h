@@ -1,6 +1,7 @@
-// A member as its users see it: it takes marked events as gossip brings them, asks the sequencer
-// for what is missing, as an agent does (agent/cluster/total_order.cc), and goes on after a restart
-// where it was. The checker hears all that its users are told.
+// A simulated subscriber to total order, modeled on agent/cluster/total_order.cc.
+//
+// It receives sequenced events by gossip, fetches missing ones from the sequencer, and resumes at
+// its saved position after a restart. It reports all deliveries and gaps to an OrderChecker.
 #pragma once
 
 #include <algorithm>
@@ -18,11 +19,12 @@ namespace starling::sim {
 
 class Subscriber final : private order::HoldbackQueue::Reader {
  public:
-  // `hasty`: takes what an answer leaves out for lost, whether or not it has the answers before.
+  // `hasty` injects a bug: events that a fetch response omits count as lost, even if earlier
+  // responses are missing.
   Subscriber(std::string name, order::TokenKeys& keys, OrderChecker& checker, bool hasty = false)
       : name_(std::move(name)), keys_(&keys), checker_(&checker), hasty_(hasty) {}
 
-  // Also starts it again.
+  // Starts or restarts the subscriber.
   void start(Hlc clock) {
     if (holdback_) checker_->restarted(name_);
     order::HoldbackQueue::Reader& users = *this;
@@ -31,15 +33,15 @@ class Subscriber final : private order::HoldbackQueue::Reader {
     questions_ = {};
     for (const auto& [topic, mark] : saved_) holdback_->resume(topic, mark);
   }
-  // It has met the first other member, later than it started.
+  // Call when the member finds its first peer, some time after start().
   void joined(Hlc clock) { holdback_->joined(clock); }
-  // What it will remember: it is written now and then.
+  // Saves the current positions for the next restart.
   void save() { saved_ = holdback_->positions(); }
 
   void take(Instant now, Hlc clock, const order::StampedEvent& event) {
     const auto stamp = decode_stamp(event.stamp);
     if (!stamp) return;
-    // It may have the token of a key that is gone.
+    // The token may have been made with a key that has been removed.
     if (!keys_->check(*stamp, event.name, event.payload))
       return holdback_->heard_of(stamp->topic, stamp->mark);
     holdback_->take(
@@ -59,7 +61,7 @@ class Subscriber final : private order::HoldbackQueue::Reader {
     questions_.answered(now, answer);
   }
   void heard_of(std::string_view topic, Hlc mark) { holdback_->heard_of(topic, mark); }
-  // Calls `send(attempt, question)` for what is to be asked now.
+  // Runs the timers and calls `send(attempt, request)` for each fetch that is due.
   template <class Send>
   void turn(Instant now, Hlc clock, Send&& send) {
     holdback_->turn(now, clock);
@@ -68,12 +70,14 @@ class Subscriber final : private order::HoldbackQueue::Reader {
     };
     questions_.turn(now, holdback_->missing(), ask);
   }
-  // A sequencer has come back: the last events may have passed this member by.
+  // Rechecks all topics. Call when a sequencer returns, since the newest events may have been
+  // missed.
   void doubt() {
     for (const auto& [topic, last] : holdback_->positions()) holdback_->doubt(topic);
   }
 
-  // Gaps, but for those before its first event: what a new member gets too late is told as one.
+  // Returns the number of gaps after the first event. Earlier gaps do not count, because a new
+  // member reports old events that arrive late as a gap.
   std::size_t holes() const { return holes_; }
   const order::HoldbackQueue& holdback() const { return *holdback_; }
   Instant next_due() const { return std::min(holdback_->next_due(), questions_.next_due()); }

@@ -1,7 +1,7 @@
-// A datagram in words, for traces: "ping n003 seq=17, alive n001 inc=2".
+// Formats a datagram for traces, such as "ping n003 seq=17, alive n001 inc=2".
 //
-// Peels the layers as a node would (protocol/memberlist sections 4 and 6) and names every message.
-// Used only while a trace is printed; one thread.
+// It decodes the envelope as a node does (protocol/memberlist sections 4 and 6) and lists every
+// message. Used only while a trace is printed; single-threaded.
 #pragma once
 
 #include <string>
@@ -14,7 +14,7 @@ namespace starling::sim {
 
 class Summary {
  public:
-  // Label and keys are those of `options`.
+  // Uses the label and keyring of `options`.
   explicit Summary(const EngineOptions& options);
   std::string of(Bytes datagram);
 

@@ -7,7 +7,7 @@
 namespace starling::sim {
 
 namespace {
-// Timers are armed in whole milliseconds.
+// Tolerance, because timers have millisecond resolution.
 constexpr Duration tick = std::chrono::milliseconds(2);
 
 std::string number(Incarnation incarnation) {
@@ -75,13 +75,13 @@ void SwimChecker::on_trace(Instant now, NodeId observer, NodeId subject,
     case TraceKind::suspect_timed_out:
       return on_timeout(now, observer, subject);
     case TraceKind::quorum_result:
-      // Its suspicion begins anew.
+      // The suspicion restarts.
       if (event.text == to_text(QuorumResult::alive)) view(observer, subject).changed = now;
       return;
     case TraceKind::silence_failed:
     case TraceKind::host_failed:
     case TraceKind::process_ended:
-      // Others were asked, or its machine was; no suspicion is needed.
+      // A quorum probe or the member's machine confirmed the failure, so no suspicion is needed.
       view(observer, subject).timed_out = true;
       view(observer, subject).timed_out_at = now;
       return;
@@ -112,8 +112,8 @@ void SwimChecker::on_alive(Instant now, NodeId observer, NodeId subject,
                            const events::Trace& event) {
   const Incarnation incarnation{static_cast<std::uint32_t>(event.number)};
   View& known = view(observer, subject);
-  // A member that was gone may begin anew at another address, or when it could have been dropped
-  // from the list.
+  // A dead or left member may restart with any incarnation at another address, or once it could
+  // have been reaped.
   const bool anew = gone(known.state) &&
                     (now - known.changed >= limits_.reap_after || known.endpoint != event.endpoint);
   if (known.listed && gone(known.state) && !anew && incarnation <= known.incarnation) {
@@ -149,7 +149,8 @@ void SwimChecker::on_suspect(Instant now, NodeId observer, NodeId subject,
 void SwimChecker::on_timeout(Instant now, NodeId observer, NodeId subject) {
   View& known = view(observer, subject);
   if (known.state != MemberState::suspect) {
-    fault(Rule::impossible_state, now, observer, subject, "suspicion ran out but is not suspect");
+    fault(Rule::impossible_state, now, observer, subject,
+          "suspicion expired, but the member is not suspect");
   }
   const Duration lasted = now - known.changed;
   const auto text = [&] {
@@ -173,23 +174,24 @@ void SwimChecker::on_gone(Instant now, NodeId observer, NodeId subject,
   const Incarnation incarnation{static_cast<std::uint32_t>(event.number)};
   const bool left = event.kind == TraceKind::member_left;
   if (!known.listed || gone(known.state)) {
-    fault(Rule::impossible_state, now, observer, subject, "gone but was not there");
+    fault(Rule::impossible_state, now, observer, subject,
+          "dead or left, but was not alive or suspect");
   }
   if (observer == subject && !(left && leaving_now_[index_of(observer)])) {
-    fault(Rule::self_not_alive, now, observer, subject, "believes itself dead or left");
+    fault(Rule::self_not_alive, now, observer, subject, "considers itself dead or left");
   }
   if (left && !told_to_leave_[index_of(subject)]) {
-    fault(Rule::left_without_leaving, now, observer, subject, "nobody told it to leave");
+    fault(Rule::left_without_leaving, now, observer, subject, "left without a leave command");
   }
   rises(now, observer, subject, incarnation);
   if (!left) {
     const std::tuple death(std::string(event.from), subject, incarnation);
-    // Its own earlier word may also come back to it.
+    // The node may also receive its own earlier dead message.
     if (event.from == name_of(observer) && !declared_.contains(death)) {
       const bool ran_out = known.timed_out && known.timed_out_at == now;
-      // An earlier process of it may have said so while nobody listened.
+      // An earlier process of the node may have declared the death while its traces were lost.
       if (!ran_out && !held_dead_.contains(death) && !unheard_.contains(std::get<0>(death))) {
-        fault(Rule::dead_without_suspicion, now, observer, subject, "no suspicion ran out here");
+        fault(Rule::dead_without_suspicion, now, observer, subject, "no local suspicion expired");
       }
       declared_.insert(death);
     } else if (!declared_.contains(death) && !unheard_.contains(std::get<0>(death)) &&

@@ -1,8 +1,9 @@
-// Holds what nodes say about the swim state of members against the rules of SWIM and Lifeguard.
+// Checks the state transitions that nodes report against the rules of SWIM (Das, Gupta, Motivala
+// 2002) and Lifeguard (Dadgar, Phillips, Currey 2018).
 //
-// protocol/memberlist sections 10, 11.1 and 13. Fed with the trace events of every node, it keeps
-// for each observer a model of each member (state, incarnation, when suspected), and for the whole
-// run who declared whom dead and who was told to leave. Owned by the Checkers; one thread.
+// See protocol/memberlist sections 10, 11.1 and 13. From the trace events of all nodes, the checker
+// models each node's view of each member: state, incarnation and start of suspicion. It also
+// records all death declarations and leaves of the run. Owned by Checkers; single-threaded.
 #pragma once
 
 #include <set>
@@ -24,22 +25,21 @@ class SwimChecker {
  public:
   SwimChecker(const SwimLimits& limits, std::size_t nodes, Violations& violations);
 
-  // What the world did.
-  void on_start(NodeId node);  // a new process: its knowledge and incarnation start over
-  void on_leave(NodeId node);  // told to leave, at any time before
-  void on_late(Instant now, NodeId node);  // it was paused until now: its timers fire late
-  // `node` takes `guest` in, and may know nothing of its earlier life.
+  // Actions of the world.
+  void on_start(NodeId node);              // resets the node's views and incarnation
+  void on_leave(NodeId node);              // allows the node to be reported as left from now on
+  void on_late(Instant now, NodeId node);  // a pause ended, so its timers fire late
+  // `node` starts to host the member and may not know its previous incarnation.
   void on_hosted(NodeId hosted_member, NodeId node) {
     answered(node, hosted_member) = Incarnation{};
   }
-  // The owner of `node` is slow: traces are lost, so nothing can be said about what it reports
-  // until its next process.
+  // A slow application loses traces, so the node is not checked until it restarts.
   void on_slow_application(NodeId node);
 
-  // What `observer` says. `subject` is the node that event.name names.
+  // Checks an event reported by `observer`. `subject` is the member in event.name.
   void on_trace(Instant now, NodeId observer, NodeId subject, const events::Trace& event);
 
-  // The model's counts, for comparison with the engine's.
+  // Counts from the model, for comparison with the engine's stats.
   std::uint32_t listed(NodeId observer) const;
   std::uint32_t suspects(NodeId observer) const;
 
@@ -76,17 +76,17 @@ class SwimChecker {
   Violations& violations_;
   std::vector<View> views_;
   std::vector<Instant> late_until_;
-  // With what each process answered accusations of each member. Not by member alone: who hosted a
-  // guest before may answer once more until it hears that it has gone.
+  // The incarnation of the last refutation, by process and member. It is per process because the
+  // previous node of a hosted member may refute once more before it learns of the migration.
   std::vector<Incarnation> answered_;
   std::vector<bool> told_to_leave_;
   std::vector<bool> leaving_now_;
   std::vector<bool> traces_lost_;
-  std::set<std::string> unheard_;  // whose own declarations may have been lost, at any time
-  // Accuser, accused, incarnation: deaths that a node declared from its own suspicion.
+  std::set<std::string> unheard_;  // nodes whose death declarations may have gone untraced
+  // Deaths that a node declared from its own suspicion, as (accuser, member, incarnation).
   std::set<std::tuple<std::string, NodeId, Incarnation>> declared_;
-  // The same for what it has believed. It tells that to who has missed it, in its own name, and may
-  // know better by the time that arrives.
+  // Deaths that a node has accepted, as (node, member, incarnation). The node sends them under its
+  // own name to peers that missed them, and may have seen a refutation by the time they arrive.
   std::set<std::tuple<std::string, NodeId, Incarnation>> held_dead_;
 };
 

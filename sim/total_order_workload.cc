@@ -18,10 +18,10 @@ namespace {
 constexpr int total_events_a_run = 16;
 constexpr std::string_view total_topic = "ledger";
 constexpr Duration total_timeout = std::chrono::seconds(5);
-// As an agent waits before it opens its journal: alone, and after it has met somebody.
+// An agent's delays before it opens its journal: without peers, and after it finds the first peer.
 constexpr Duration sequencer_isolated_start_delay = std::chrono::seconds(2);
 constexpr Duration sequencer_peers_settle_time = std::chrono::milliseconds(500);
-// A slow disk, so that now and then a process ends while it writes.
+// A slow disk, so that a process sometimes exits during an append.
 constexpr Duration append_time_max = std::chrono::milliseconds(300);
 constexpr Duration total_looked_at_interval = std::chrono::seconds(1);
 
@@ -31,7 +31,7 @@ std::uint64_t call_time(Instant at) {
 
 }  // namespace
 
-// What a node with a snapshot keeps from one process to the next.
+// The state that a node with a snapshot keeps across restarts.
 struct TotalOrderWorkload::Memory {
   Memory(NodeId node, OrderChecker& checker) : follower(name_of(node), keys, checker) {}
   order::TokenKeys keys;
@@ -48,16 +48,16 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
         keys_(talk.memories_[index_of(node)]->keys),
         follower_(talk.memories_[index_of(node)]->follower),
         sequencer_name_(name_of(talk.starlings_[0])),
-        post_(world_, node, [this] { turn(); }),
+        post_(world_, node, [this] { poll(); }),
         stamper_(name_of(node), static_cast<std::uint16_t>(world_.life(node))),
         publisher_({.self = name_of(node)}, post_, *this),
         anti_entropy_(post_, talk.random_.next()) {
-    if (!resumes) talk_.checker_.lives(name_of(node), UINT64_MAX);  // it is owed nothing yet
+    if (!resumes) talk_.checker_.lives(name_of(node), UINT64_MAX);  // no events are required yet
     follower_.start(clock());
     if (node == talk.starlings_[0]) opens_ = world_.now() + sequencer_isolated_start_delay;
     on_members();
   }
-  // What was being written is on the disk, or is not.
+  // Call after the process has exited. A pending append becomes durable in half of the cases.
   void end() {
     if (handle_ && handle_->appending() && talk_.random_.chance(0.5)) {
       handle_->finish(order::Journal::Result::durable);
@@ -85,7 +85,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
     follower_.take(
         world_.now(), clock(),
         order::StampedEvent{.name = event.name, .payload = event.payload, .stamp = event.stamp});
-    turn();
+    poll();
   }
 
   void take(const events::DirectMessage& note) {
@@ -114,7 +114,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
     } else if (!publisher_.on_direct_message(world_.now(), note.content) && sequencer_) {
       sequencer_->on_direct_message(world_.now(), asker_of(note), note.content);
     }
-    turn();
+    poll();
   }
 
   void publish(std::size_t number, Duration timeout) {
@@ -127,7 +127,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
                        .mark = stamper_.mark(total_topic, clock(), follower_.holdback()),
                        .timeout = timeout});
     CHECK(taken.has_value());
-    turn();
+    poll();
   }
 
  private:
@@ -144,7 +144,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
     if (std::exchange(key_changes_, changes) != changes) keys_.rekey(world_.keys().keyring());
   }
 
-  void turn() {
+  void poll() {
     const Instant now = world_.now();
     rekey();
     publisher_.turn(now);
@@ -308,7 +308,7 @@ std::vector<std::string> TotalOrderWorkload::broken() const {
   std::vector<std::string> all = checker.broken();
   std::size_t holes = holes_of_the_gone_;
   for (const auto& memory : memories_) holes += memory ? memory->follower.holes() : 0;
-  if (holes > 0) all.emplace_back("a gap was told, though the journal has every event");
+  if (holes > 0) all.emplace_back("a gap was reported although the journal has every event");
   return all;
 }
 
@@ -327,15 +327,16 @@ bool TotalOrderWorkload::wait_for_all() {
 
 void TotalOrderWorkload::expect_all() {
   if (starlings_.empty()) return;
-  // First without the last event, which would show everybody what it lacks.
+  // Check before the last event too, because that event would reveal missing ones to every member.
   if (wait_for_all()) {
     const NodeId node = starlings_[random_.below(starlings_.size())];
     const std::size_t number = calls_.size();
-    const Duration timeout = 4 * total_timeout;  // the sequencer may have started a moment ago
+    const Duration timeout = 4 * total_timeout;  // the sequencer may have just started
     publish(node, timeout);
     const auto marked = [&] { return number < calls_.size() && calls_[number].id != 0; };
     if (!world_.run_until(world_.now() + timeout, marked)) {
-      world_.checkers().violations().add(Rule::never_sequenced, world_.now(), node, "in the calm");
+      world_.checkers().violations().add(Rule::never_sequenced, world_.now(), node,
+                                         "after the faults");
     }
     wait_for_all();
   }

@@ -1,10 +1,12 @@
-// Total order beside everything else that happens in a run.
+// A workload of total-order events that runs alongside the faults, and its checks.
 //
-// Each process of a starling follows one topic and publishes in it now and then, by notes and user
-// events, as an agent does (agent/cluster/total_order.cc). One node is the sequencer, with a
-// journal that outlives its processes. Where nodes have snapshots, a member goes on after a restart
-// where it was. The rules are those of order_checker.h, and that in the calm an event is marked.
-// Owned by a campaign, and gone before its world runs again; one thread.
+// Each starling process subscribes to one topic and publishes to it at random times, using direct
+// messages and user events as in agent/cluster/total_order.cc. One node is the sequencer, whose
+// journal survives restarts. With snapshots enabled, a member resumes at its saved position.
+//
+// The workload checks the rules of order_checker.h, and that an event is sequenced after the faults
+// end. Owned by a campaign; single-threaded. The world must not run after the workload is
+// destroyed.
 #pragma once
 
 #include <memory>
@@ -24,20 +26,21 @@ class TotalOrderWorkload {
   TotalOrderWorkload(const TotalOrderWorkload&) = delete;
   TotalOrderWorkload& operator=(const TotalOrderWorkload&) = delete;
 
-  // There has to be a starling.
+  // Requires at least one node that is not a Serf peer.
   NodeId sequencer() const { return starlings_.at(0); }
-  // A dozen events or so, from now on for so long.
+  // Schedules about a dozen events at random times within the next `length`.
   void talk_for(Duration length);
-  // Runs the world until all have what they are owed, has one more event marked, and judges. Once.
+  // Runs the world until all required events are delivered, publishes one more, and checks the
+  // result. Call only once.
   void expect_all();
 
  private:
   struct Memory;
   class Member;
-  // Of the process that runs there now; none where that plays Serf, or none runs.
+  // Returns the member of the node's current process, or nullptr for a Serf peer or a stopped node.
   Member* member_of(NodeId node);
   void publish(NodeId node, Duration timeout);
-  // What the checker says, if the events that nobody has answered stay so.
+  // Returns the checker's violations, assuming that pending submissions are never acknowledged.
   std::vector<std::string> broken() const;
   bool wait_for_all();
 
@@ -47,9 +50,9 @@ class TotalOrderWorkload {
   MemoryJournal journal_;
   OrderChecker checker_;
   std::vector<OrderedCall> calls_;
-  std::size_t holes_of_the_gone_ = 0;              // of followers that began anew
+  std::size_t holes_of_the_gone_ = 0;  // gaps of subscribers that were discarded at a restart
   std::vector<std::unique_ptr<Memory>> memories_;  // by node
-  std::vector<std::unique_ptr<Member>> members_;   // by node; empty after the end
+  std::vector<std::unique_ptr<Member>> members_;   // by node; empty after expect_all()
 };
 
 }  // namespace starling::sim

@@ -42,7 +42,7 @@ std::string_view word(StreamEvent::Kind kind) {
   return "";
 }
 
-// An event in words.
+// Formats an event for the trace.
 struct Words {
   std::string operator()(const events::Member& event) const {
     return (event.change ? std::string(to_text(*event.change)) : "member-status") + " " +
@@ -77,11 +77,11 @@ struct Words {
            std::to_string(event.stats.incarnation);
   }
   std::string operator()(const events::DeliveryReport& event) const {
-    return "event-tale " + std::to_string(event.request_id) +
-           (event.has ? ": has it" : ": lacks it");
+    return "delivery-report " + std::to_string(event.request_id) +
+           (event.has ? ": received" : ": not received");
   }
   std::string operator()(const events::DirectMessage& event) const {
-    return "note of " + std::to_string(event.content.size()) + " bytes";
+    return "direct-message of " + std::to_string(event.content.size()) + " bytes";
   }
   std::string operator()(const events::Trace& event) const {
     std::string text(to_text(event.kind));
@@ -97,7 +97,7 @@ struct Words {
   }
 };
 
-// The numbers of an event that tell one run from another.
+// Selects the numeric fields of an event that go into the hash.
 struct Numbers {
   using Pair = std::array<std::uint64_t, 2>;
   Pair operator()(const events::Member& event) const {

@@ -1,8 +1,8 @@
-// The record of a run: a 64-bit hash of everything that happened, and readable lines on request.
+// The record of a run: a 64-bit hash of all activity, and optional readable lines.
 //
-// Every datagram sent and delivered, every stream event, every event of an engine and every fault
-// goes into the hash, with its instant: two runs of one seed must end with the same hash. Lines are
-// made only when there is a sink. Owned by the world; one thread.
+// The hash covers every datagram sent and delivered, stream event, engine event and fault, with its
+// time. Two runs of one seed must end with the same hash. Lines are formatted only if there is a
+// sink. Owned by the world; single-threaded.
 //
 //   12.345678 n003 > n007  ping n007 seq=12, alive n002 inc=3
 //   12.345678 n003 x n007  lost: ack seq=9
@@ -26,18 +26,18 @@ using TraceSink = std::function<void(std::string_view line)>;
 
 class Trace {
  public:
-  // Instants are shown relative to `start`. An empty sink: only the hash.
+  // Times are printed relative to `start`. With an empty sink, only the hash is computed.
   Trace(Instant start, TraceSink sink, const EngineOptions& options);
 
   void sent(Instant now, NodeId from, const Endpoint& to, Bytes bytes, Fate fate);
   void delivered(const Datagram& datagram);
   void stream(Instant now, NodeId node, const StreamEvent& event);
   void event(Instant now, NodeId node, const Event& event);
-  // A fault, a phase, a violation.
+  // Records a fault, a phase change or a violation.
   void note(Instant now, std::string_view text);
 
   std::uint64_t hash() const { return hash_; }
-  // Keys have changed: what is printed is read with these from now on.
+  // Call when the keyring changes. Later datagrams are decoded with the keys in `options`.
   void learn(const EngineOptions& options) {
     if (sink_) summary_ = std::make_unique<Summary>(options);
   }

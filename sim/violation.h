@@ -1,4 +1,4 @@
-// A broken rule, and the place where the checkers put it.
+// The invariants that the checkers enforce, and the list of their violations.
 #pragma once
 
 #include <array>
@@ -13,48 +13,48 @@
 namespace starling::sim {
 
 enum class Rule : std::uint8_t {
-  incarnation_fell,        // an observer went back to an older incarnation of a member
+  incarnation_fell,        // a node went back to an older incarnation of a member
   resurrection,            // dead or left became alive without a higher incarnation
-  self_not_alive,          // a node believed that it is itself suspect, dead, failed or leaving
-  impossible_state,        // a change of swim state that the protocol does not have
-  dead_without_suspicion,  // declared dead here, but no suspicion ran out at that moment
-  dead_without_accuser,    // said to be declared dead by somebody who never did
-  left_without_leaving,    // left, but nobody told it to leave
+  self_not_alive,          // a node reported itself as suspect, dead, failed or leaving
+  impossible_state,        // a SWIM state transition that the protocol does not allow
+  dead_without_suspicion,  // declared dead locally, but no suspicion expired at that time
+  dead_without_accuser,    // the accuser in a dead message never declared the death
+  left_without_leaving,    // reported as left without a leave command
   suspicion_too_short,
   suspicion_too_long,
-  dead_unheard,  // declared dead after a pause, while what the pause kept waits to be read
+  dead_unheard,  // a suspicion expired right after a pause, while datagrams were still unread
   reaped_too_early,
-  refutation_fell,     // a node answered an accusation with an incarnation it already had
+  refutation_fell,     // a refutation did not raise the incarnation
   unknown_name,        // a name that no node has
   foreign_endpoint,    // a member at an address that it never had
-  foreign_conflict,    // a conflict about a name that nobody else claimed
+  foreign_conflict,    // a name conflict for a name that was neither forged nor moved
   foreign_meta,        // metadata that the member never had
-  impossible_status,   // a change of Serf status that section 6 does not have
+  impossible_status,   // a status transition that protocol/serf section 6 does not allow
   event_twice,         // a user event delivered a second time to one process
-  foreign_event,       // a user event that nobody sent
-  event_lost,          // a user event that a running node never got
-  out_of_order,        // an ordered event before one that it must follow
-  total_order_broken,  // a rule of order_checker.h
-  never_sequenced,     // an event in the calm that the sequencer did not acknowledge
-  maps_differ,         // after the calm
-  write_lost,          // a map has neither a write that a running process knows, nor a later one
-  foreign_entry,       // an entry of a map that nobody wrote
-  foreign_query,       // a query that nobody asked, or not of those who report it
-  query_twice,         // a query handed to the owner of one process a second time
-  query_lost,          // a query in the quiet that nobody heard but the one who asked
-  query_end,           // a query that ended before its time, or never
-  foreign_answer,      // an ack or response that its sender never gave, or not to this process
-  bad_answer_taken,    // an engine took an answer that came too late, again or was too much
-  answer_twice,        // a second ack or response of one member to one query
-  answer_lost,         // an ack or response in the quiet that never arrived
-  answer_unasked,      // a command answered twice, or never sent
-  answer_missing,      // a command that was never answered
-  clock_fell,          // a Lamport clock went back
+  foreign_event,       // a user event that was never sent
+  event_lost,          // a user event that a running node never received
+  out_of_order,        // an ordered event delivered before a predecessor
+  total_order_broken,  // a violation found by order_checker.h
+  never_sequenced,     // the sequencer did not acknowledge an event after the faults
+  maps_differ,         // KV replicas differ after the faults
+  write_lost,          // a replica lacks a write known to a running process, and any later one
+  foreign_entry,       // a KV entry that was never written
+  foreign_query,       // a query that was never sent, or does not target the reporting node
+  query_twice,         // a query delivered a second time to one process
+  query_lost,          // a query in the fault-free phase reached only its sender
+  query_end,           // a query ended early or never, or accepted a late reply
+  foreign_answer,      // an ack or response that was never sent, or not to this process
+  bad_answer_taken,    // an engine accepted a late, duplicate or oversized response
+  answer_twice,        // a second ack or response from one member to one query
+  answer_lost,         // an ack or response in the fault-free phase never arrived
+  answer_unasked,      // a command completed twice, or was never submitted
+  answer_missing,      // a command never completed
+  clock_fell,          // a Lamport clock went backward
   over_bound,          // a queue or table beyond its limit
-  numbers_disagree,    // the engine's own counts differ from what its events say
-  reports_lost,        // traces or rows held back although the owner drains
+  numbers_disagree,    // the engine's counts differ from those that its events imply
+  reports_lost,        // traces lost or member events deferred although the application drains
   packet_too_large,
-  never_idle,  // a shard that asks to be polled again and again at one instant
+  never_idle,  // a shard keeps requesting polls at the same instant
   not_converged,
 };
 inline constexpr std::size_t rule_count = static_cast<std::size_t>(Rule::not_converged) + 1;
@@ -67,7 +67,7 @@ struct Violation {
   std::string text;
 };
 
-// Keeps the first violations; a broken node would otherwise fill the memory with them.
+// Counts all violations but stores only the first few, so that a broken node cannot exhaust memory.
 class Violations {
  public:
   static constexpr std::size_t kept_max = 20;

@@ -10,9 +10,9 @@ namespace starling::sim {
 
 namespace {
 
-constexpr std::uint32_t polls_max = 1000;  // at one instant; more means that a shard never rests
+constexpr std::uint32_t polls_max = 1000;  // per instant; more means that a shard never idles
 
-// Engines see large instants, lest something takes the clock's zero for "never".
+// Starts the clock well above zero, so that no code can mistake the start for "never".
 Instant draw_start(std::uint64_t seed) {
   return Instant{std::chrono::hours(1) + std::chrono::milliseconds(seed % 1000)};
 }
@@ -95,7 +95,7 @@ EngineOptions World::engine_options(NodeId node) const {
 }
 
 bool is_serf_peer(const WorldOptions& options, NodeId node) {
-  return Random(options.seed).fork("stranger", index_of(node)).chance(options.strangers);
+  return Random(options.seed).fork("stranger", index_of(node)).chance(options.serf_share);
 }
 
 bool is_streamless(const WorldOptions& options, NodeId node) {
@@ -103,13 +103,13 @@ bool is_streamless(const WorldOptions& options, NodeId node) {
          Random(options.seed).fork("streamless", index_of(node)).chance(options.streamless);
 }
 
-// Tags {"role": "sim", "v": version}, so that every change is a different metadata.
+// Encodes the tags {"role": "sim", "v": version}, so that every change yields distinct metadata.
 std::string World::meta_of(NodeId node) const {
   const Life& of = lives_[index_of(node)];
   const std::string version = std::to_string(of.number) + "." + std::to_string(of.meta_version);
   std::array<std::byte, meta_bytes_max> buffer;
   Writer out(buffer);
-  // What is left of the 512 bytes after the other tags.
+  // Fills the 512 bytes that metadata may have.
   const std::string filler(493 - version.size(), 'm');
   const std::array<Tag, 3> tags{Tag{"role", "sim"}, Tag{"v", version}, Tag{"m", filler}};
   encode_meta(std::span(tags).first(options_.largest_meta ? 3 : 2), out);
@@ -153,14 +153,14 @@ void World::move(NodeId node) {
   if (running(node)) return;
   links_.move(node);
   checkers_.serf().on_address(node, links_.endpoint(node));
-  checkers_.on_claim(node);  // by what is said of its earlier address
+  checkers_.on_claim(node);  // updates with its previous address may still circulate
   trace_.note(now_, name_of(node) + " moves");
   report_.add(Count::moves);
 }
 
 void World::set_application_slow(NodeId node, bool slow) {
   if (!running(node) || hosts_[index_of(node)]->application_slow() == slow) return;
-  trace_.note(now_, "owner of " + name_of(node) + (slow ? " is slow" : " goes on"));
+  trace_.note(now_, "application of " + name_of(node) + (slow ? " is slow" : " has recovered"));
   hosts_[index_of(node)]->set_application_slow(slow);
   if (!slow) return;
   checkers_.on_slow_application(node);
@@ -177,24 +177,25 @@ void World::forge(NodeId from, NodeId to, Bytes bytes) {
   trace_.sent(now_, from, endpoint, bytes, network_.send(now_, from, endpoint, bytes));
 }
 
-void World::claim(NodeId node, NodeId to, NodeId who) {
-  // A node that does not know the member would take the first word for it, as the protocol has it.
-  // So the member must be known to be alive at the moment when the claim is read: what a node
-  // reports has to be up to date, and the claim may not wait.
+void World::claim(NodeId node, NodeId to, NodeId subject) {
+  // By the protocol, a node that does not know the member would accept the forged address. The
+  // receiver must therefore know the member as alive when it reads the message: its reported rows
+  // must be current, and the message must not wait.
   const Machine& reader = *hosts_[index_of(to)];
   if (!reader.running() || reader.paused() || reader.stalled() || reader.application_slow()) return;
-  if (checkers_.serf().row(to, who).status != MemberStatus::alive) return;
-  trace_.note(now_, name_of(node) + " claims to " + name_of(to) + " that " + name_of(who) +
-                        " lives elsewhere");
-  checkers_.on_claim(who);
+  if (checkers_.serf().row(to, subject).status != MemberStatus::alive) return;
+  trace_.note(now_, name_of(node) + " claims to " + name_of(to) + " that " + name_of(subject) +
+                        " has another address");
+  checkers_.on_claim(subject);
   Forger forger(engine_options(node));
-  const Bytes claim = forger.claim(name_of(who), {IpAddress::v4(10, 250, 0, 1), 7946});
-  trace_.sent(now_, node, links_.endpoint(to), claim, network_.send_at_once(now_, node, to, claim));
+  const Bytes claim = forger.claim(name_of(subject), {IpAddress::v4(10, 250, 0, 1), 7946});
+  trace_.sent(now_, node, links_.endpoint(to), claim,
+              network_.send_immediately(now_, node, to, claim));
   report_.add(Count::false_claims);
 }
 
 void World::send_odd_message(NodeId node, NodeId to, std::uint64_t draw) {
-  trace_.note(now_, name_of(node) + " sends " + name_of(to) + " odd message " +
+  trace_.note(now_, name_of(node) + " sends " + name_of(to) + " invalid message " +
                         std::to_string(draw % Forger::odd_kinds));
   forge(node, to, Forger(engine_options(node)).odd_message(draw));
   report_.add(Count::odd_messages);
@@ -280,12 +281,12 @@ bool World::send_user_event(NodeId node, std::string_view name, std::string_view
 void World::try_join(NodeId node, std::uint32_t life) {
   Life& of = lives_[index_of(node)];
   if (!running(node) || of.number != life || of.joined || of.leaving) return;
-  // The first contact of a node is drawn; later attempts go round.
+  // The first contact is random. Later attempts go round-robin.
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
   if (of.join_attempts == 0) of.join_attempts = joining_.below(contacts);
   NodeId contact{static_cast<std::uint16_t>(of.join_attempts++ % contacts)};
   if (contact == node) contact = NodeId{static_cast<std::uint16_t>(of.join_attempts++ % contacts)};
-  if (contact == node) return;  // alone in the world
+  if (contact == node) return;  // there is no other contact
   if (command(node, commands::Join{.at = links_.endpoint(contact), .announce = true})) {
     of.join_token = request_ids_;
     of.join_contact = contact;
@@ -296,8 +297,8 @@ void World::try_join(NodeId node, std::uint32_t life) {
 
 void World::on_join_done(NodeId node, CommandResult result) {
   Life& of = lives_[index_of(node)];
-  // A contact that is leaving still answers, but nobody it knew will hear of the newcomer: whoever
-  // starts agents points them at somebody else then.
+  // A leaving contact still accepts the join, but its peers never learn of the new node. An
+  // operator would then join through another contact.
   const bool contact_stays = running(of.join_contact) && !lives_[index_of(of.join_contact)].leaving;
   of.joined = result == CommandResult::ok && contact_stays;
   if (of.joined) return;
@@ -305,9 +306,9 @@ void World::on_join_done(NodeId node, CommandResult result) {
              [this, node, life = of.number] { try_join(node, life); });
 }
 
-// Nobody is left whom it knew. A member that has left on purpose will not come, and one that has
-// failed may live at another address by now, where the engine does not look. Whoever starts agents
-// lets them join again: at once in the first case, and after a patience in the second.
+// Rejoins a node that has no live peers left, as an operator would. Peers that left will not
+// return, so the node rejoins at once. Failed peers may now have addresses that the engine does not
+// know, so the node rejoins after isolated_timeout.
 void World::on_members_changed(NodeId node) {
   const Life& of = lives_[index_of(node)];
   if (!of.joined || of.leaving || !isolated(node)) return;
@@ -327,9 +328,9 @@ bool World::isolated(NodeId node) const {
          serf.rows(node, MemberStatus::leaving) == 0;
 }
 
-// Nodes that moved may have found each other and nobody else, while the others look for them where
-// they were. So each looks now and then at a contact where it knows of nobody who lives, as agents
-// do (agent/cluster/auto_rejoin.h).
+// Nodes that moved may form their own cluster while the others try their old addresses. So each
+// node periodically joins a contact at whose address it knows no live member, as agents do
+// (agent/cluster/auto_rejoin.h).
 void World::look_round(NodeId node, std::uint32_t life) {
   Life& of = lives_[index_of(node)];
   if (!running(node) || of.number != life) return;
@@ -355,7 +356,7 @@ bool World::shows_living_at(NodeId node, const Endpoint& place) const {
 
 void World::ask_stats(NodeId node, std::uint32_t life) {
   if (!running(node) || lives_[index_of(node)].number != life) return;
-  // A pause must not end with a hundred answers at once: they would leave no room for traces.
+  // Requests would pile up during a pause, and their results would crowd traces out of the ring.
   if (!paused(node)) command(node, commands::Stats{});
   at_instant(now_ + options_.stats_interval, [this, node, life] { ask_stats(node, life); });
 }
@@ -382,7 +383,8 @@ void World::on_event(NodeId from, const Event& event) {
   }
   if (const auto* trace = event.as<events::Trace>()) {
     ++views_changed_;
-    // By the time of the event: a slow owner hears only now of what was before the pause.
+    // Compare with the event's time: a slow application may only now drain events from before the
+    // pause.
     if (trace->kind == TraceKind::suspect_timed_out && life.resumed == event.at &&
         hosts_[index_of(from)]->unread() > 0) {
       checkers_.violations().add(Rule::dead_unheard, now_, from, std::string(trace->name));
@@ -463,7 +465,7 @@ void World::poll_ready() {
   for (const NodeId node : ready_) {
     const std::uint32_t polls = hosts_[index_of(node)]->poll(now_, polling_, network_, polls_max);
     checkers_.owner().on_polls(now_, node, polls);
-    // A shard that never rests would keep the clock from moving for ever.
+    // A shard that never idles would stop the clock forever.
     if (polls > polls_max) stop(node, false);
   }
 }

@@ -1,9 +1,9 @@
-// The world: production engines on one thread, under a virtual clock, from one seed.
+// The simulated world: production engines on one thread, with a virtual clock and one seed.
 //
-// The clock jumps to the next instant at which anything is due: a datagram or stream event arrives,
-// a shard wants to be polled, something on the agenda happens. Everything due is delivered, then
-// the nodes concerned are polled in an order drawn from the seed, and every event they report goes
-// to the checkers and into the trace. Owned by a test, a campaign or a probe; one thread.
+// The clock jumps to the next instant at which a datagram, stream event, poll or scheduled action
+// is due. The world delivers everything that is due, then polls the affected nodes in random order.
+// Every engine event goes to the checkers and the trace. Owned by a test, campaign or measurement;
+// single-threaded.
 #pragma once
 
 #include <functional>
@@ -31,29 +31,29 @@ struct WorldOptions {
   bool encrypted = false;
   bool compress = true;
   std::string label;
-  std::uint32_t shards = 1;        // of every node
-  std::size_t hosted_members = 0;  // members that the nodes host besides themselves
+  std::uint32_t shards = 1;        // shards per node
+  std::size_t hosted_members = 0;  // total number of hosted members
   std::size_t event_ring_bytes = 1u << 20;
-  double short_polls = 0.05;  // share of polls in which a port takes but a few packets
-  bool largest_meta = false;  // every node has as much metadata as fits
-  // The share of nodes that act as Serf's members do: no digests, and no talk of ids.
-  double strangers = 0;
-  // The share of nodes that have no streams and join by datagrams.
+  double short_polls = 0.05;  // share of polls with only a few tx buffers
+  bool largest_meta = false;  // every node has metadata of the maximum size
+  // Share of nodes that act as Serf peers, without digests or extension messages.
+  double serf_share = 0;
+  // Share of nodes that have no streams and join by datagrams.
   double streamless = 0;
-  // A node that is started again is told the incarnation that its last process reported, as an
-  // agent with a snapshot would be. Known as of the last stats.
+  // Starts a restarted node with the incarnation from its previous process's last stats, like an
+  // agent with a snapshot.
   bool remember_incarnations = false;
-  // A started node joins one of the first `contacts` nodes and tries the next until one answers.
+  // A node joins through one of the first `contacts` nodes, trying each until one responds.
   std::size_t contacts = 3;
   Duration join_again_after = std::chrono::seconds(1);
   Duration isolated_timeout = std::chrono::seconds(30);
   Duration look_round_interval = std::chrono::minutes(5);
-  Duration stats_interval = std::chrono::seconds(2);  // zero: nobody asks
+  Duration stats_interval = std::chrono::seconds(2);  // zero: no stats requests
 };
 
-// Whether the node acts as Serf's members do: drawn from the seed.
+// Returns true if the node acts as a Serf peer. The seed determines the result.
 bool is_serf_peer(const WorldOptions& options, NodeId node);
-// Whether it has no streams. A stranger has.
+// Returns true if the node has no streams. Serf peers always have streams.
 bool is_streamless(const WorldOptions& options, NodeId node);
 
 class World : private HostOutlet {
@@ -69,17 +69,17 @@ class World : private HostOutlet {
   Instant now() const { return now_; }
   Instant start_of_time() const { return start_; }
   std::vector<NodeId> all_nodes() const;
-  std::vector<NodeId> all_members() const;  // the nodes, then the guests
+  std::vector<NodeId> all_members() const;  // the nodes, then the hosted members
 
-  // Processes. Each call is void on a node that is not in the fitting state.
+  // Process control. A call has no effect if the node is not in a suitable state.
   void start(NodeId node);
-  void stop(NodeId node, bool dark);  // dark: the whole machine, without a word
+  void stop(NodeId node, bool dark);  // `dark`: power loss, so peers receive no resets
   void pause(NodeId node);            // nests
   void resume(NodeId node);
-  void move(NodeId node);  // a node that does not run starts at another address next time
-  // Its owner takes no events from now on, or takes them again.
+  void move(NodeId node);  // gives a stopped node a new address for its next start
+  // Makes the node's application stop or resume draining events.
   void set_application_slow(NodeId node, bool slow);
-  void stall(NodeId node);  // its messages wait, its timers run; nests
+  void stall(NodeId node);  // holds back messages while timers run; nests
   void go_on(NodeId node);
 
   bool running(NodeId node) const { return hosts_[index_of(node)]->running(); }
@@ -96,24 +96,24 @@ class World : private HostOutlet {
   }
   std::uint32_t life(NodeId node) const { return lives_[index_of(node)].number; }
 
-  // Users. False when the node is not running or its ring is full.
+  // User operations. They return false if the node is not running or its command ring is full.
   bool leave(NodeId node);
   bool force_leave(NodeId node, NodeId other);
-  bool set_meta(NodeId node);  // to a metadata that it never had
+  bool set_meta(NodeId node);  // sets metadata that the node has never had
   bool send_user_event(NodeId node, std::string_view name, std::string_view payload,
                        StopRule gossip = {}, Bytes stamp = {});
-  bool command(NodeId node, const commands::Any& what);  // see last_token()
+  bool command(NodeId node, const commands::Any& what);  // see last_request_id()
   std::uint64_t last_token() const { return request_ids_; }
 
-  // Hostile or broken members: `node` tells `to` that `who` lives elsewhere, or something that
-  // everybody must refuse; see Forger::odd_message.
-  void claim(NodeId node, NodeId to, NodeId who);
+  // Forged messages from `node` to `to`: an alive message with a wrong address for the given
+  // member, or an invalid message that must be rejected. See Forger.
+  void claim(NodeId node, NodeId to, NodeId subject);
   void send_odd_message(NodeId node, NodeId to, std::uint64_t draw);
 
-  // Runs `action` when the clock gets there; actions of one instant in the order they were given.
+  // Schedules `action` for `when`. Actions for the same instant run in the order scheduled.
   void at_instant(Instant when, std::function<void()> action);
 
-  // Runs until `end`, or until `done` holds after a step; true when it held.
+  // Runs until `end`, or until `done` is true after a step. Returns true in the second case.
   bool run_until(Instant end, const std::function<bool()>& done = {});
 
   Links& links() { return links_; }
@@ -121,30 +121,30 @@ class World : private HostOutlet {
   Streams& streams() { return streams_; }
   SimHostedMembers& hosted_members() { return hosted_members_; }
   KeyRotation& keys() { return keys_; }
-  void on_keys();  // they have changed
+  void on_keys();  // call when the keyring has changed
   Checkers& checkers() { return checkers_; }
   const Checkers& checkers() const { return checkers_; }
   Report& report() { return report_; }
   Trace& trace() { return trace_; }
   void set_event_hook(EventHook hook) { hook_ = std::move(hook); }
-  // Beside that hook, and for as long as the world runs.
+  // Adds an event callback besides the hook. It cannot be removed.
   void add_listener(EventHook listener) { listeners_.push_back(std::move(listener)); }
-  // Sees each datagram when it is sent, also those that get lost.
+  // The hook sees every datagram when it is sent, including those that are then lost.
   void set_packet_hook(PacketHook hook) { packet_hook_ = std::move(hook); }
-  // Grows whenever a node may have changed its view of another: a cheap way to see that none has.
+  // Increases whenever a node's view of a member may have changed, so callers can skip checks.
   std::uint64_t views_changed() const { return views_changed_; }
 
  private:
-  // What the world remembers of a node from one process to the next.
+  // The world's record of a node. Only the generation and the incarnation survive a restart.
   struct Life {
     std::uint32_t number = 0;
     std::uint32_t meta_version = 0;
-    std::uint32_t incarnation = 0;  // the highest reported
+    std::uint32_t incarnation = 0;  // highest incarnation reported
     bool leaving = false;
     bool joined = false;
-    Instant resumed{};  // from the last pause
+    Instant resumed{};  // end of the last pause
     std::uint64_t join_token = 0;
-    NodeId join_contact{};  // whom the last attempt went to
+    NodeId join_contact{};  // target of the last join attempt
     std::size_t join_attempts = 0;
     std::size_t looks_round = 0;
   };

@@ -33,7 +33,7 @@ std::size_t padding_for(unsigned version, std::size_t plain_bytes) {
   return version == 0 ? block_bytes - plain_bytes % block_bytes : 0;
 }
 
-// The padding's length; 0 when no encoder writes such a plaintext.
+// Returns the length of the PKCS#7 padding, or 0 if the padding is invalid.
 std::size_t padding_of(Bytes plain) {
   if (plain.empty() || plain.size() % block_bytes != 0) return 0;
   const std::size_t count = std::to_integer<std::size_t>(plain.back());
@@ -60,12 +60,12 @@ struct Cipher::Impl {
     const bool in_place = sealed.data() == output.data();
     for (std::size_t key = 0; key < key_count; ++key) {
       if (engine.decrypt(key, nonce, associated, sealed, output.data(), tag)) return true;
-      // GCM encrypts by XOR with a key stream: the same key turns its garbage back into the
-      // ciphertext, which the next key needs.
+      // GCM XORs the data with a key stream. Encrypting the garbage with the same key therefore
+      // restores the ciphertext for the next key.
       std::array<std::byte, gcm_tag_bytes> unused;
       if (in_place) engine.encrypt(key, nonce, {}, output, output.data(), unused);
     }
-    // Nothing that failed authentication stays readable.
+    // Do not leave unauthenticated plaintext in the output.
     if (!in_place) std::memset(output.data(), 0, output.size());
     return false;
   }

@@ -22,14 +22,14 @@ Manager make_manager() {
   return manager;
 }
 
-// One expanded key and the routines of its size.
+// An expanded key and the routines for its key size.
 struct Schedule {
   gcm_key_data data;
   aes_gcm_enc_dec_t encrypt;
   aes_gcm_enc_dec_t decrypt;
 };
 
-// In the same time whatever differs.
+// Constant-time comparison.
 bool same_tag(std::span<const std::byte, gcm_tag_bytes> one,
               std::span<const std::byte, gcm_tag_bytes> other) {
   std::array<std::uint64_t, 2> a, b;
@@ -44,7 +44,7 @@ bool same_tag(std::span<const std::byte, gcm_tag_bytes> one,
 struct IpsecMbGcm::State {
   std::vector<Schedule> schedules;
   gcm_context_data context{};
-  // Needed for making schedules only, and a quarter of a megabyte: kept where keys may change.
+  // Needed only for key expansion and about 256 KB large, so it is retained only after reserve().
   Manager kept;
 
   ~State() { forget(); }
@@ -53,7 +53,8 @@ struct IpsecMbGcm::State {
     OPENSSL_cleanse(&context, sizeof context);
     schedules.clear();
   }
-  // Growing would leave copies of keys behind.
+  // Wipes the schedules before growing, because reallocation would leave key copies in freed
+  // memory.
   void make_space(std::size_t keys) {
     if (keys <= schedules.capacity()) return;
     forget();
@@ -65,7 +66,7 @@ struct IpsecMbGcm::State {
 bool IpsecMbGcm::available() {
   const Manager manager = make_manager();
   if (!manager || imb_get_errno(manager.get()) != 0) return false;
-  // Without AES instructions the library emulates them, slower than OpenSSL.
+  // Without AES instructions the library emulates them, which is slower than OpenSSL.
   constexpr std::uint64_t needed = IMB_FEATURE_AESNI | IMB_FEATURE_PCLMULQDQ;
   return (manager->features & needed) == needed;
 }

@@ -1,7 +1,7 @@
-// AES-GCM by Intel's multi-buffer library: several times faster on small packets.
+// AES-GCM using Intel's multi-buffer library, several times faster than OpenSSL on small packets.
 //
-// Only in builds that found the library, and only used on processors with AES instructions.
-// Owned by a Cipher; one thread.
+// Built only if the library is found, and used only on CPUs with AES instructions. Owned by a
+// Cipher; not thread-safe.
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@ class IpsecMbGcm {
  public:
   static constexpr std::string_view name = "ipsec-mb";
 
-  // True when the build has the library and the processor what it needs to be fast.
+  // Returns true if the library initializes and the CPU has AES-NI and PCLMULQDQ.
   static bool available();
 
   IpsecMbGcm();
@@ -23,16 +23,17 @@ class IpsecMbGcm {
   IpsecMbGcm(IpsecMbGcm&&) noexcept;
   IpsecMbGcm& operator=(IpsecMbGcm&&) noexcept;
 
-  // Makes room for so many keys; allocates.
+  // Allocates capacity for `keys` keys.
   void reserve(std::size_t keys);
-  // Allocates when there is no room.
+  // Replaces the keys. Allocates if they exceed the reserved capacity.
   void rekey(std::span<const AesKey> keys);
   std::size_t keys() const;
 
-  // `output` has plain.size() bytes and may be the same place.
+  // `output` must hold plain.size() bytes and may alias `plain`.
   void encrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes plain,
                std::byte* output, std::span<std::byte, gcm_tag_bytes> tag);
-  // False when the tag does not fit; `output` then holds no meaning. Same sizes as encrypt().
+  // Returns false if the tag does not match, leaving garbage in `output`. `output` must hold
+  // sealed.size() bytes and may alias `sealed`.
   bool decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
                std::byte* output, std::span<const std::byte, gcm_tag_bytes> tag);
 

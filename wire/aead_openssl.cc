@@ -22,7 +22,7 @@ const EVP_CIPHER* cipher_for(std::size_t size) {
   }
 }
 
-// OpenSSL counts in int; a stream frame is capped far below, a larger one is our own mistake.
+// OpenSSL takes lengths as int. Stream frames are limited to far less, so an overflow is a bug.
 int length_of(Bytes bytes) {
   CHECK(bytes.size() <= 0x7fffffff);
   return static_cast<int>(bytes.size());
@@ -70,7 +70,7 @@ void OpensslGcm::rekey(std::span<const AesKey> keys) {
     places_[i].used = static_cast<std::size_t>(size - key_sizes.begin());
     set_key(context_of(i), octets(keys[i].bytes().data()));
   }
-  // A schedule of a key that is gone must not stay behind.
+  // Overwrite the schedules of removed keys.
   constexpr std::array<unsigned char, AesKey::bytes_max> zeros{};
   for (std::size_t i = keys.size(); i < key_count_; ++i) set_key(context_of(i), zeros.data());
   key_count_ = keys.size();

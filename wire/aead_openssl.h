@@ -1,8 +1,8 @@
-// AES-GCM by OpenSSL: the reference engine, everywhere available.
+// AES-GCM using OpenSSL: the reference engine, available in every build.
 //
-// A context is kept for each place and size of key, so that a packet costs a new nonce and no key
-// schedule, and another key no memory. GCM works the same way in both directions, so one context
-// serves both. Owned by a Cipher; one thread.
+// One context is kept per key slot and key size. A packet therefore only sets a nonce, and a key
+// change does not allocate. GCM uses the same key schedule in both directions, so one context
+// serves both. Owned by a Cipher; not thread-safe.
 #pragma once
 
 #include <array>
@@ -20,16 +20,17 @@ class OpensslGcm {
  public:
   static constexpr std::string_view name = "openssl";
 
-  // Makes room for so many keys; allocates.
+  // Allocates capacity for `keys` keys.
   void reserve(std::size_t keys);
-  // Allocates when there is no room.
+  // Replaces the keys. Allocates if they exceed the reserved capacity.
   void rekey(std::span<const AesKey> keys);
   std::size_t keys() const { return key_count_; }
 
-  // `output` has plain.size() bytes and may be the same place.
+  // `output` must hold plain.size() bytes and may alias `plain`.
   void encrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes plain,
                std::byte* output, std::span<std::byte, gcm_tag_bytes> tag);
-  // False when the tag does not fit; `output` then holds no meaning. Same sizes as encrypt().
+  // Returns false if the tag does not match, leaving garbage in `output`. `output` must hold
+  // sealed.size() bytes and may alias `sealed`.
   bool decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
                std::byte* output, std::span<const std::byte, gcm_tag_bytes> tag);
 
@@ -38,10 +39,10 @@ class OpensslGcm {
     void operator()(evp_cipher_ctx_st* context) const;
   };
   using Context = std::unique_ptr<evp_cipher_ctx_st, FreeContext>;
-  // One for each size of key: another size in the same context would allocate.
+  // One context per key size, because changing the key size of a context allocates.
   struct Place {
     std::array<Context, 3> contexts;
-    std::size_t used = 0;  // index of the one that holds the key
+    std::size_t used = 0;  // index of the context that holds the key
   };
   evp_cipher_ctx_st* context_of(std::size_t key) {
     return places_[key].contexts[places_[key].used].get();

@@ -1,14 +1,14 @@
-// Reads structs laid out exactly as every Go encoder writes them, several times faster.
+// Fast path for structs in the exact layout that Go encoders write.
 //
-// The problem: the lenient readers of msgpack.h take fields in any order and form, and looking up
-// each key costs more than the values. The idea: expect the one layout that real peers send (keys
-// in sorted order, raw strings, unsigned integers) and compare constants; at the first byte that
-// differs give up without a word, and the caller starts again with the lenient reader, which also
-// words the errors. So this never decides what is acceptable, only what is fast.
+// The lenient readers in msgpack.h accept fields in any order and form, and their key lookups cost
+// more than the values. CanonicalReader expects the one layout that real peers send (sorted keys,
+// raw strings, unsigned integers) and compares against constants, which is several times faster. At
+// the first unexpected byte it returns false. The caller then retries with the lenient reader,
+// which also produces the error. The fast path therefore never changes which input is accepted.
 //
-// All is put where it is called: between calls the place in the input would go through memory.
-// A value on a decoder's stack. Views point into the input; nothing allocates. After a call has
-// returned false the reader and the fields read so far have no meaning.
+// The methods are always inlined, so that the cursor stays in a register between calls. The reader
+// is a stack value, returns views into the input and does not allocate. After a call returns false,
+// the reader's state and the fields read so far are unspecified.
 //   CanonicalReader in(body);
 //   if (in.map(2) && in.key("Payload") && in.bytes(payload) && in.key("SeqNo") && in.u32(sequence))
 #pragma once
@@ -27,11 +27,11 @@ class CanonicalReader {
 
   std::size_t used() const { return static_cast<std::size_t>(at_ - start_); }
 
-  // The header of a map of up to 15 pairs.
+  // Matches the header of a map with `pairs` pairs, at most 15.
   [[gnu::always_inline]] bool map(unsigned pairs) {
     return byte(static_cast<std::uint8_t>(0x80 + pairs));
   }
-  // A key of at most 31 bytes.
+  // Matches a key of at most 31 bytes.
   template <std::size_t Size>
   [[gnu::always_inline]] bool key(const char (&text)[Size]) {
     static_assert(Size > 1 && Size <= 32);
@@ -53,7 +53,7 @@ class CanonicalReader {
     value = as_text(raw);
     return true;
   }
-  // Bytes, or the nil that stands for none.
+  // Reads a byte string. Nil reads as empty.
   [[gnu::always_inline]] bool bytes(Bytes& value) {
     if (left() > 0 && lead() == 0xc0) {
       value = {};
@@ -76,7 +76,7 @@ class CanonicalReader {
     return true;
   }
 
-  // A fixraw or a raw with 16 bits of length.
+  // Reads a fixraw or a raw with a 16-bit length.
   [[gnu::always_inline]] bool blob(Bytes& value) {
     if (left() == 0) [[unlikely]]
       return false;
@@ -95,7 +95,7 @@ class CanonicalReader {
     return true;
   }
 
-  // A fixint, cc, cd or ce; none wider than the field.
+  // Reads a fixint, cc, cd or ce. Fails if the encoding is wider than the field.
   template <std::size_t BytesMax, class Number>
   [[gnu::always_inline]] bool number(Number& value) {
     if (left() == 0) [[unlikely]]
@@ -132,13 +132,13 @@ class CanonicalReader {
   const std::byte* end_;
 };
 
-// Writes that layout into room that was found to suffice once, not again for each field. A value on
-// an encoder's stack.
+// Writes the canonical layout without bounds checks. The caller checks the capacity once for the
+// whole message. A stack value.
 class CanonicalWriter {
  public:
-  // The longest text; longer ones have another header.
+  // Maximum string length. Longer strings need a different header.
   static constexpr std::size_t text_bytes_max = UINT16_MAX;
-  // What a text or number takes at most beside its own bytes.
+  // Maximum size of a string's header or of an encoded number.
   static constexpr std::size_t value_overhead_max = 5;
 
   explicit CanonicalWriter(std::byte* at) : start_(at), at_(at) {}
@@ -170,7 +170,7 @@ class CanonicalWriter {
     if (!value.empty()) std::memcpy(at_, value.data(), value.size());
     at_ += value.size();
   }
-  // None is nil.
+  // Writes empty bytes as nil.
   void bytes(Bytes value) {
     if (value.empty()) return octet(0xc0);
     text(as_text(value));

@@ -33,7 +33,7 @@ bool CompoundReader::next(Bytes& part) {
 
 namespace {
 
-// Bytes of a finished message with `parts` parts of `body_bytes` together.
+// Returns the size of a finished message whose `parts` parts total `body_bytes`.
 std::size_t finished_size(std::size_t parts, std::size_t body_bytes) {
   if (parts <= 1) return body_bytes;
   return compound_header_bytes + parts * compound_part_overhead_bytes + body_bytes;

@@ -1,7 +1,7 @@
-// Compound datagrams (type 7): several messages behind a table of 16-bit lengths.
+// Compound datagrams (type 7): a table of 16-bit lengths followed by the messages.
 //
-// protocol/memberlist section 4.1. Peers before 0.2.4 misread 128 or more parts and crash on an
-// empty part, so the builder never makes either.
+// See protocol/memberlist section 4.1. Peers older than 0.2.4 misread 128 or more parts and crash
+// on an empty part, so the builder produces neither.
 #pragma once
 
 #include "wire/base/bytes.h"
@@ -13,15 +13,16 @@ inline constexpr std::size_t compound_parts_max = 127;
 inline constexpr std::size_t compound_header_bytes = 2;
 inline constexpr std::size_t compound_part_overhead_bytes = 2;
 
-// Walks the parts of a compound body (the bytes after the type byte), without allocation.
+// Iterates over the parts of a compound body (the bytes after the type byte). Does not allocate.
 //   CompoundReader parts(body); while (parts.next(part)) use(part); if (parts.cut_short()) count();
 class CompoundReader {
  public:
-  // An error when there is no count byte or the length table is short: the whole packet is dropped.
+  // Fails if the count byte is missing or the length table is truncated. The whole packet is then
+  // dropped.
   static Decoded<CompoundReader> open(Bytes body);
-  // The next part, in order. False at the end, or at the first part that does not fit.
+  // Reads the next part. Returns false at the end, or at the first truncated part.
   bool next(Bytes& part);
-  // True when the last parts were announced but not there; those before them are valid.
+  // True if next() stopped at a truncated part. The parts before it are valid.
   bool cut_short() const { return cut_short_; }
   std::size_t announced() const { return count_; }
 
@@ -35,20 +36,20 @@ class CompoundReader {
   bool cut_short_ = false;
 };
 
-// Collects messages into one datagram body. Parts are copied to the front of the room one after the
-// other; finish() moves them up behind the length table, whose size is known only then. One part
-// stays bare, none gives empty bytes.
+// Packs messages into one datagram body. add() copies each part to the front of the buffer, after
+// the previous one. finish() shifts the parts to insert the length table, whose size is known only
+// then. A single part gets no compound header, and no parts yield an empty result.
 class CompoundBuilder {
  public:
-  // `room` bounds the finished datagram, header included.
+  // The size of `buffer` limits the finished datagram, including the header.
   explicit CompoundBuilder(MutableBytes buffer) : room_(buffer) {}
 
-  // False (and no change) when the part is empty, does not fit, or 127 parts are in.
+  // Returns false and changes nothing if the part is empty, does not fit, or would be the 128th.
   bool add(Bytes part);
   std::size_t parts() const { return count_; }
-  // Bytes that finish() would return now.
+  // Returns the size of the message that finish() would return now.
   std::size_t size() const;
-  // The finished message, at the front of `room`. Further add() calls are a CHECK failure.
+  // Returns the message, a view of the front of the buffer. Calling add() afterwards fails a CHECK.
   Bytes finish();
 
  private:

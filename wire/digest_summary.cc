@@ -3,9 +3,9 @@
 namespace starling {
 
 namespace {
-constexpr std::uint8_t digest_summary_version =
-    2;  // other meanings of the digest get other numbers
-}
+// Must change whenever the meaning of the digest changes.
+constexpr std::uint8_t digest_summary_version = 2;
+}  // namespace
 
 Bytes write_digest_summary(const DigestSummary& digest_summary, DigestSummaryBuffer& buffer) {
   Writer out(buffer);
@@ -20,7 +20,7 @@ Bytes write_digest_summary(const DigestSummary& digest_summary, DigestSummaryBuf
 std::optional<DigestSummary> read_digest_summary(Bytes value) {
   const bool with_cookie = value.size() == digest_summary_bytes + digest_summary_cookie_bytes;
   if (value.size() != digest_summary_bytes && !with_cookie) return std::nullopt;
-  Reader in(value, "standing");
+  Reader in(value, "digest summary");
   if (in.u8() != digest_summary_version) return std::nullopt;
   DigestSummary digest_summary;
   digest_summary.root = in.u64();

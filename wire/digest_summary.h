@@ -1,11 +1,11 @@
-// Standing: where a node's member table stands, in one extra key of pings, acks and push/pull
-// headers.
+// The digest summary: a fingerprint of a node's member table, carried in an extra key of pings and
+// acks. Push/pull headers have the same key, as a flag.
 //
-// Peers of this kind put it there; Go's decoders skip keys that they do not know, so its presence
-// is also how such peers recognise each other. Twenty bytes on the wire with its key: the key "~",
-// then a raw of a version byte, the digest's root and count, and a hash of the recent user events.
-// In an ack four bytes more, a cookie: who shows it has received something at its address, and may
-// ask for more than it sends (wire/sync.h).
+// Go's decoders skip unknown keys, so starling peers also use the key to recognize each other. It
+// takes 20 bytes on the wire: the key "~", then a raw that holds a version byte, the digest's root
+// and count, and a hash of the recent user events. An ack adds a 4-byte cookie. A peer that echoes
+// the cookie proves that it receives packets at its address, and may request more bytes than it
+// sends (wire/sync.h).
 #pragma once
 
 #include <optional>
@@ -15,7 +15,7 @@
 
 namespace starling {
 
-// Given to one address. Zero: none.
+// A cookie issued to one address. Zero means none.
 enum class SyncCookie : std::uint32_t {};
 constexpr std::uint32_t to_number(SyncCookie cookie) {
   return static_cast<std::uint32_t>(cookie);
@@ -23,9 +23,9 @@ constexpr std::uint32_t to_number(SyncCookie cookie) {
 
 struct DigestSummary {
   std::uint64_t root = 0;    // core/digest/digest_table.h
-  std::uint32_t count = 0;   // rows digested
-  std::uint32_t events = 0;  // of the events that push/pull would replay
-  SyncCookie cookie{};       // for whoever is told; nobody needs one from a ping
+  std::uint32_t count = 0;   // rows in the digest
+  std::uint32_t events = 0;  // hash of the events that push/pull would replay
+  SyncCookie cookie{};       // issued to the recipient; unused in pings
   friend bool operator==(const DigestSummary&, const DigestSummary&) = default;
 };
 
@@ -34,13 +34,13 @@ inline constexpr std::size_t digest_summary_cookie_bytes = 4;
 using DigestSummaryBuffer =
     std::array<std::byte, digest_summary_bytes + digest_summary_cookie_bytes>;
 
-// In a ping: the answer is to be short, without a standing, a coordinate and gossip. Who watches
-// somebody wants to know no more than that he is there.
+// As the value of the key in a ping, requests a minimal ack: no digest summary, coordinate or
+// gossip. Observers and voters only need to know that the member is reachable.
 inline constexpr std::array<std::byte, 1> digest_summary_brief{};
 
-// The value of the key. The bytes lie in `room`.
+// Encodes the value of the key. Returns a view into `buffer`.
 Bytes write_digest_summary(const DigestSummary& digest_summary, DigestSummaryBuffer& buffer);
-// nullopt: of another version, or something else altogether.
+// Returns nullopt if `value` has an unknown version or the wrong size.
 std::optional<DigestSummary> read_digest_summary(Bytes value);
 
 }  // namespace starling

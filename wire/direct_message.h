@@ -1,7 +1,8 @@
-// Notes: what the owners of two nodes of this kind say to each other. The nodes only carry them, as
-// datagrams that may be lost, repeated or swapped (wire/extension.h).
+// Direct messages: best-effort unicast messages between the applications of two starling peers. The
+// engines only carry them, in datagrams that may be lost, duplicated or reordered
+// (wire/extension.h).
 //
-// The first byte of a note is its kind. Whoever understands a kind has its layout, in order/.
+// The first byte of a direct message is its kind. The layout of each kind is defined in order/.
 #pragma once
 
 #include <cstddef>
@@ -9,28 +10,28 @@
 
 namespace starling {
 
-// Only append: the numbers are the protocol.
+// Append only: the values are part of the wire protocol.
 enum class DirectMessageKind : std::uint8_t {
   // Total order.
-  submit = 1,        // to the sequencer: mark these events
-  accepted = 2,      // it has
-  refused = 3,       // it has not, and why
-  after = 4,         // what follows this mark?
-  events = 5,        // marked events
-  heads_wanted = 6,  // how far have you come?
+  submit = 1,         // asks the sequencer to sequence events
+  accepted = 2,       // the sequencer has sequenced them
+  refused = 3,        // the sequencer has rejected them, with a reason
+  fetch_request = 4,  // requests the events after a given id
+  events = 5,         // sequenced events
+  heads_wanted = 6,   // requests the peer's topic heads
   heads = 7,
-  early = 8,           // an event that the sequencer has not marked yet
-  withdrawn = 9,       // and will not
-  failed_wanted = 10,  // from who would be a sequencer: which have failed?
+  optimistic = 8,      // a tentative event, not yet sequenced
+  withdrawn = 9,       // a tentative event that will not be sequenced
+  failed_wanted = 10,  // a sequencer candidate asks which sequencers have failed
   failed = 11,
-  // The map.
-  map_sums = 16,      // what a map adds up to
-  key_versions = 17,  // what a part of it consists of
-  map_entries = 18,   // entries
-  map_wanted = 19,    // send these entries
+  // The KV store.
+  map_sums = 16,      // checksums of the store
+  key_versions = 17,  // the key versions in a part of the store
+  map_entries = 18,   // key-value entries
+  map_wanted = 19,    // requests entries
 };
 
-// Fits into a packet beside a label and encryption.
+// Maximum size of a direct message. Leaves space in a packet for a label and encryption.
 inline constexpr std::size_t direct_message_bytes_max = 1'200;
 
 }  // namespace starling

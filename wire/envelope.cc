@@ -8,10 +8,10 @@ namespace starling {
 namespace {
 
 constexpr std::size_t datagram_bytes_max = 65536;
-// Recursion in unfold() goes as deep as the limit; a frame costs about a kilobyte of stack.
+// unpack() recurses up to the nesting limit, using about 1 KB of stack per level.
 constexpr std::size_t nesting_allowed = 64;
 constexpr std::size_t sealed_prefix_bytes = 1 + nonce_bytes;
-// Type byte, map header, "Algo", 0, "Buf"; then comes a raw header of at most 5 bytes.
+// Type byte, map header, "Algo", 0, "Buf". A raw header of at most 5 bytes follows.
 constexpr std::size_t compress_header_bytes = 12;
 constexpr std::size_t raw_header_bytes_max = 5;
 
@@ -44,7 +44,7 @@ bool may_stand_in_a_datagram(MessageType type) {
 
 }  // namespace
 
-// What one datagram's unfolding carries along.
+// The state of decoding one datagram.
 struct EnvelopeDecoder::Pass {
   std::span<Bytes> parts;
   std::size_t inflate_left;
@@ -97,12 +97,12 @@ auto EnvelopeDecoder::decode_envelope(Bytes packet, const EnvelopePolicy& policy
     }
     message = *checked;
   }
-  unfold(pass, message, 0);
+  unpack(pass, message, 0);
   return pass.result;
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): bounded by nesting_max
-void EnvelopeDecoder::unfold(Pass& pass, Bytes message, std::size_t depth) {
+void EnvelopeDecoder::unpack(Pass& pass, Bytes message, std::size_t depth) {
   if (message.empty()) return pass.fail(error_of("message", WireFault::truncated, "type"));
   const auto type = static_cast<MessageType>(message[0]);
   if (type == MessageType::compound || type == MessageType::compress) {
@@ -110,8 +110,8 @@ void EnvelopeDecoder::unfold(Pass& pass, Bytes message, std::size_t depth) {
       return pass.fail(error_of("envelope", WireFault::too_deep));
     }
     const Bytes body = message.subspan(1);
-    if (type == MessageType::compound) return unfold_compound(pass, body, depth + 1);
-    return unfold_compressed(pass, body, depth + 1);
+    if (type == MessageType::compound) return unpack_compound(pass, body, depth + 1);
+    return unpack_compressed(pass, body, depth + 1);
   }
   if (!may_stand_in_a_datagram(type)) {
     return pass.fail(error_of("message", WireFault::unsupported, "type"));
@@ -120,38 +120,38 @@ void EnvelopeDecoder::unfold(Pass& pass, Bytes message, std::size_t depth) {
   pass.parts[pass.result.parts++] = message;
 }
 
-void EnvelopeDecoder::unfold_compound(Pass& pass, Bytes body, std::size_t depth) {
+void EnvelopeDecoder::unpack_compound(Pass& pass, Bytes body, std::size_t depth) {
   auto reader = CompoundReader::open(body);
   if (!reader) return pass.fail(reader.error());
   Bytes part;
   while (reader->next(part)) {
-    unfold(pass, part, depth);
-    // Nothing more can come out: do not walk what nested compounds may multiply.
+    unpack(pass, part, depth);
+    // The list is full: stop early, because nested compounds can multiply the remaining work.
     if (pass.full() && pass.result.faulty) return;
   }
   if (reader->cut_short()) pass.fail(error_of("compound", WireFault::truncated, "part"));
 }
 
-void EnvelopeDecoder::unfold_compressed(Pass& pass, Bytes body, std::size_t depth) {
+void EnvelopeDecoder::unpack_compressed(Pass& pass, Bytes body, std::size_t depth) {
   Scratch scratch;
-  const auto envelope_encoder = decode_compressed(body, scratch);
-  if (!envelope_encoder) return pass.fail(envelope_encoder.error());
-  if (envelope_encoder->algorithm != Compressed::lzw) {
+  const auto compressed = decode_compressed(body, scratch);
+  if (!compressed) return pass.fail(compressed.error());
+  if (compressed->algorithm != Compressed::lzw) {
     return pass.fail(error_of("compress", WireFault::unsupported, "Algo"));
   }
   const std::size_t space = workspace_.size() - used_;
-  const auto size = lzw_decode(decoder_, envelope_encoder->data,
+  const auto size = lzw_decode(decoder_, compressed->data,
                                workspace_.subspan(used_, std::min(space, pass.inflate_left)));
   if (!size) {
     if (size.error().fault != WireFault::too_large) return pass.fail(size.error());
     if (space < pass.inflate_left) return pass.fail(error_of("compress", WireFault::no_space));
-    pass.inflate_left = 0;  // a datagram full of bombs costs one allowance, not one each
+    pass.inflate_left = 0;  // many decompression bombs cost no more than one
     return pass.fail(error_of("compress", WireFault::too_large, "Buf"));
   }
   const Bytes inflated = Bytes(workspace_).subspan(used_, *size);
   used_ += *size;
   pass.inflate_left -= *size;
-  unfold(pass, inflated, depth);
+  unpack(pass, inflated, depth);
 }
 
 std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy,
@@ -159,7 +159,7 @@ std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const Envelo
   CHECK(!message.empty());
   Bytes compressed;
   if (policy.compress && message.size() > compressed_size(0)) {
-    // Room for less than what would pay off, so that a hopeless encoding stops early.
+    // Limit the output to the break-even size, so that incompressible input stops early.
     const std::size_t space = std::min(compressed_.size(), message.size() - compressed_size(0));
     const std::size_t size = lzw_encode(encoder_, message, MutableBytes(compressed_).first(space));
     if (size > 0 && compressed_size(size) < message.size()) {
@@ -169,7 +169,7 @@ std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const Envelo
 
   const std::string_view label = policy.label.label;
   const bool encrypt = cipher.enabled() && policy.verify_outgoing;
-  if (encrypt && compressed.empty() && !with_crc) {  // sealed from where it lies
+  if (encrypt && compressed.empty() && !with_crc) {  // encrypt without copying first
     Writer front(out);
     encode_label(label, front);
     const std::size_t sealed = cipher.seal(policy.encryption_version, nonce, as_bytes(label),

@@ -1,8 +1,8 @@
-// The layers around messages: label > encryption > crc > compress > compound, peeled and wrapped.
+// Encodes and decodes the layers around messages: label > encryption > crc > compress > compound.
 //
-// protocol/memberlist sections 1, 4 and 5. Datagrams are peeled into a flat list of messages;
-// stream messages are wrapped whole here and unwrapped incrementally by core/stream. No allocation:
-// all work memory is the caller's and its size is the hard cap.
+// See protocol/memberlist sections 1, 4 and 5. A datagram decodes to a flat list of messages.
+// Stream messages are encoded whole here and decoded incrementally in core/stream. Nothing
+// allocates: the caller provides all working memory, and its size is a hard limit.
 #pragma once
 
 #include "wire/aead.h"
@@ -19,7 +19,7 @@ namespace starling {
 class FrameHeader {
  public:
   static constexpr std::size_t size = 5;
-  // The label is part of what is authenticated, not of the header.
+  // The label is authenticated but is not part of the header.
   FrameHeader(std::uint32_t sealed_bytes, std::string_view label);
   Bytes bytes() const { return Bytes(octets_).first(size); }
   // The additional authenticated data of the frame.
@@ -30,51 +30,51 @@ class FrameHeader {
   std::size_t size_;
 };
 
-// Hard caps on what one datagram may unfold to. All are options with these defaults.
+// Hard limits on the decoded size of one datagram. Each is an option; these are the defaults.
 struct EnvelopeLimits {
-  // Sum of all decompressed layers of one datagram. Whoever fills one does so before it is
-  // compressed, so an honest one never unfolds to more than a datagram can hold.
+  // Total size of all decompressed layers of one datagram. Senders fill a datagram before they
+  // compress it, so a legitimate one never inflates beyond the maximum datagram size.
   std::size_t inflated_bytes_max = 1 << 16;
-  std::size_t nesting_max = 8;   // compress and compound layers inside each other
+  std::size_t nesting_max = 8;   // nesting depth of compress and compound layers
   std::size_t parts_max = 4096;  // messages in one datagram
 };
 
-// How this node speaks and what it insists on (section 18).
+// The layers that this node applies when sending and requires when receiving (section 18).
 struct EnvelopePolicy {
   LabelPolicy label;
-  bool verify_incoming = true;  // with keys: refuse what does not decrypt
-  bool verify_outgoing = true;  // with keys: encrypt what is sent
+  bool verify_incoming = true;  // with keys: reject input that does not decrypt
+  bool verify_outgoing = true;  // with keys: encrypt output
   bool compress = true;
   unsigned encryption_version = 1;  // 0 for nodes of protocol version 1
 };
 
-// Unfolds datagrams. Owned by one shard; its workspace comes from the shard's memory.
+// Decodes datagrams into messages. Owned by one shard, which also provides the workspace.
 class EnvelopeDecoder {
  public:
-  // Bytes of workspace that make every permitted single datagram fit.
+  // Returns a workspace size that is sufficient for any single datagram within the limits.
   static std::size_t workspace_bytes(const EnvelopeLimits& limits);
   EnvelopeDecoder(const EnvelopeLimits& limits, MutableBytes workspace);
 
   struct Result {
     std::size_t parts = 0;  // messages appended to the list
-    bool faulty = false;    // `fault` is the first one; the parts given are valid, as in Go
+    bool faulty = false;  // if set, `fault` is the first error; the parts are still valid, as in Go
     WireError fault;
   };
-  // Appends the messages of one datagram, in order, each starting with its type byte and never
-  // empty. Only types that may stand in a datagram come out: 0..5, 8 and 11. They are views into
-  // `packet` or into the workspace and stay valid until reset(). A fault inside a compound loses
-  // the part it is in, not its neighbours.
+  // Appends the messages of one datagram to `parts`, in order. Each is nonempty and starts with its
+  // type byte. Only types that are valid in a datagram are returned: 0..5, 8, 11, and starling's
+  // sync and extension messages. The messages are views into `packet` or the workspace and stay
+  // valid until reset(). An error inside a compound drops only the affected part.
   Result decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
                          std::span<Bytes> parts);
 
-  // Frees the workspace: every part handed out becomes invalid.
+  // Releases the workspace, which invalidates every part returned so far.
   void reset() { used_ = 0; }
 
  private:
   struct Pass;
-  void unfold(Pass& pass, Bytes message, std::size_t depth);
-  void unfold_compound(Pass& pass, Bytes body, std::size_t depth);
-  void unfold_compressed(Pass& pass, Bytes body, std::size_t depth);
+  void unpack(Pass& pass, Bytes message, std::size_t depth);
+  void unpack_compound(Pass& pass, Bytes body, std::size_t depth);
+  void unpack_compressed(Pass& pass, Bytes body, std::size_t depth);
 
   EnvelopeLimits limits_;
   MutableBytes workspace_;
@@ -82,24 +82,25 @@ class EnvelopeDecoder {
   LzwDecoder decoder_;
 };
 
-// Wraps outgoing messages. Owned by one shard.
+// Adds the envelope to outgoing messages. Owned by one shard.
 class EnvelopeEncoder {
  public:
-  // The datagram form of `message` (bare or compound, type byte first): compress when enabled and
-  // strictly smaller, crc when asked, encrypt, label. Bytes written to `out`; 0 when it is too
-  // small.
+  // Encodes `message` (single or compound, type byte first) as a datagram. Applies, in order:
+  // compression if enabled and strictly smaller, the CRC if `with_crc`, encryption, and the label.
+  // Returns the number of bytes written, or 0 if `out` is too small.
   std::size_t datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy, Cipher& cipher,
                        const Nonce& nonce, MutableBytes out);
 
-  // The stream form of a whole message: compress when enabled (always, as Go) unless the message is
-  // longer than `compress_bytes_max`, then encrypt-frame. `with_label` on the dialling side only.
-  // `scratch` must hold the compressed form, LzwEncoder::bound() at most. Bytes written to `out`; 0
-  // when something is too small.
+  // Encodes a whole message for a stream. If compression is enabled, compresses even when the
+  // result is larger, as Go does, unless the message exceeds `compress_bytes_max`. Then encrypts it
+  // into a frame. Only the dialing side sets `with_label`. `scratch` must hold the compressed form,
+  // at most LzwEncoder::bound(). Returns the number of bytes written, or 0 if a buffer is too
+  // small.
   std::size_t stream(Bytes message, bool with_label, std::size_t compress_bytes_max,
                      const EnvelopePolicy& policy, Cipher& cipher, const Nonce& nonce,
                      MutableBytes scratch, MutableBytes out);
 
-  // The most bytes that stream() can write for a message of `message_bytes`.
+  // Returns an upper bound on the output of stream() for a message of `message_bytes`.
   static std::size_t stream_bound(std::size_t message_bytes);
 
  private:

@@ -10,7 +10,7 @@ namespace starling {
 
 namespace {
 
-// The rest of the message as whole pieces of one size.
+// Consumes the rest of the message, which must be at most `pieces_max` items of `piece_bytes` each.
 Bytes take_whole(Reader& in, const char* field, std::size_t piece_bytes, std::size_t pieces_max) {
   in.set_field(field);
   if (in.ok() && in.left() % piece_bytes != 0) in.fail(WireFault::truncated);
@@ -18,7 +18,7 @@ Bytes take_whole(Reader& in, const char* field, std::size_t piece_bytes, std::si
   return in.take(in.left());
 }
 
-constexpr std::uint8_t short_ids_bit = 128;  // of a kind
+constexpr std::uint8_t short_ids_bit = 128;  // flag in the kind byte
 
 EventIds read_event_ids(Reader& in, std::uint8_t kind) {
   const bool all_short = (kind & short_ids_bit) != 0;
@@ -34,7 +34,7 @@ EventIdList read_list(Reader& in) {
   list.oldest = LamportTime{in.u64()};
   list.older = in.u32();
   if (in.ok() && list.to < list.from) in.fail(WireFault::out_of_range);
-  list.marks = EventRefs(take_whole(in, "marks", event_ref_bytes, event_refs_max));
+  list.marks = EventRefs(take_whole(in, "refs", event_ref_bytes, event_refs_max));
   return list;
 }
 
@@ -45,7 +45,7 @@ bool read_flag(Reader& in, const char* field) {
   return flag == 1;
 }
 
-// What a question for a tale is longer than it needs to be, so that its answer is not longer.
+// Pads a TraceRequest to the size of its response, to prevent amplification.
 constexpr std::array<std::byte, 15> trace_padding{};
 
 TraceRequest read_trace_request(Reader& in) {
@@ -140,7 +140,7 @@ bool is_about_members(Bytes message) {
 }
 
 Decoded<ExtensionMessage> decode_extension(Bytes body) {
-  Reader in(body, "rumour");
+  Reader in(body, "extension");
   in.set_field("kind");
   const std::uint8_t kind = in.u8();
   ExtensionMessage message;
@@ -172,7 +172,7 @@ Decoded<ExtensionMessage> decode_extension(Bytes body) {
       message.body = read_trace_response(in);
       break;
     case 7: {
-      in.set_field("shown");
+      in.set_field("echoed_cookie");
       const SyncCookie shown{in.u32()};
       message.body = DirectMessageFrame{.shown = shown, .content = in.take(in.left())};
       break;
@@ -184,7 +184,7 @@ Decoded<ExtensionMessage> decode_extension(Bytes body) {
       message.body = MemberIWant{read_member_ids(in)};
       break;
     case 10:
-      message.body = ClockSync{.asks = read_flag(in, "asks"),
+      message.body = ClockSync{.asks = read_flag(in, "request"),
                                .members = LamportTime{in.u64()},
                                .events = LamportTime{in.u64()},
                                .queries = LamportTime{in.u64()}};

@@ -1,45 +1,52 @@
-// Rumours: what only nodes of this kind tell each other: which user events and which news of
-// members they have, without those themselves; how an event has travelled; notes of their owners.
+// Extension messages, which only starling peers exchange: IHAVE and IWANT for user events and
+// member updates, event anti-entropy, delivery traces, direct messages and clock synchronization.
 //
-// One memberlist message type that Go peers do not know, so it may only be sent to members that
-// announce it (core/swim/versions.h). Every message is one datagram, or a part of one, and makes
-// sense alone; integers are big-endian. After the type byte:
+// They share one memberlist message type that Go peers do not know, so they may only be sent to
+// members that announce support (core/swim/versions.h). Each message is self-contained and is one
+// datagram or part of one. Integers are big-endian. After the type byte:
 //
-//   kind u8, cookie u32, then
-//   known   ids                      we have these events
-//   wanted  ids                      send these
-//   list    from u64, to u64, oldest u64, older u32, marks
-//                                    all that we have with a Lamport time from `from` on and before
-//                                    `to`; tell us what else there is. Those from `oldest` on and
-//                                    before `from` add up to `older`; we take none before `oldest`
-//   sum     sum u32                  what our recent events add up to
-//   answer  equal u8                 to a sum: ours are the same, or not
-//   tale_wanted  id u64, echo u64, 15 zeros
-//                                    what have you seen of this event?
-//   tale    id u64, echo u64, age u64, has u8, source u8, hops u8, copies u8, ids u8, answers u8,
-//           sent u8                  the answer, as long as the question. The age is how long ago
-//                                    the event came, in microseconds: so clocks may differ. The
-//                                    echo is the question's
-//   note    shown u32, content       from one owner to the other: wire/direct_message.h
-//   members         name u64, incarnation varint, each
-//                                    we have news of these members
-//   members_wanted  the same         tell us; the incarnations mean nothing
-//   clocks  asks u8, members u64, events u64, queries u64
-//                                    what are your Lamport clocks? Or, with the question's cookie:
-//                                    these
+//   kind u8, cookie u32, then by kind:
+//    0 EventIHave          ids
+//        The sender has these events.
+//    1 EventIWant          ids
+//        Requests these events.
+//    2 EventIdList         from u64, to u64, oldest u64, older u32, refs
+//        Lists all of the sender's events with a Lamport time in [from, to), and requests any
+//        others. `older` is the checksum of the events in [oldest, from). The sender accepts no
+//        events before `oldest`.
+//    3 EventChecksum       sum u32
+//        The checksum of the sender's recent events.
+//    4 EventChecksumReply  equal u8
+//        Whether the responder's checksum is the same.
+//    5 TraceRequest        id u64, echo u64, 15 zero bytes
+//        Requests the delivery report for an event.
+//    6 TraceResponse       id u64, echo u64, age u64, has u8, source u8, hops u8, copies u8,
+//                          ids u8, answers u8, sent u8
+//        Has the same length as the request, and repeats its `echo`. `age` is the time since the
+//        event arrived, in microseconds, so the clocks of the peers need not agree.
+//    7 DirectMessageFrame  echoed cookie u32, content
+//        A message between applications; see wire/direct_message.h.
+//    8 MemberIHave         for each member: name u64, incarnation varint
+//        The sender has updates about these members.
+//    9 MemberIWant         same layout as MemberIHave
+//        Requests these updates. The incarnations are ignored.
+//   10 ClockSync           request flag u8, members u64, events u64, queries u64
+//        Requests the peer's Lamport clocks, or returns them with the request's cookie.
 //
-// An id is the 64-bit hash of an event's time, name and payload, and of its stamp; a mark is the
-// event's time after `from`, u16, and its id. An event that somebody wants is sent as any event is.
-// A short id is the lower half of an id, and means the event that its sender knows by it
-// (core/serf/event_buffer.h). Where all ids of `known` or `wanted` are short they take four bytes
-// each, and the kind has 128 added; among whole ones their upper half is zero.
-// A member is named by the hash of its name (core/base/hash.h); the answer is an alive message.
+// An id is the 64-bit hash of an event's time, name, payload and stamp. A ref is the event's time
+// relative to `from`, u16, followed by its id. A requested event is sent as a normal user event.
+// A short id is the lower half of an id and denotes the event that its sender stores under it
+// (core/serf/event_buffer.h). If all ids in an EventIHave or EventIWant are short, each takes four
+// bytes and 128 is added to the kind. Among full ids, a short id has a zero upper half.
+// A member is identified by the hash of its name (core/base/hash.h). The response to MemberIWant is
+// an alive message.
 //
-// An event is longer than the question for it, so a forged sender must not get one. The cookie of
-// `known`, `list`, `sum`, `tale_wanted` and `members` is for whoever receives it; the one who asks
-// with `wanted` or `members_wanted` shows it, and so do an `answer` and a `tale`. A `note` has
-// both: its own cookie, and the one that it shows. Decoding gives views of the datagram; nothing
-// allocates. All values.
+// Anti-amplification: an event is larger than its request, so it must not be sent to a spoofed
+// address. In EventIHave, EventIdList, EventChecksum, TraceRequest and MemberIHave, the cookie is
+// issued to the recipient. EventIWant, MemberIWant, EventChecksumReply and TraceResponse echo that
+// cookie. DirectMessageFrame carries both an issued and an echoed cookie.
+//
+// All types are values. Decoding returns views into the datagram and does not allocate.
 #pragma once
 
 #include <array>
@@ -52,17 +59,17 @@
 
 namespace starling {
 
-// Beside memberlist's own types in the first byte of a message.
+// The type byte. It shares its number space with memberlist's message types.
 inline constexpr std::uint8_t extension_message_type = 84;
-inline constexpr std::size_t extension_header_bytes = 6;  // with the type byte
+inline constexpr std::size_t extension_header_bytes = 6;  // including the type byte
 inline constexpr std::size_t extension_cookie_offset = 2;
 inline constexpr std::size_t event_id_bytes = 8, short_id_bytes = 4;
 inline constexpr std::size_t event_ref_bytes = 10;
-// In one message: a datagram on any usual path.
+// Limits per message, chosen so that the datagram fits any common path MTU.
 inline constexpr std::size_t announced_ids_max = 160;
 inline constexpr std::size_t event_refs_max = 99;
 
-// Names a user event: equal events have equal ids on every node.
+// Identifies a user event. Equal events have equal ids on every node.
 enum class EventId : std::uint64_t {};
 constexpr std::uint64_t to_number(EventId id) {
   return static_cast<std::uint64_t>(id);
@@ -77,9 +84,9 @@ constexpr bool is_short(EventId id) {
 class EventIds {
  public:
   EventIds() = default;
-  // `raw` must end with the end of an id.
+  // `raw` must contain only complete ids.
   explicit EventIds(Bytes raw, bool all_short = false) : raw_(raw), all_short_(all_short) {}
-  // At most announced_ids_max, written into `room` as briefly as they can be.
+  // Encodes at most announced_ids_max ids into `buffer`, in short form if all of them are short.
   using Buffer = std::array<std::byte, announced_ids_max * event_id_bytes>;
   EventIds(std::span<const EventId> ids, Buffer& buffer);
 
@@ -94,7 +101,7 @@ class EventIds {
 };
 
 struct EventRef {
-  std::uint16_t after = 0;  // the list's `from`
+  std::uint16_t after = 0;  // Lamport time relative to the list's `from`
   EventId id{};
   friend bool operator==(const EventRef&, const EventRef&) = default;
 };
@@ -110,21 +117,21 @@ class EventRefs {
   Bytes raw_;
 };
 
-// That a member has this incarnation, or a newer one.
+// Announces that a member has at least this incarnation.
 struct MemberId {
-  std::uint64_t name = 0;  // its hash
+  std::uint64_t name = 0;  // hash of the member's name
   Incarnation incarnation{};
   friend bool operator==(const MemberId&, const MemberId&) = default;
 };
 inline constexpr std::size_t member_id_bytes_max = 13;
-// Those in one message take no more than that.
+// Maximum total size of the member ids in one message.
 inline constexpr std::size_t member_ids_bytes_max = 1'400;
 class MemberIds {
  public:
   MemberIds() = default;
-  // `raw` must be whole ids.
+  // `raw` must contain only complete ids.
   explicit MemberIds(Bytes raw) : raw_(raw) {}
-  // Calls each(const MemberId&) for one after the other.
+  // Calls each(const MemberId&) for every id, in order.
   template <class Each>
   void for_each(Each&& each) const {
     for (Reader in(raw_); in.left() > 0;) each(read(in));
@@ -155,38 +162,38 @@ struct EventChecksumReply {
   bool equal = false;
 };
 
-// How an event came to a member.
-enum class EventSource : std::uint8_t {  // only append
-  gossip = 0,                            // somebody told us of his own accord
-  here = 1,                              // it was sent here
-  asked = 2,                             // we had heard its id, and asked for it
-  push_pull = 3,                         // an exchange of states brought it
-  repaired = 4,                          // two lists were compared, and ours lacked it
+// How an event reached a member.
+enum class EventSource : std::uint8_t {  // append only
+  gossip = 0,                            // pushed by a peer
+  local = 1,                             // originated on this node
+  requested = 2,                         // requested with IWANT after its id was announced
+  push_pull = 3,                         // received in a push/pull
+  repaired = 4,                          // found missing when two id lists were compared
 };
-// What a member has seen and done of an event. Counts stop at 255.
+// One member's statistics for one event. The counts saturate at 255.
 struct DeliveryStats {
   EventSource source = EventSource::gossip;
-  std::uint8_t hops = 0;     // behind it when it came, where its rule counts them
-  std::uint8_t copies = 0;   // times that the event itself came
-  std::uint8_t ids = 0;      // times that its id came
-  std::uint8_t answers = 0;  // times that it was sent to somebody who asked
-  std::uint8_t sent = 0;     // messages about it that nobody had asked for
+  std::uint8_t hops = 0;     // hop count on arrival, if the stop rule counts hops
+  std::uint8_t copies = 0;   // times the full event was received
+  std::uint8_t ids = 0;      // times the event's id was received
+  std::uint8_t answers = 0;  // times the event was sent on request
+  std::uint8_t sent = 0;     // unsolicited messages sent about the event
   friend bool operator==(const DeliveryStats&, const DeliveryStats&) = default;
 };
 struct TraceRequest {
   EventId id{};
-  std::uint64_t echo = 0;  // whatever the asker wants back
+  std::uint64_t echo = 0;  // opaque value that the response repeats
 };
 struct TraceResponse {
   EventId id{};
   std::uint64_t echo = 0;
   std::uint64_t age = 0;  // microseconds
-  bool has = false;       // otherwise the event never came, or is forgotten
+  bool has = false;       // false if the event was never received or was evicted
   DeliveryStats account;
 };
-// What an owner says to another one; the nodes only carry it.
+// A message between two applications. The engines do not interpret the content.
 struct DirectMessageFrame {
-  SyncCookie shown{};  // that the receiver has given the sender; 0: none yet
+  SyncCookie shown{};  // the cookie that the recipient issued to the sender; 0: none yet
   Bytes content;
 };
 struct MemberIHave {
@@ -199,7 +206,7 @@ struct ClockSync {
   bool asks = false;
   LamportTime members{}, events{}, queries{};
 };
-// The place in the variant is the kind on the wire: only append.
+// Append only: the variant index is the kind on the wire.
 using ExtensionBody = std::variant<EventIHave, EventIWant, EventIdList, EventChecksum,
                                    EventChecksumReply, TraceRequest, TraceResponse,
                                    DirectMessageFrame, MemberIHave, MemberIWant, ClockSync>;
@@ -210,11 +217,11 @@ struct ExtensionMessage {
 
 // Expects the bytes after the type byte.
 Decoded<ExtensionMessage> decode_extension(Bytes body);
-// Whether a message, type byte included, is `members` or `members_wanted`.
+// Returns true if `message`, including its type byte, is a MemberIHave or MemberIWant.
 bool is_about_members(Bytes message);
 
-// Each writes the type byte and all of the message; ids and marks may be appended afterwards
-// instead of being given. Check out.ok().
+// Each overload writes the type byte and the whole message. The caller may append ids and refs
+// afterwards instead of passing them in, and must check out.ok().
 void encode(SyncCookie cookie, const EventIHave& message, Writer& out);
 void encode(SyncCookie cookie, const EventIWant& message, Writer& out);
 void encode(SyncCookie cookie, const EventIdList& message, Writer& out);
@@ -229,18 +236,19 @@ void encode(SyncCookie cookie, const ClockSync& message, Writer& out);
 void put_mark(const EventRef& mark, Writer& out);
 void put_member_id(const MemberId& id, Writer& out);
 
-// ---- what an event has besides Serf's own fields ------------------------------------------------
+// ---- event parts: starling's additions to a Serf user event ------------------------------------
 
-// The key "~" of a user event holds parts: a kind, a length (wire/varint.h) and as many bytes. Serf
-// skips the key and passes it on; so do we with a part that we do not know. All parts together:
+// The "~" key of a user event holds a series of parts. Each is a kind, a length (wire/varint.h) and
+// that many bytes. Serf ignores the key and forwards it; starling treats unknown parts likewise.
+// This is the maximum total size of the parts.
 inline constexpr std::size_t event_parts_bytes_max = 1'000;
 
-enum class EventPart : std::uint8_t {  // only append
-  gossip = 1,  // by which rule it travels: a kind, a limit, a fanout, and the hops behind it
-  stamp = 2,   // its place among others: wire/stamp.h
+enum class EventPart : std::uint8_t {  // append only
+  gossip = 1,                          // the stop rule (kind, limit, fanout) and the hop count
+  stamp = 2,                           // ordering metadata; see wire/stamp.h
 };
 inline constexpr std::size_t gossip_part_bytes = 4;
-// The content of a part; nothing where there is none, or where the parts are garbled.
+// Returns the content of the part of this kind; empty if it is absent or `parts` is malformed.
 Bytes find_event_part(Bytes parts, EventPart kind);
 void put_event_part(EventPart kind, Bytes content, Writer& out);
 

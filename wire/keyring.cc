@@ -68,7 +68,7 @@ std::expected<void, KeyringError> Keyring::remove(const AesKey& key) {
   std::copy(keys_.begin() + static_cast<std::ptrdiff_t>(place) + 1,
             keys_.begin() + static_cast<std::ptrdiff_t>(count_),
             keys_.begin() + static_cast<std::ptrdiff_t>(place));
-  keys_[--count_] = AesKey();  // no copy of a key stays behind the end
+  keys_[--count_] = AesKey();  // wipe the vacated slot
   return {};
 }
 

@@ -1,6 +1,6 @@
-// The set of encryption keys: an immutable-style value, replaced whole. Primary first.
+// The set of encryption keys, primary first. A Keyring is a value that is replaced as a whole.
 //
-// protocol/memberlist section 18. Only the primary encrypts; every key is tried for decryption.
+// See protocol/memberlist section 18. Only the primary key encrypts; decryption tries every key.
 #pragma once
 
 #include <optional>
@@ -9,21 +9,21 @@
 
 namespace starling {
 
-// Overwrites secrets so that the compiler cannot drop the writes.
+// Zeroes a secret in a way that the compiler cannot optimize away.
 void wipe(MutableBytes secret);
 
-// One AES key of 16, 24 or 32 bytes. Wiped when it dies or is overwritten.
+// An AES key of 16, 24 or 32 bytes. The key material is wiped on destruction and on assignment.
 class AesKey {
  public:
   static constexpr std::size_t bytes_max = 32;
-  // nullopt unless `raw` has 16, 24 or 32 bytes.
+  // Returns nullopt unless `raw` has 16, 24 or 32 bytes.
   static std::optional<AesKey> from(Bytes raw);
   AesKey(const AesKey&) = default;
   AesKey& operator=(const AesKey&) = default;
   ~AesKey() { wipe(octets_); }
 
   Bytes bytes() const { return Bytes(octets_).first(size_); }
-  // Takes the same time wherever the keys differ.
+  // Constant-time comparison.
   friend bool operator==(const AesKey& a, const AesKey& b);
 
  private:
@@ -45,15 +45,15 @@ class Keyring {
   const AesKey& primary() const { return keys_[0]; }
   bool contains(const AesKey& key) const;
 
-  // Appends; no change when present. The first key becomes primary.
+  // Appends the key unless it is already present. The first key becomes the primary.
   std::expected<void, KeyringError> add(const AesKey& key);
-  // Moves a present key to the front; the others keep their order.
+  // Makes an installed key the primary. The other keys keep their order.
   std::expected<void, KeyringError> use(const AesKey& key);
-  // Refuses the primary; an unknown key is a success without change.
+  // Fails for the primary key. Removing an unknown key succeeds and changes nothing.
   std::expected<void, KeyringError> remove(const AesKey& key);
 
  private:
-  // The place of `key`, or count_.
+  // Returns the index of `key`, or count_ if it is absent.
   std::size_t find(const AesKey& key) const;
 
   std::array<AesKey, keys_max> keys_{};

@@ -10,7 +10,7 @@ std::unexpected<WireError> fault_at(WireFault fault, std::uint32_t offset) {
   return std::unexpected(WireError{"label", "", fault, offset});
 }
 
-// The label that the header at the front of `input` holds; truncated when the header is cut off.
+// Returns the label in the header at the start of `input`. Fails if it is truncated or empty.
 Decoded<std::string_view> read_header(Bytes input) {
   Reader in(input, "label");
   in.skip(1);

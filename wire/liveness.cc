@@ -3,10 +3,10 @@
 namespace starling {
 
 Decoded<LivenessHello> decode_liveness_hello(Bytes body) {
-  Reader in(body, "tether");
-  in.set_field("meant");
+  Reader in(body, "liveness");
+  in.set_field("target");
   LivenessHello message;
-  message.meant = in.u64();
+  message.target = in.u64();
   in.set_field("from");
   message.from = in.u64();
   if (in.ok() && in.left() > 0) in.fail(WireFault::malformed);
@@ -16,7 +16,7 @@ Decoded<LivenessHello> decode_liveness_hello(Bytes body) {
 
 void encode(const LivenessHello& message, Writer& out) {
   out.u8(liveness_message_type);
-  out.u64(message.meant);
+  out.u64(message.target);
   out.u64(message.from);
 }
 

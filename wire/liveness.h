@@ -1,11 +1,12 @@
-// A tether: the first and only message of a stream that is held to learn when a process ends.
+// LivenessHello: the only message on a liveness connection, an idle TCP connection whose closing
+// signals that a process has exited.
 //
-// Whoever watches a member (core/rounds/liveness_dial.h) dials it and sends this; then nobody says
-// anything until one of the two processes ends, and its kernel closes the stream. A memberlist
-// message type that Go peers do not know, so it is sent only to members that announce more than
-// Go's versions (core/swim/versions.h). Integers are big-endian. After the type byte:
+// An observer dials the member that it monitors (core/rounds/liveness_dial.h) and sends this
+// message. The connection then stays idle until one process exits and its kernel closes the socket.
+// Go peers do not know the message type, so it is sent only to members that announce starling's
+// extensions (core/swim/versions.h). Integers are big-endian. After the type byte:
 //
-//   meant u64, from u64     hashes of two names (core/base/hash.h): who is watched, and by whom
+//   target u64, from u64    name hashes (core/base/hash.h) of the monitored member and the observer
 //
 // Values and pure functions.
 #pragma once
@@ -15,19 +16,19 @@
 
 namespace starling {
 
-// Beside memberlist's own types in the first byte of a message.
+// The type byte. It shares its number space with memberlist's message types.
 inline constexpr std::uint8_t liveness_message_type = 85;
 inline constexpr std::size_t liveness_hello_bytes = 16;
 
 struct LivenessHello {
-  std::uint64_t meant = 0;
+  std::uint64_t target = 0;
   std::uint64_t from = 0;
   friend bool operator==(const LivenessHello&, const LivenessHello&) = default;
 };
 
 // Expects the bytes after the type byte.
 Decoded<LivenessHello> decode_liveness_hello(Bytes body);
-// Writes the type byte and all of the message. Check out.ok().
+// Writes the type byte and the whole message. The caller must check out.ok().
 void encode(const LivenessHello& message, Writer& out);
 
 }  // namespace starling

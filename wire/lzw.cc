@@ -1,5 +1,6 @@
-// Both directions count codes the same way: `high` is the newest code the other side can know, the
-// width grows when `high` reaches the next power of two, and 4095 makes the encoder start over.
+// The encoder and the decoder count codes identically. `high` is the newest code that the other
+// side can know. The code width grows when `high` reaches a power of two. At 4095 the encoder
+// clears its dictionary.
 #include "wire/lzw.h"
 
 #include <bit>
@@ -15,7 +16,7 @@ constexpr unsigned width_max = 12;
 constexpr unsigned no_code = 0xffff;
 constexpr std::size_t word_bytes = 8;
 
-// A word with `byte` at position `index` in memory, and zeros around it.
+// Returns a word that is zero except for `byte` at memory offset `index`.
 constexpr std::uint64_t nth_byte(std::uint8_t byte, unsigned index) {
   const unsigned shift = std::endian::native == std::endian::little ? 8 * index : 56 - 8 * index;
   return std::uint64_t{byte} << shift;
@@ -53,7 +54,7 @@ void LzwDecoder::State::start_over() {
   last = no_code;
 }
 
-// False when the input ends first; what was taken of it is kept.
+// Returns false if the input ends inside the code. The consumed bits are kept for the next call.
 inline bool LzwDecoder::State::read_code(Bytes input, std::size_t& at, unsigned& code) {
   while (bit_count < width) {
     if (at == input.size()) return false;
@@ -66,7 +67,7 @@ inline bool LzwDecoder::State::read_code(Bytes input, std::size_t& at, unsigned&
   return true;
 }
 
-// Makes `code` stand for what `prefix` stands for and one more byte.
+// Defines `code` as the expansion of `prefix` followed by `suffix`.
 inline void LzwDecoder::extend(unsigned code, unsigned prefix, std::uint8_t suffix) {
   const Expansion old = expansions_[prefix];
   const bool full = old.count == word_bytes;
@@ -79,11 +80,11 @@ inline void LzwDecoder::extend(unsigned code, unsigned prefix, std::uint8_t suff
   };
 }
 
-// Enters the data code into the dictionary; false when no encoder would write it here.
-inline bool LzwDecoder::learn(State& state, unsigned code) {
+// Updates the dictionary for a data code. Returns false if the code is not defined yet.
+inline bool LzwDecoder::update_dictionary(State& state, unsigned code) {
   if (code > state.high) return false;
   if (state.last != no_code) {
-    // A code that is just being defined starts like the one before it.
+    // The code that is being defined starts with the same byte as the previous code.
     extend(state.high, state.last, expansions_[code == state.high ? state.last : code].first);
   }
   state.last = code;
@@ -99,7 +100,7 @@ inline bool LzwDecoder::learn(State& state, unsigned code) {
   return true;
 }
 
-// Writes the expansion in whole words, the last of which may spill over by seven bytes.
+// Writes the expansion in whole words, so it may write up to seven bytes past its end.
 inline std::size_t LzwDecoder::write_whole(unsigned code, std::byte* output) const {
   const Expansion* link = &expansions_[code];
   const std::size_t length = link->length;
@@ -113,7 +114,7 @@ inline std::size_t LzwDecoder::write_whole(unsigned code, std::byte* output) con
   return length;
 }
 
-// Writes as much of the pending code's expansion as `output` takes, from pending_from_ on.
+// Writes as much of the pending code's expansion as fits in `output`, starting at pending_from_.
 std::size_t LzwDecoder::write_pending(MutableBytes output) {
   const Expansion* link = &expansions_[pending_code_];
   const std::size_t length = link->length;
@@ -150,7 +151,7 @@ Decoded<LzwDecoder::Step> LzwDecoder::decode(Bytes input, MutableBytes output) {
       state.start_over();
     } else if (code == end_code) {
       done_ = true;
-    } else if (!learn(state, code)) {
+    } else if (!update_dictionary(state, code)) {
       bad = true;
     } else if (output.size() - step.produced >= expansions_[code].length + word_bytes) {
       step.produced += write_whole(code, output.data() + step.produced);
@@ -207,7 +208,7 @@ inline void LzwEncoder::State::emit(unsigned number) {
   bit_count += width;
 }
 
-// Counts a data code; false when that was the last one before a clear code, which is written.
+// Counts a data code. If the dictionary is full, emits a clear code and returns false.
 inline bool LzwEncoder::State::count_code() {
   ++high;
   if (high == 1U << width) ++width;
@@ -217,7 +218,8 @@ inline bool LzwEncoder::State::count_code() {
   return false;
 }
 
-// Moves whole bytes to the output. False when two more codes might not fit into the accumulator.
+// Flushes whole bytes to the output. Returns false if two more codes might overflow the
+// accumulator.
 inline bool LzwEncoder::State::drain(MutableBytes output, std::size_t& at) {
   while (bit_count >= 8 && at < output.size()) {
     output[at++] = static_cast<std::byte>(bits & 0xff);
@@ -227,7 +229,7 @@ inline bool LzwEncoder::State::drain(MutableBytes output, std::size_t& at) {
   return bit_count <= 64 - 2 * width_max;
 }
 
-// Takes input until it ends or the output is full; the number of bytes taken.
+// Consumes input until it ends or the output is full. Returns the number of bytes consumed.
 inline std::size_t LzwEncoder::compress(Bytes input, MutableBytes output, std::size_t& produced) {
   State state = state_;
   std::size_t taken = 0;

@@ -1,8 +1,9 @@
-// LZW as Go's compress/lzw writes it (least significant bit first, 8-bit literals), bounded.
+// LZW compression (Welch 1984), compatible with Go's compress/lzw: least significant bit first,
+// 8-bit literals.
 //
-// protocol/memberlist section 3.4. Both directions are incremental machines with all their memory
-// inside the object: a million-member state passes through in chunks. An object is used by one
-// thread; it is large (tens of KiB), so its owner places it once and resets it for each message.
+// See protocol/memberlist section 3.4. The encoder and the decoder are incremental and hold all
+// their memory inline, so the state of a million members can be streamed in chunks. Neither is
+// thread-safe. Each takes tens of KiB, so create it once and reset it for each message.
 #pragma once
 
 #include <array>
@@ -19,23 +20,24 @@ class LzwDecoder {
   struct Step {
     std::size_t consumed = 0;  // bytes taken from the front of the input
     std::size_t produced = 0;  // bytes written to the front of the output
-    bool done = false;         // the end code was read; the rest of the input is not ours
+    bool done = false;         // the end code was read; remaining input is not consumed
   };
-  // Decodes until the input or the output room runs out. An error is final until reset(),
-  // and comes alone: what was decoded before it is given first, so that pieces change nothing.
-  // Running out of input before `done` is the caller's "truncated".
+  // Decodes until the input is exhausted or the output is full. An error is sticky until reset().
+  // Bytes decoded before an error are returned first and the error by the next call, so the result
+  // does not depend on chunk boundaries. If the input ends before `done`, the stream is truncated;
+  // the caller must detect that.
   Decoded<Step> decode(Bytes input, MutableBytes output);
 
-  // The last call stopped because the next bytes had no room in the output, or in front of an
-  // error: call again, also without input.
+  // True if the last call stopped because the output was full or an error is pending. The caller
+  // must call decode() again, even without new input.
   bool needs_space() const { return pending_ || failed_; }
 
  private:
   static constexpr std::size_t codes_max = 4096;
 
-  // What a code stands for: the expansion of `before` (none when `length` <= 8), then `count` bytes
-  // of `tail`, which holds them in memory order. Every link but the last holds eight bytes, so that
-  // long runs are copied in words.
+  // The bytes that a code expands to: the expansion of `before` (none if `length` <= 8), then
+  // `count` bytes of `tail`, stored in memory order. Every link except the last holds eight bytes,
+  // so long runs are copied a word at a time.
   struct Expansion {
     std::uint64_t tail;
     std::uint16_t length;
@@ -43,7 +45,7 @@ class LzwDecoder {
     std::uint8_t count;
     std::uint8_t first;
   };
-  // The changing part, small enough for registers.
+  // The hot state, small enough to stay in registers.
   struct State {
     std::uint32_t bits = 0;
     unsigned bit_count = 0;
@@ -55,13 +57,13 @@ class LzwDecoder {
   };
 
   void fill_literals();
-  bool learn(State& state, unsigned code);
+  bool update_dictionary(State& state, unsigned code);
   void extend(unsigned code, unsigned prefix, std::uint8_t suffix);
   std::size_t write_whole(unsigned code, std::byte* output) const;
   std::size_t write_pending(MutableBytes output);
 
-  // Not initialised: a decoder that is never used touches no page of it. The literals are filled
-  // before the first code is read, and no other code is looked up before it was defined.
+  // Left uninitialized, so an unused decoder touches none of its pages. The literals are filled in
+  // before the first code is read, and no other code is looked up before it is defined.
   std::array<Expansion, codes_max> expansions_;
   bool literals_filled_ = false;
   std::size_t input_total_;
@@ -81,29 +83,29 @@ class LzwEncoder {
   struct Step {
     std::size_t consumed = 0;
     std::size_t produced = 0;
-    bool done = false;  // with last = true: everything, end code included, is written
+    bool done = false;  // the final chunk and the end code have been written
   };
-  // Encodes until the input or the output room runs out; pass `last` with the final chunk.
+  // Encodes until the input is exhausted or the output is full. Set `last` with the final chunk.
   Step encode(Bytes input, MutableBytes output, bool last);
 
-  // The most bytes that `input_bytes` of input can become.
+  // Returns an upper bound on the encoded size of `input_bytes` bytes.
   static constexpr std::size_t bound(std::size_t input_bytes) {
     return input_bytes + input_bytes / 2 + 16;
   }
 
  private:
   enum class Stage : std::uint8_t { begin, run, finish, end, done };
-  static constexpr unsigned slot_bits = 13;  // half full at most: 3837 codes in 8192 slots
+  static constexpr unsigned slot_bits = 13;  // at most half full: 3837 codes in 8192 slots
   static constexpr unsigned codes_max = 4096;
 
-  // A slot names a code, and the code names its slot. They agree only when the slot was filled
-  // since the last clear, so clearing is one assignment (high_), however large the tables are.
+  // Each slot stores a code, and each code's entry stores its slot. The two agree only if the slot
+  // was filled since the last clear code. Clearing is therefore O(1): it only resets State::high.
   struct Entry {
     std::uint32_t key;
     std::uint16_t slot;
   };
 
-  // The changing part, small enough for registers.
+  // The hot state, small enough to stay in registers.
   struct State {
     std::uint64_t bits = 0;
     unsigned bit_count = 0;
@@ -124,10 +126,10 @@ class LzwEncoder {
   Stage stage_;
 };
 
-// Whole buffers at once, for datagrams. Both reset the machine first. The decoder's errors:
-// too_large when `output` is too small, truncated when the end code is missing, malformed.
+// One-shot functions for datagrams. Both reset the codec first. lzw_decode() fails with too_large
+// if `output` is too small, truncated if the end code is missing, and malformed on an invalid code.
 Decoded<std::size_t> lzw_decode(LzwDecoder& decoder, Bytes input, MutableBytes output);
-// 0 when the result does not fit in `output`.
+// Returns the encoded size, or 0 if the result does not fit in `output`.
 std::size_t lzw_encode(LzwEncoder& encoder, Bytes input, MutableBytes output);
 
 }  // namespace starling

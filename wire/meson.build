@@ -32,7 +32,7 @@ wire_sources += files(
   'liveness.cc',
 )
 
-# Debian's libipsec-mb-dev has no pkg-config file. Without it OpenSSL does the same, slower.
+# Debian's libipsec-mb-dev has no pkg-config file. The library is optional; OpenSSL is the slower fallback.
 ipsec_mb = meson.get_compiler('cpp').find_library('IPSec_MB', required: false,
   has_headers: 'intel-ipsec-mb.h')
 aead_arguments = []

@@ -8,8 +8,8 @@
 namespace starling {
 namespace {
 
-// Field names in the order in which Go declares them, for the array form. The cases of the switches
-// below are positions in these tables.
+// Field names in Go's declaration order, which the array form of a struct uses. The switch cases
+// below are indexes into these tables.
 constexpr std::array<std::string_view, 6> ping_keys{"SeqNo",      "Node",       "SourceAddr",
                                                     "SourcePort", "SourceNode", "~"};
 constexpr std::array<std::string_view, 8> indirect_ping_keys{
@@ -29,7 +29,7 @@ Incarnation read_incarnation(Reader& in) {
   return Incarnation{msgpack::read_u32(in)};
 }
 
-// The layouts that Go writes. The rest, and what is wrong, is for the lenient readers below.
+// Fast paths for Go's exact layouts. Other layouts and all errors go to the lenient readers below.
 bool read_canonical(Bytes body, Ping& ping) {
   CanonicalReader in(body);
   std::uint32_t sequence = 0;
@@ -109,8 +109,8 @@ void write_sequence(SequenceNumber sequence, Writer& out) {
   msgpack::write_unsigned(out, to_number(sequence));
 }
 
-// What is written for every ping that comes, and for every news that is passed on, is worth a
-// shortcut: one look at the room instead of one for each field.
+// Acks and alive messages are encoded for every received ping and every forwarded update, so they
+// have a fast path that checks the capacity once instead of once per field.
 template <class Out>
 void put_fields(const Ack& message, Out& out) {
   out.map(message.digest_summary.empty() ? 2 : 3);
@@ -139,7 +139,7 @@ void put_fields(const Alive& message, Out& out) {
   out.bytes(message.versions);
 }
 
-// The same calls as CanonicalWriter's, for long texts and where the room may not suffice.
+// CanonicalWriter's interface with bounds checks, for long strings and nearly full buffers.
 struct CheckedWriter {
   Writer& out;
   void map(unsigned pairs) { msgpack::write_map_header(out, pairs); }
@@ -152,9 +152,9 @@ struct CheckedWriter {
   void bytes(Bytes value) { msgpack::write_bytes(out, value); }
 };
 
-// `bytes`: of the keys with their headers, and of the texts without theirs.
+// `bytes` is the size of the keys with their headers plus the strings without their headers.
 template <class Message>
-void lay_out(MessageType type, const Message& message, std::size_t bytes, Writer& out) {
+void encode_fast(MessageType type, const Message& message, std::size_t bytes, Writer& out) {
   constexpr std::size_t overhead = 2 + 6 * CanonicalWriter::value_overhead_max;
   out.u8(static_cast<std::uint8_t>(type));
   if (overhead + bytes > std::min(out.space(), CanonicalWriter::text_bytes_max)) {
@@ -174,7 +174,7 @@ std::size_t present(const Source& source) {
 std::size_t present(Bytes digest_summary) {
   return digest_summary.empty() ? 0 : 1;
 }
-// Last, behind all of Go's keys.
+// Written last, after all of Go's keys.
 void write_digest_summary_key(Bytes digest_summary, Writer& out) {
   if (digest_summary.empty()) return;
   msgpack::write_key(out, "~");
@@ -228,7 +228,7 @@ std::string_view to_text(MessageType type) {
     case MessageType::error:
       return "error";
   }
-  return "unknown";  // the byte may come straight from the wire
+  return "unknown";  // the value may be unvalidated input
 }
 
 namespace {
@@ -263,7 +263,7 @@ Decoded<Ping> decode_any_ping(Bytes body, Scratch& scratch) {
 }  // namespace
 
 Decoded<Ping> decode_ping(Bytes body, Scratch& scratch) {
-  // Filled where it is returned.
+  // Decode directly into the return value.
   Decoded<Ping> message(std::in_place);
   if (!read_canonical(body, *message)) message = decode_any_ping(body, scratch);
   return message;
@@ -404,7 +404,7 @@ bool read_canonical_alive(Bytes body, Alive& alive) {
 }
 
 Decoded<Alive> decode_alive(Bytes body, Scratch& scratch) {
-  // Filled where it is returned.
+  // Decode directly into the return value.
   Decoded<Alive> message(std::in_place, Incarnation{});
   if (!read_canonical_alive(body, *message)) message = decode_any_alive(body, scratch);
   return message;
@@ -458,8 +458,8 @@ void encode(const IndirectPing& message, Writer& out) {
 
 void encode(const Ack& message, Writer& out) {
   constexpr std::size_t keys_bytes = 8 + 6 + 2;
-  lay_out(MessageType::ack, message,
-          keys_bytes + message.payload.size() + message.digest_summary.size(), out);
+  encode_fast(MessageType::ack, message,
+              keys_bytes + message.payload.size() + message.digest_summary.size(), out);
 }
 
 void encode(const Nack& message, Writer& out) {
@@ -477,10 +477,10 @@ void encode(const Dead& message, Writer& out) {
 
 void encode(const Alive& message, Writer& out) {
   constexpr std::size_t keys_bytes = 5 + 12 + 5 + 5 + 5 + 4;
-  lay_out(MessageType::alive, message,
-          keys_bytes + message.address.size() + message.meta.size() + message.node.size() +
-              message.versions.size(),
-          out);
+  encode_fast(MessageType::alive, message,
+              keys_bytes + message.address.size() + message.meta.size() + message.node.size() +
+                  message.versions.size(),
+              out);
 }
 
 void encode(const ErrorMessage& message, Writer& out) {

@@ -1,13 +1,12 @@
 // memberlist's messages as views: ping, indirect ping, ack, nack, suspect, alive, dead, error.
 //
-// Bodies are msgpack maps (protocol/memberlist, sections 3 and 6). Decoding gives views into the
-// input and allocates nothing; a view lives as long as the bytes it was decoded from. Encoding
-// writes the type byte and then exactly what Go's encoder writes: keys sorted, raw strings, the
-// smallest unsigned integers, optional fields left out when zero.
+// Bodies are msgpack maps (protocol/memberlist sections 3 and 6). Decoding returns views into the
+// input and does not allocate; a view is valid as long as the input. Encoding writes the type byte
+// and then the same bytes as Go's encoder: sorted keys, raw strings, the shortest unsigned
+// integers, and no optional fields that are zero.
 //
-// Go peers also accept a field of bytes or text sent as an array of small integers. Such a field is
-// not a contiguous view, so the decoder copies it into `Scratch`, which must live as long as the
-// result.
+// Go peers also accept a byte or string field that is sent as an array of small integers. Such a
+// field is not contiguous, so the decoder copies it into `Scratch`, which must outlive the result.
 #pragma once
 
 #include <array>
@@ -20,7 +19,7 @@
 
 namespace starling {
 
-// The first byte of every message. Only append: the numbers are the protocol.
+// The first byte of every message. Append only: the values are part of the wire protocol.
 enum class MessageType : std::uint8_t {
   ping = 0,
   indirect_ping = 1,
@@ -40,7 +39,7 @@ enum class MessageType : std::uint8_t {
 inline constexpr std::uint8_t label_marker = 244;
 std::string_view to_text(MessageType type);
 
-// Where an answer should go, as pings and indirect pings state it; all optional on the wire.
+// The reply address in a ping or indirect ping. Every field is optional on the wire.
 struct Source {
   Bytes address;  // 4 or 16 bytes, or empty
   std::uint16_t port = 0;
@@ -49,7 +48,7 @@ struct Source {
 
 struct Ping {
   SequenceNumber sequence{};
-  std::string_view node;  // the intended receiver; empty: anybody
+  std::string_view node;  // the intended recipient; empty matches any member
   Source source;
   Bytes digest_summary = {};  // see wire/digest_summary.h; empty from Go peers
 };
@@ -65,8 +64,8 @@ struct IndirectPing {
 
 struct Ack {
   SequenceNumber sequence{};
-  Bytes payload;              // empty is written as nil
-  Bytes digest_summary = {};  // as in a ping
+  Bytes payload;              // encoded as nil if empty
+  Bytes digest_summary = {};  // see wire/digest_summary.h
 };
 
 struct Nack {
@@ -79,7 +78,7 @@ struct Suspect {
   std::string_view from;
 };
 
-// from == node means the member left on purpose.
+// from == node means that the member left gracefully.
 struct Dead {
   Incarnation incarnation{};
   std::string_view node;
@@ -92,7 +91,7 @@ struct Alive {
   Bytes address;
   std::uint16_t port = 0;
   Bytes meta;
-  Bytes versions;  // six numbers, and a seventh from members of our kind; core/swim/versions.h
+  Bytes versions;  // six numbers, plus a seventh from starling peers; see core/swim/versions.h
 };
 
 struct ErrorMessage {
@@ -117,12 +116,12 @@ Decoded<Dead> decode_dead(Bytes body, Scratch& scratch);
 Decoded<ErrorMessage> decode_error(Bytes body, Scratch& scratch);
 Decoded<Compressed> decode_compressed(Bytes body, Scratch& scratch);
 
-// Reads an alive message that is laid out as Go writes it, with nothing behind it. False: it is
-// not, `alive` has no meaning, and decode_alive says what it is.
+// Fast path: reads an alive message in Go's exact layout, without trailing bytes. If it returns
+// false, `alive` is unspecified and the caller must use decode_alive().
 bool read_canonical_alive(Bytes body, Alive& alive);
 
-// The member that an alive, suspect or dead message (type byte first) is about, if the message is
-// laid out as Go writes it; empty otherwise. A hint, to fetch the member's row ahead of decoding.
+// Returns the name of the member that an alive, suspect or dead message (type byte first) is about,
+// or empty if the message is not in Go's exact layout. Only a hint, for prefetching the row.
 std::string_view peek_node(Bytes message);
 
 // Each encoder writes the type byte and the body. Check out.ok() afterwards.
@@ -136,7 +135,8 @@ void encode(const Dead& message, Writer& out);
 void encode(const ErrorMessage& message, Writer& out);
 void encode(const Compressed& message, Writer& out);
 
-// The numbers that Go knows. What is read, and what members of our kind add: core/swim/versions.h.
+// Encodes the six numbers that Go knows. core/swim/versions.h has the decoder and the seventh
+// number.
 inline std::array<std::byte, 6> encode_versions(const Versions& versions) {
   return {std::byte{versions.protocol_min},     std::byte{versions.protocol_max},
           std::byte{versions.protocol_current}, std::byte{versions.delegate_min},

@@ -7,7 +7,7 @@
 namespace starling::msgpack {
 namespace {
 
-// The integer behind `lead` as magnitude bits and sign.
+// A decoded integer of any family.
 struct Integer {
   std::uint64_t bits = 0;  // two's complement when negative
   bool negative = false;
@@ -17,7 +17,7 @@ constexpr Integer from_signed(std::int64_t value) {
   return {static_cast<std::uint64_t>(value), value < 0};
 }
 
-// False after an error. Offsets of errors are those of the lead byte.
+// Returns false on error. The error's offset is that of the lead byte.
 bool read_integer(Reader& in, std::uint8_t lead, Integer& integer) {
   if (!in.ok()) return false;
   const std::size_t offset = in.offset() - 1;
@@ -61,7 +61,7 @@ bool read_integer(Reader& in, std::uint8_t lead, Integer& integer) {
   return in.ok();
 }
 
-// The length field that a lead byte of 8, 16 or 32 bits announces.
+// Reads a length field of 8, 16 or 32 bits, for `width` 0, 1 or 2.
 std::size_t read_length(Reader& in, unsigned width) {
   if (width == 0) return in.u8();
   return width == 1 ? in.u16() : in.u32();
@@ -72,7 +72,7 @@ void fail_at_lead(Reader& in, std::uint8_t lead) {
   in.fail_at(lead == 0xc1 ? WireFault::malformed : WireFault::wrong_type, in.offset() - 1);
 }
 
-// The elements of an array or a flattened map, as bytes in `scratch`.
+// Copies the elements of an array or a flattened map into `scratch`, one byte each.
 Bytes gather(Reader& in, std::uint64_t count, Scratch& scratch) {
   if (!in.ok() || count == 0) return {};
   if (count > in.left()) {

@@ -1,10 +1,12 @@
-// msgpack as memberlist and Serf speak it: readers over Reader, writers over Writer.
+// msgpack as memberlist and Serf use it: decoding functions on Reader, encoding functions on
+// Writer.
 //
-// protocol/memberlist section 3, protocol/serf section 1. Readers are lenient where Go's decoders
-// are: any integer family and width, nil for a zero value, str, raw and bin for each other, byte
-// fields as arrays of small integers, structs as arrays of their fields. Errors stick to the
-// Reader; a failed read gives a zero value. Views point into the input (or into Scratch) and live
-// as long as it. Writers write exactly what Go writes. Nothing allocates, nothing recurses.
+// See protocol/memberlist section 3 and protocol/serf section 1. The readers are as lenient as Go's
+// decoders. They accept any integer family and width, nil for a zero value, str, raw and bin
+// interchangeably, byte fields as arrays of small integers, and structs as arrays of their fields.
+// Errors are sticky in the Reader, and a failed read returns a zero value. Views point into the
+// input or into Scratch and are valid as long as that memory. The writers produce the same bytes as
+// Go. Nothing allocates or recurses.
 //
 // Reading a struct:
 //   inline constexpr std::array<std::string_view, 2> ack_keys{"SeqNo", "Payload"};  // as declared
@@ -17,9 +19,9 @@
 //   if (!in.ok()) return std::unexpected(in.error());
 // Reading a list: for (auto n = read_array_header(in); n > 0 && in.ok(); --n) ...
 //
-// Writing in the gossip dialect: write_text, write_bytes. In the RPC dialect (protocol/serf
-// section 17): write_str, write_bin. The rest is common. Struct keys are written in sorted order
-// by the caller; write_key copies a literal, which is correct in both dialects.
+// Use write_text and write_bytes for the gossip dialect, and write_str and write_bin for the RPC
+// dialect (protocol/serf section 17). All other writers, including write_key, suit both dialects.
+// The caller must write struct keys in sorted order.
 #pragma once
 
 #include <utility>
@@ -30,13 +32,14 @@
 
 namespace starling {
 
-// Which of the two Go generations to imitate for signed numbers above 127 (section 3.3):
-// memberlist up to 0.5.0 writes them in unsigned form. Receivers accept both.
+// Selects which Go encoder to imitate for signed numbers above 127 (section 3.3). memberlist up to
+// 0.5.0 writes them in unsigned form. Receivers accept both forms.
 enum class SignedStyle : std::uint8_t { unsigned_form, signed_form };
 
 namespace msgpack {
 
-// What the next value is, without taking it. `none` at the end of the input or after an error.
+// The kind of the next value, as returned by peek(). `none` at the end of the input or after an
+// error.
 enum class Kind : std::uint8_t {
   none,
   nil,
@@ -63,7 +66,8 @@ void write_raw_header_slow(Writer& out, std::size_t bytes);
 
 // --- readers ---------------------------------------------------------------------------------
 
-// 0..max; nil gives 0. Negative or above `max`: out_of_range. Floats and booleans: wrong_type.
+// Reads 0..max; nil reads as 0. Fails with out_of_range if the value is negative or above `max`,
+// and with wrong_type for floats and booleans.
 inline std::uint64_t read_unsigned(Reader& in, std::uint64_t max) {
   const std::uint8_t lead = in.u8();
   if (lead < 0x80 && lead <= max) return lead;
@@ -82,16 +86,17 @@ inline std::uint64_t read_u64(Reader& in) {
   return read_unsigned(in, UINT64_MAX);
 }
 
-// Go's int, int64; nil gives 0. Beyond [min, max]: out_of_range.
+// Reads Go's int or int64; nil reads as 0. Fails with out_of_range outside [min, max].
 std::int64_t read_signed(Reader& in, std::int64_t min = INT64_MIN, std::int64_t max = INT64_MAX);
 
-// true, false, the integers 0 and 1 in their shortest form, nil (false).
+// Accepts true, false, the integers 0 and 1 in their shortest form, and nil (false).
 bool read_bool(Reader& in);
 
-// float64, float32, any integer, nil (0).
+// Accepts float64, float32, any integer, and nil (0).
 double read_float64(Reader& in);
 
-// The str family, bin, nil (empty). `scratch` also admits an array of small integers.
+// Accepts the str family, bin, and nil (empty). The overload with `scratch` also accepts an array
+// of small integers.
 inline std::string_view read_text(Reader& in) {
   const std::uint8_t lead = in.u8();
   if ((lead & 0xe0) == 0xa0) return as_text(in.take(lead & 0x1fU));
@@ -103,30 +108,30 @@ inline std::string_view read_text(Reader& in, Scratch& scratch) {
   return as_text(detail::read_bytes_slow(in, lead, scratch));
 }
 
-// The str family, bin, nil (empty), an array of integers 0..255 (nil element: 0) and a map of them
-// (flattened), both copied into `scratch`; no_space when it is full.
+// Accepts the str family, bin, nil (empty), and an array or flattened map of integers 0..255 (a nil
+// element is 0). Arrays and maps are copied into `scratch`; fails with no_space if it is full.
 inline Bytes read_bytes(Reader& in, Scratch& scratch) {
   const std::uint8_t lead = in.u8();
   if ((lead & 0xe0) == 0xa0) return in.take(lead & 0x1fU);
   return detail::read_bytes_slow(in, lead, scratch);
 }
 
-// A map key: the str family or bin; nil gives the empty key, which no struct has.
+// Reads a map key: the str family or bin. Nil reads as the empty key, which matches no field.
 inline std::string_view read_key(Reader& in) {
   const std::uint8_t lead = in.u8();
   if ((lead & 0xe0) == 0xa0) return as_text(in.take(lead & 0x1fU));
   return as_text(detail::read_blob_slow(in, lead));
 }
 
-// Takes a nil if that is next.
+// Consumes the next value and returns true if it is nil.
 inline bool read_nil(Reader& in) {
   if (peek(in) != Kind::nil) return false;
   in.skip(1);
   return true;
 }
 
-// The number of elements or pairs announced; nil gives 0. The number may be a lie: loop only while
-// in.ok(), and never size anything by it.
+// Returns the announced number of elements or pairs; nil reads as 0. The number is untrusted: loop
+// only while in.ok(), and never use it to size an allocation.
 inline std::uint64_t read_array_header(Reader& in) {
   const std::uint8_t lead = in.u8();
   if ((lead & 0xf0) == 0x90) return lead & 0x0fU;
@@ -138,16 +143,17 @@ inline std::uint64_t read_map_header(Reader& in) {
   return detail::read_header_slow(in, lead, 0xde);
 }
 
-// Passes over one value of any kind, nested at most msgpack_nesting_max deep.
+// Skips one value of any kind, nested at most msgpack_nesting_max deep.
 void skip_value(Reader& in);
-// The same, and gives the value's encoded bytes.
+// Skips one value and returns its encoded bytes.
 Bytes take_value(Reader& in);
 
 namespace detail {
 
 inline constexpr std::size_t no_field = SIZE_MAX;
 
-// The position of `key` in Keys, compared by length and constant-size memory comparison.
+// Returns the index of `key` in Keys, or no_field. Compares lengths, then uses constant-size
+// memcmp.
 template <const auto& Keys, std::size_t... Index>
 constexpr std::size_t find_field(std::string_view key, std::index_sequence<Index...>) {
   std::size_t found = no_field;
@@ -161,9 +167,11 @@ constexpr std::size_t find_field(std::string_view key, std::index_sequence<Index
 
 }  // namespace detail
 
-// Reads a struct in any form a Go peer accepts: a map (unknown keys are skipped, the last of equal
-// keys wins), an array in declaration order (missing: untouched, surplus: skipped), or nil. Calls
-// on_field(index into Keys) with the reader in front of that field's value; on_field must take
+// Reads a struct in any form that a Go peer accepts:
+// - a map: unknown keys are skipped, and the last duplicate wins;
+// - an array in declaration order: missing fields stay unchanged, and extra elements are skipped;
+// - nil.
+// Calls on_field(index into Keys) with the reader at that field's value. on_field must consume
 // exactly one value. `Keys` is a static constexpr std::array of literals in declaration order.
 template <const auto& Keys, class OnField>
 inline void read_struct(Reader& in, OnField&& on_field) {
@@ -207,7 +215,7 @@ inline void write_nil(Writer& out) {
 inline void write_bool(Writer& out, bool value) {
   out.u8(value ? 0xc3 : 0xc2);
 }
-// The smallest of fixint, cc, cd, ce, cf.
+// Writes the shortest of fixint, cc, cd, ce and cf.
 inline void write_unsigned(Writer& out, std::uint64_t value) {
   if (value < 0x80) return out.u8(static_cast<std::uint8_t>(value));
   detail::write_unsigned_slow(out, value);
@@ -217,7 +225,7 @@ void write_float64(Writer& out, double value);
 void write_array_header(Writer& out, std::size_t elements);
 void write_map_header(Writer& out, std::size_t pairs);
 
-// A literal of at most 31 bytes, most often a struct's key.
+// Writes a string literal of at most 31 bytes, usually a struct key.
 template <std::size_t Size>
 inline void write_key(Writer& out, const char (&key)[Size]) {
   static_assert(Size > 0 && Size <= 32);
@@ -236,7 +244,7 @@ inline void write_text(Writer& out, std::string_view text) {
   }
   out.put(as_bytes(text));
 }
-// The same for bytes, but nothing is written as nil, as Go writes a nil slice.
+// Like write_text, but writes empty bytes as nil, as Go does for a nil slice.
 inline void write_bytes(Writer& out, Bytes bytes) {
   if (bytes.empty()) return write_nil(out);
   write_text(out, as_text(bytes));

@@ -21,7 +21,7 @@ Decoded<Coordinate> decode_ping_payload(Bytes payload) {
   Reader in(payload, "ping payload");
   in.set_field("version");
   if (in.u8() != ping_version) in.fail_at(WireFault::unsupported, 0);
-  // Fields that are not there are zero, as in Go; a missing vector has no dimensions.
+  // Missing fields are zero, as in Go. A missing vector has zero dimensions and is rejected.
   Coordinate coordinate{.vector = {}, .error = 0, .adjustment = 0, .height = 0};
   bool has_vector = false;
   msgpack::read_struct<coordinate_keys>(in, [&](std::size_t field) {

@@ -1,7 +1,7 @@
-// The payload of Serf's acks: version byte 1 and the responder's network coordinate.
+// The payload of Serf's acks: version byte 1, then the responder's Vivaldi network coordinate.
 //
-// protocol/serf section 14. A value; any thread. Whether the numbers make sense (finite, within
-// bounds) is the receiver's judgement, not the decoder's.
+// See protocol/serf section 14. Usable from any thread. The decoder does not check that the numbers
+// are finite and within bounds; the receiver must.
 #pragma once
 
 #include "wire/base/bytes.h"
@@ -17,7 +17,7 @@ struct Coordinate {
   double height = 1e-5;
 };
 
-// Errors: another version byte, another number of dimensions than 8.
+// Fails if the version byte is not 1 or the vector does not have 8 dimensions.
 Decoded<Coordinate> decode_ping_payload(Bytes payload);
 void encode_ping_payload(const Coordinate& coordinate, Writer& out);
 

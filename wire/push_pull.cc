@@ -10,7 +10,7 @@ constexpr std::array<std::string_view, 7> node_keys{"Name",        "Addr",  "Por
                                                     "Incarnation", "State", "Vsn"};
 constexpr std::array<std::string_view, 1> user_keys{"UserMsgLen"};
 
-// The layout that Go writes, whole; the rest is for the lenient reader.
+// Fast path for a complete node state in Go's exact layout. Other input needs the lenient reader.
 bool read_canonical(Bytes input, NodeState& node, std::size_t& used) {
   CanonicalReader in(input);
   std::uint32_t incarnation = 0;
@@ -123,7 +123,7 @@ void encode(const NodeState& node, Writer& out) {
   msgpack::write_key(out, "Port");
   msgpack::write_unsigned(out, node.port);
   msgpack::write_key(out, "State");
-  // 0..3 in practice, where both styles agree.
+  // The state is 0..3 in practice, which both styles encode identically.
   msgpack::write_signed(out, node.state, SignedStyle::signed_form);
   msgpack::write_key(out, "Vsn");
   msgpack::write_bytes(out, node.versions);

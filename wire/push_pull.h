@@ -1,7 +1,8 @@
-// Push/pull bodies as streams: header, node states, user state, in bounded memory both ways.
+// Streaming codec for push/pull bodies (header, node states, user state) in bounded memory.
 //
-// protocol/memberlist section 6.11. A reader is fed chunks of any size and calls a sink for each
-// complete item; it keeps at most one split item. Lengths announced on the wire allocate nothing.
+// See protocol/memberlist section 6.11. The reader accepts chunks of any size and passes each
+// complete item to a sink. It buffers at most one partial item. Lengths on the wire never cause an
+// allocation.
 #pragma once
 
 #include <concepts>
@@ -16,7 +17,7 @@ struct PushPullHeader {
   std::int64_t nodes = 0;
   std::int64_t user_state_bytes = 0;
   bool join = false;
-  bool digests = false;  // the sender is of this kind, see wire/digest_summary.h
+  bool digests = false;  // the sender is a starling peer; see wire/digest_summary.h
 };
 
 struct NodeState {
@@ -37,11 +38,11 @@ struct UserHeader {
 struct PushPullLimits {
   std::int64_t nodes_max = 1'048'576;
   std::int64_t user_state_bytes_max = 20'971'520;
-  std::size_t item_bytes_max = 65'536;  // one encoded node state; also the reader's own memory
+  std::size_t item_bytes_max = 65'536;  // limits one encoded node state, and so the reader's buffer
 };
 
-// Decoders of one item at the front of `input`; on success `used` says how long it was.
-// The fault is truncated when more input may help.
+// Each function decodes one item at the start of `input` and, on success, sets `used` to its size.
+// The fault `truncated` means that more input may complete the item.
 Decoded<PushPullHeader> decode_push_pull_header(Bytes input, std::size_t& used);
 Decoded<NodeState> decode_node_state(Bytes input, Scratch& scratch, std::size_t& used);
 Decoded<UserHeader> decode_user_header(Bytes input, std::size_t& used);
@@ -54,28 +55,28 @@ void encode(const UserHeader& header, Writer& out, SignedStyle style);
 template <class Sink>
 concept PushPullSink = requires(Sink sink, const PushPullHeader& header, const NodeState& node,
                                 Bytes part) {
-  { sink.on_header(header) } -> std::same_as<bool>;  // false refuses the exchange
+  { sink.on_header(header) } -> std::same_as<bool>;  // false rejects the exchange
   { sink.on_node(node) } -> std::same_as<bool>;
-  { sink.on_user_state(part) } -> std::same_as<bool>;  // a piece, in order
+  { sink.on_user_state(part) } -> std::same_as<bool>;  // the next chunk, in order
 };
 
-// Nodes that a reader looks ahead, at most.
+// Maximum number of nodes that the reader decodes ahead.
 inline constexpr std::size_t nodes_ahead_max = 16;
 
-// Reads what follows type byte 6. A sink that has expect_nodes(std::span<const NodeState>) is told
-// of several nodes before it is given them one by one, so that it can fetch what they need from
-// memory. `carry` holds an item that a chunk boundary has split; the owner
-// keeps it alive. The result does not depend on where the boundaries are, except that an error
-// inside an item is reported only when the item's end has arrived.
+// Reads the bytes after type byte 6. If the sink has expect_nodes(std::span<const NodeState>), the
+// reader calls it with a batch of nodes before it delivers them one by one, so that the sink can
+// prefetch. `carry` buffers an item that spans chunks and must outlive the reader. The result does
+// not depend on chunk boundaries, except that an error inside an item is reported only once the
+// item is complete.
 class PushPullReader {
  public:
   PushPullReader(const PushPullLimits& limits, MutableBytes carry)
       : limits_(limits), carry_(carry.first(std::min(carry.size(), limits.item_bytes_max))) {}
 
   enum class Progress : std::uint8_t { more, done, refused };
-  // Takes the whole chunk (surplus after the end is ignored). An error or a refusal is final.
-  // Errors: those of the decoders, out_of_range for counts beyond the limits, too_large for an item
-  // that exceeds item_bytes_max or the carry.
+  // Consumes the whole chunk and ignores bytes after the end of the body. An error or a refusal by
+  // the sink is final. Besides decoding errors, fails with out_of_range for counts above the
+  // limits, and with too_large for an item that exceeds item_bytes_max or the carry buffer.
   template <PushPullSink Sink>
   Decoded<Progress> feed(Bytes chunk, Sink& sink) {
     std::array<NodeState, nodes_ahead_max> ahead;
@@ -120,7 +121,7 @@ class PushPullReader {
         case Stage::failed:
           return std::unexpected(error_);
       }
-      // An item is missing its end, or is wrong.
+      // The current item is incomplete or invalid.
       if (stage_ != Stage::failed) return Progress::more;
     }
   }
@@ -133,7 +134,7 @@ class PushPullReader {
 
   bool next_item(Bytes& chunk, Bytes& item);
   bool next_header(Bytes& chunk);
-  // The nodes at the front of `chunk` that are whole and laid out as Go writes them.
+  // Decodes the leading nodes of `chunk` that are complete and in Go's exact layout.
   std::span<const NodeState> next_nodes(Bytes& chunk, std::span<NodeState> buffer);
   bool next_node(Bytes& chunk, NodeState& node);
   Bytes next_user_state(Bytes& chunk);

@@ -1,4 +1,4 @@
-// What travels inside query payloads, of serf_messages.h: name conflicts and key management.
+// Implements the query payloads of serf_messages.h: name conflict responses and key management.
 #include "wire/serf_messages.h"
 
 namespace starling {
@@ -94,7 +94,7 @@ void encode(const ConflictResponse& message, std::span<const Tag> tags, Writer& 
   msgpack::write_key(out, "ProtocolMin");
   msgpack::write_unsigned(out, versions.protocol_min);
   msgpack::write_key(out, "Status");
-  // The few statuses there are look the same in both styles.
+  // Both styles encode the few status values identically.
   msgpack::write_signed(out, message.status, SignedStyle::signed_form);
   msgpack::write_key(out, "Tags");
   write_tag_map(tags, out);

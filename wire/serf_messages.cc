@@ -55,7 +55,7 @@ std::string_view to_text(SerfType type) {
     case SerfType::relay:
       return "relay";
   }
-  return "unknown";  // a byte from the wire may be anything
+  return "unknown";  // the value may be unvalidated input
 }
 
 BytesList read_bytes_list(Reader& in) {

@@ -1,10 +1,10 @@
-// Serf's messages as views: intents, user events, queries, responses, relays, keys.
+// Serf's messages as views: intents, user events, queries, responses, relays and key operations.
 //
-// protocol/serf sections 4 and 11; metadata is in tags.h, the push/pull state in serf_state.h, the
-// ack payload in ping_payload.h. Every Serf message is a memberlist user message whose first
-// byte is the Serf type. Decoders expect the bytes after that type byte and give views into the
-// input; encoders write the type byte and sorted maps in the gossip dialect (raw strings, never
-// str8 or bin). Nothing allocates.
+// See protocol/serf sections 4 and 11. Metadata is in tags.h, the push/pull state in serf_state.h,
+// and the ack payload in ping_payload.h. Every Serf message is a memberlist user message whose
+// first byte is the Serf type. Decoders expect the bytes after that type byte and return views into
+// the input. Encoders write the type byte and a sorted map in the gossip dialect (raw strings,
+// never str8 or bin). Nothing allocates.
 #pragma once
 
 #include <span>
@@ -16,7 +16,7 @@
 
 namespace starling {
 
-// Only append: the numbers are the protocol.
+// Append only: the values are part of the wire protocol.
 enum class SerfType : std::uint8_t {
   leave = 0,
   join = 1,
@@ -47,18 +47,18 @@ struct UserEvent {
   std::string_view name;
   Bytes payload;
   bool coalesce = false;
-  Bytes parts =
-      {};  // what Serf does not know of, see rumours.h; on the wire only when there is any
+  Bytes parts = {};  // starling's event parts (wire/extension.h); omitted on the wire if empty
 };
 
-// A msgpack array of byte strings, walked lazily; `raw` is the elements without the array header.
+// A lazily decoded msgpack array of byte strings. `raw` holds the elements without the array
+// header.
 class BytesList {
  public:
   BytesList() = default;
   explicit BytesList(Bytes raw, std::size_t count) : raw_(raw), count_(count) {}
   std::size_t size() const { return count_; }
   Bytes raw() const { return raw_; }
-  // Calls on_item(Bytes) for each element; false when an element is not a byte string.
+  // Calls on_item(Bytes) for each element. Returns false if an element is not a byte string.
   template <class OnItem>
   bool for_each(OnItem&& on_item) const {
     Reader in(raw_, "list");
@@ -75,7 +75,7 @@ class BytesList {
   std::size_t count_ = 0;
 };
 
-// Passes over an array of byte strings (nil: empty), checking every element. Faults stick to `in`.
+// Consumes and validates an array of byte strings; nil reads as empty. Errors are recorded in `in`.
 BytesList read_bytes_list(Reader& in);
 
 struct Query {
@@ -113,7 +113,7 @@ struct Relay {
   Bytes inner;  // set by the decoder: everything after the header
 };
 
-// A member's description in a conflict response. `known` is false for the nil answer.
+// The member described in a conflict response. `known` is false if the response is nil.
 struct ConflictResponse {
   bool known = false;
   Bytes address;
@@ -129,7 +129,7 @@ struct KeyRequest {
 };
 
 struct KeyResponse {
-  BytesList keys;  // base64 texts
+  BytesList keys;  // base64-encoded
   std::string_view message;
   std::string_view primary_key;
   bool result = false;
@@ -161,7 +161,7 @@ void encode(const JoinIntent& message, Writer& out);
 void encode(const UserEvent& message, Writer& out);
 void encode(const Query& message, Writer& out, SignedStyle style);
 void encode(const QueryResponse& message, Writer& out);
-// The header only; append the inner message's bytes after it.
+// Writes only the header. The caller appends the inner message.
 void encode_relay_header(const Relay& relay, Writer& out, SignedStyle style);
 void encode(const ConflictResponse& message, std::span<const Tag> tags, Writer& out);
 void encode(const KeyRequest& message, Writer& out);

@@ -1,4 +1,4 @@
-// Queries, their answers and filters, and the relay header of serf_messages.h.
+// Implements the queries, query responses, filters and relay header of serf_messages.h.
 #include "wire/serf_messages.h"
 
 namespace starling {

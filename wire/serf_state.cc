@@ -205,7 +205,7 @@ bool SerfStateReader::read_slot(Bytes& chunk, const Calls& calls, void* sink) {
   return true;
 }
 
-// The events stand before their time, so they are read in a second walk.
+// The events precede their time on the wire, so they are decoded in a second pass.
 bool SerfStateReader::deliver_slot(Bytes slot, const Calls& calls, void* sink) {
   Reader in(slot);
   UserEvent event;

@@ -1,8 +1,8 @@
-// The user state of a Serf push/pull, both ways as a stream in bounded memory.
+// Streaming codec for the user state of a Serf push/pull, in bounded memory.
 //
-// protocol/serf section 7. A state names every member, so it is never held whole: the reader is fed
-// chunks of any size and hands each item to a sink, the writer puts item after item. Each is owned
-// by one stream's session and used by one thread; nothing allocates.
+// See protocol/serf section 7. The state lists every member, so it is never held in memory as a
+// whole. The reader accepts chunks of any size and passes each item to a sink; the writer emits one
+// item at a time. Each is owned by one stream session and used by one thread. Nothing allocates.
 #pragma once
 
 #include "wire/serf_messages.h"
@@ -16,9 +16,9 @@ struct SerfClocks {
   LamportTime member{}, event{}, query{};
 };
 
-// Items arrive in wire order. Go sorts the keys: EventLTime, Events, LTime, LeftMembers,
-// QueryLTime, StatusLTimes; another order works too. A key sent twice is delivered twice. Views
-// live until the call returns.
+// Items are delivered in wire order. Go sorts the keys (EventLTime, Events, LTime, LeftMembers,
+// QueryLTime, StatusLTimes), but any order is accepted. A duplicate key is delivered twice. Views
+// are valid only during the call.
 template <class Sink>
 concept SerfStateSink = requires(Sink sink, LamportTime time, std::string_view name,
                                  const UserEvent& event) {
@@ -32,18 +32,18 @@ concept SerfStateSink = requires(Sink sink, LamportTime time, std::string_view n
 
 class SerfStateReader {
  public:
-  // Part of the carry that is not for items.
+  // Bytes of the carry buffer that are reserved for a Lamport time.
   static constexpr std::size_t small_bytes = 16;
 
-  // `carry` (more than small_bytes) holds an item that a chunk boundary splits; the owner keeps it
-  // alive. Its size less small_bytes bounds one item, split or not, so that the result never
-  // depends on the boundaries. A larger name is an error. A larger event slot (all events of one
-  // Lamport time) is passed over and counted: losing old events must not stop a join.
+  // `carry` buffers an item that spans chunks. It must be larger than small_bytes and outlive the
+  // reader. Its size minus small_bytes limits every item, split or not, so the result never depends
+  // on chunk boundaries. An oversized name is an error. An oversized event slot (all events of one
+  // Lamport time) is skipped and counted, because losing old events must not fail a join.
   explicit SerfStateReader(MutableBytes carry);
 
   enum class Progress : std::uint8_t { more, done };
-  // What follows type byte 2. Takes the whole chunk; bytes after the end are ignored. An error is
-  // final and names the offset of the item at fault.
+  // Reads the bytes after type byte 2. Consumes the whole chunk and ignores bytes after the end of
+  // the state. An error is final and carries the offset of the invalid item.
   template <SerfStateSink Sink>
   Decoded<Progress> feed(Bytes chunk, Sink& sink) {
     static constexpr Calls calls{
@@ -80,7 +80,7 @@ class SerfStateReader {
   };
   enum class Item : std::uint8_t { incomplete, ready, oversized };
 
-  // The sink without its type, so that the machine is compiled once.
+  // Type-erased sink, so that the state machine is compiled only once.
   struct Calls {
     void (*member_clock)(void*, LamportTime);
     void (*event_clock)(void*, LamportTime);
@@ -91,14 +91,14 @@ class SerfStateReader {
   };
 
   Decoded<Progress> feed_to(Bytes chunk, const Calls& calls, void* sink);
-  // One step of the machine; false when the chunk is used up.
+  // Advances the state machine by one step. Returns false if the chunk is exhausted or on error.
   bool step(Bytes& chunk, const Calls& calls, void* sink);
-  // The next whole value, removed from the front of `chunk`. `room` bounds it and holds it when it
-  // is split.
+  // Consumes the next value from `chunk`. `buffer` limits the value's size and holds it if it spans
+  // chunks.
   Item collect(Bytes& chunk, MutableBytes buffer, Bytes& item);
   MutableBytes item_buffer() const { return carry_.first(carry_.size() - small_bytes); }
   MutableBytes time_buffer() const { return carry_.last(small_bytes); }
-  // The number that an array or map header announces (nil: 0); false when more bytes are needed.
+  // Reads the count of an array or map header (nil is 0). Returns false if more bytes are needed.
   bool collect_header(Bytes& chunk, bool map, std::uint64_t& count);
   bool collect_time(Bytes& chunk, LamportTime& time);
   bool collect_text(Bytes& chunk, std::string_view& text);
@@ -117,8 +117,8 @@ class SerfStateReader {
 
   MutableBytes carry_;
   ValueScanner scanner_;
-  std::size_t held_ = 0;             // bytes of a split value, in its room
-  std::size_t kept_name_bytes_ = 0;  // a status's name, at the front, waiting for its time
+  std::size_t held_ = 0;             // buffered bytes of a split value
+  std::size_t kept_name_bytes_ = 0;  // a status name at the front of carry_, until its time arrives
   std::uint64_t value_bytes_ = 0;
   std::array<std::byte, 5> header_{};
   std::size_t header_bytes_ = 0;
@@ -133,13 +133,13 @@ class SerfStateReader {
   WireError error_;
 };
 
-// Writes the same state piece by piece: begin, every event slot in order, the left members, the
-// statuses, with the counts announced. Put it in front of a Writer that is large enough, or drain
-// the Writer between calls.
+// Writes the state incrementally. Call begin(), then write every event slot in order, the left
+// members and the statuses, each with exactly the announced count. The Writer must either be large
+// enough for the whole state or be drained between calls.
 class SerfStateWriter {
  public:
   explicit SerfStateWriter(Writer& out) : out_(out) {}
-  // Type byte, map header, EventLTime and the header of `slots` event slots.
+  // Writes the type byte, the map header, EventLTime and the array header for `slots` event slots.
   void begin(const SerfClocks& clocks, std::size_t slots);
   void empty_slot();
   void slot(LamportTime time, std::size_t events);  // followed by `events` calls of slot_event

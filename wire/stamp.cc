@@ -24,7 +24,7 @@ void put_text(std::string_view text, Writer& out) {
   out.put(as_bytes(text));
 }
 
-// A mark that is not greater than `mark`, by how far it lies back.
+// Reads a timestamp that is encoded as its distance below the event's timestamp.
 Hlc take_back(Reader& in, const char* field, Hlc mark) {
   in.set_field(field);
   const std::size_t start = in.offset();
@@ -73,7 +73,7 @@ Decoded<Stamp> decode_stamp(Bytes part) {
   stamp.order = Order{head};
   stamp.topic = take_text(in, "topic", topic_bytes_max);
   stamp.sender = take_text(in, "sender", UINT8_MAX);
-  in.set_field("mark");
+  in.set_field("hlc");
   stamp.mark = Hlc{in.u64()};
   const Hlc before = take_back(in, "back", stamp.mark);
   if (before != stamp.mark) {

@@ -8,14 +8,14 @@ constexpr std::uint8_t from_responder_bit = 0x80;
 constexpr std::uint8_t want_last = 1;
 constexpr std::uint32_t buckets_all = 1U << sync_fold_max;
 
-// The rest of the datagram as whole pieces of one size.
+// Consumes the rest of the datagram, which must be a whole number of `piece_bytes` items.
 Bytes take_pieces(Reader& in, const char* field, std::size_t piece_bytes) {
   in.set_field(field);
   if (in.ok() && in.left() % piece_bytes != 0) in.fail(WireFault::truncated);
   return in.take(in.left());
 }
 
-// A fold, a first group and a number of groups, which must exist.
+// Reads the fold, the first group and the group count, and checks the range. Returns the count.
 template <class Message>
 std::uint16_t take_groups(Reader& in, Message& message) {
   in.set_field("fold");
@@ -47,7 +47,7 @@ SyncDigest read_digest(Reader& in) {
   const std::uint16_t groups = take_groups(in, message);
   in.set_field("sums");
   message.sums = in.take(groups);
-  message.cells = SyncCells(take_pieces(in, "cells", sync_cell_bytes));
+  message.cells = SyncCells(take_pieces(in, "coded_symbols", sync_cell_bytes));
   return message;
 }
 
@@ -60,7 +60,7 @@ SyncDiffering read_differing(Reader& in) {
   message.buckets = take_groups(in, message);
   in.set_field("bitmap");
   message.bitmap = in.take((message.buckets + std::size_t{7}) / 8);
-  message.cells = SyncCells(take_pieces(in, "cells", sync_cell_bytes));
+  message.cells = SyncCells(take_pieces(in, "coded_symbols", sync_cell_bytes));
   return message;
 }
 
@@ -77,7 +77,7 @@ SyncCellsPart read_cells(Reader& in) {
   SyncCellsPart message;
   message.root = in.u64();
   message.first = in.u32();
-  message.cells = SyncCells(take_pieces(in, "cells", sync_cell_bytes));
+  message.cells = SyncCells(take_pieces(in, "coded_symbols", sync_cell_bytes));
   return message;
 }
 
@@ -151,13 +151,13 @@ std::string_view to_text(SyncKind kind) {
     case SyncKind::differing:
       return "differing";
     case SyncKind::cells_wanted:
-      return "cells wanted";
+      return "coded symbols request";
     case SyncKind::cells:
-      return "cells";
+      return "coded symbols";
     case SyncKind::want:
       return "want";
     case SyncKind::range_wanted:
-      return "range wanted";
+      return "range request";
     case SyncKind::records:
       return "records";
     case SyncKind::finished:

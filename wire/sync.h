@@ -1,27 +1,32 @@
-// The messages by which two nodes of this kind compare their member tables and send what differs.
+// Sync messages, with which two starling peers compare their member tables and exchange the rows
+// that differ (anti-entropy, Demers et al. 1987).
 //
-// One memberlist message type that Go peers do not know (they log it and drop it), so it may only
-// be sent to peers that said they understand it. Every message is one datagram and makes sense
-// alone; integers are big-endian. After the type byte:
+// They share one memberlist message type that Go peers log and drop, so they may only be sent to
+// peers that announce support. Each message is one self-contained datagram. Integers are
+// big-endian. After the type byte:
 //
-//   kind u8 (top bit: from the responder), exchange u32, cookie u32, then
-//   digest        root u64, count u32, byte u8, fold u8, first bucket u16, n u16, n sums u8, cells
-//   differing     root u64, count u32, cells held u32, fold u8, first bucket u16, n u16,
-//                 bitmap of n bits, cells
-//   cells_wanted  first u32, count u32
-//   cells         root u64, first u32, cells
-//   want          flags u8, symbols u64
-//   range_wanted  first bucket u16, buckets u16, page u16, sum u64
-//   records       flags u8, [first bucket u16, buckets u16, page u16, last page u16, sum u64], rows
-//   finished      serial u8, root u64, count u32
+//   kind u8 (top bit: sent by the responder), exchange u32, cookie u32, then by kind:
+//   0 digest                 root u64, count u32, byte u8, fold u8, first bucket u16, n u16,
+//                            n sums u8, coded symbols
+//   1 differing              root u64, count u32, coded symbols held u32, fold u8,
+//                            first bucket u16, n u16, bitmap of n bits, coded symbols
+//   2 coded symbols request  first u32, count u32
+//   3 coded symbols          root u64, first u32, coded symbols
+//   4 want                   flags u8, symbols of u64 each
+//   5 range request          first bucket u16, buckets u16, page u16, sum u64
+//   6 records                flags u8,
+//                            [first bucket u16, buckets u16, page u16, last page u16, sum u64],
+//                            rows
+//   7 finished               serial u8, root u64, count u32
 //
-// A cell is a sum u64, a check u32 and a count u8 (core/digest/rateless.h). A fold of f means that
-// the buckets of this message are 2^f groups of the 4096. Decoding gives views of the datagram;
-// nothing allocates. All values.
+// A coded symbol is sum u64, check u32, count u8. It is an element of a rateless IBLT (Yang, Gilad,
+// Alizadeh 2024; core/digest/rateless.h). A fold of f means that the message merges the 4096
+// buckets into 2^f groups. All types are values. Decoding returns views into the datagram and does
+// not allocate.
 //
-// Answers are up to a thousand times longer than questions. So the initiator shows the cookie that
-// the responder's ack gave it, or is not answered: a forged sender's address gains nothing. Answers
-// repeat it.
+// Anti-amplification: a response can be a thousand times larger than its request. The responder
+// therefore ignores an initiator that does not echo the cookie from the responder's ack, so a
+// spoofed source address gains nothing. Responses repeat the cookie.
 #pragma once
 
 #include <variant>
@@ -32,17 +37,17 @@
 
 namespace starling {
 
-// Beside memberlist's own types in the first byte of a message.
+// The type byte. It shares its number space with memberlist's message types.
 inline constexpr std::uint8_t sync_message_type = 83;
-// What a sender puts into one message, type byte included: one datagram on any usual path.
+// Maximum size of a sent message, including the type byte. Fits any common path MTU.
 inline constexpr std::size_t sync_message_bytes_max = 1400;
 inline constexpr std::size_t sync_cell_bytes = 13;
 inline constexpr std::size_t sync_symbol_bytes = 8;
 inline constexpr std::uint32_t sync_fold_max = 12;  // 4096 buckets
-// Rows wanted by one message: bounds the answer to one datagram per largest row.
+// Maximum rows requested by one message. Limits the response to this many datagrams.
 inline constexpr std::size_t sync_want_symbols_max = 64;
 
-// Only append: the numbers are the protocol.
+// Append only: the values are part of the wire protocol.
 enum class SyncKind : std::uint8_t {
   digest = 0,
   differing = 1,
@@ -55,7 +60,7 @@ enum class SyncKind : std::uint8_t {
 };
 std::string_view to_text(SyncKind kind);
 
-// Chosen by the initiator; names one exchange between two nodes.
+// Identifies one exchange between two nodes. Chosen by the initiator.
 enum class ExchangeId : std::uint32_t {};
 constexpr std::uint32_t to_number(ExchangeId id) {
   return static_cast<std::uint32_t>(id);
@@ -77,7 +82,7 @@ struct SyncCell {
 class SyncCells {
  public:
   SyncCells() = default;
-  // `raw` must be whole cells.
+  // `raw` must contain only complete coded symbols.
   explicit SyncCells(Bytes raw) : raw_(raw) {}
   std::size_t size() const { return raw_.size() / sync_cell_bytes; }
   SyncCell operator[](std::size_t index) const;
@@ -99,26 +104,27 @@ class SyncSymbols {
   Bytes raw_;
 };
 
-// Opens an exchange, or looks closer: sums of the groups of buckets from `first_bucket` on.
+// Opens an exchange or refines it. Carries checksums of the bucket groups from `first_bucket` on.
 struct SyncDigest {
   std::uint64_t root = 0;
-  std::uint32_t count = 0;  // rows digested
-  std::uint8_t byte = 0;    // which of the sums' bytes, 0 to 7: two that are equal by chance in one
-                            // are not in the next
+  std::uint32_t count = 0;  // rows in the digest
+  // Which byte of each sum is sent, 0 to 7. Sums that collide in one byte usually differ in the
+  // next.
+  std::uint8_t byte = 0;
   std::uint8_t fold_log2 = 0;
-  std::uint16_t first_bucket = 0;  // a group, in units of the fold
-  Bytes sums;                      // that byte of each group's sum
-  SyncCells cells;                 // from cell 0 on
+  std::uint16_t first_bucket = 0;  // index of the first group
+  Bytes sums;                      // the selected byte of each group's sum
+  SyncCells cells;                 // starting at index 0
 };
 
 struct SyncDiffering {
   std::uint64_t root = 0;
   std::uint32_t count = 0;
-  std::uint32_t cells_held = 0;  // how many the responder could send
+  std::uint32_t cells_held = 0;  // coded symbols that the responder can send
   std::uint8_t fold_log2 = 0;
   std::uint16_t first_bucket = 0;
   std::uint16_t buckets = 0;
-  Bytes bitmap;  // highest bit of the first byte: first_bucket
+  Bytes bitmap;  // the top bit of the first byte is first_bucket
   SyncCells cells;
 
   bool differs(std::size_t index) const {
@@ -131,7 +137,7 @@ struct SyncCellsWanted {
   std::uint32_t count = 0;
 };
 
-// Cells of the table that has this root: cells of different tables do not go together.
+// Coded symbols of the table with this root. Symbols of different tables must not be combined.
 struct SyncCellsPart {
   std::uint64_t root = 0;
   std::uint32_t first = 0;
@@ -139,16 +145,16 @@ struct SyncCellsPart {
 };
 
 struct SyncWant {
-  bool last = false;    // nothing more follows from this sender
+  bool last = false;    // the sender's final message
   SyncSymbols symbols;  // at most sync_want_symbols_max
 };
 
-// Rows of `buckets` buckets (of the 4096), a datagram's worth of them.
+// Requests one page (one datagram) of the rows in a range of the 4096 buckets.
 struct SyncRangeWanted {
   std::uint16_t first_bucket = 0;
   std::uint16_t buckets = 0;
   std::uint16_t page = 0;
-  std::uint64_t sum = 0;  // of the sender's own rows there: equal tables need no rows
+  std::uint64_t sum = 0;  // of the sender's rows in the range; if it matches, no rows are sent
 };
 
 struct SyncRange {
@@ -160,8 +166,9 @@ struct SyncRange {
 };
 
 struct SyncRecords {
-  static constexpr std::uint8_t flag_reply = 1;  // an answer to a record: not to be answered
-  static constexpr std::uint8_t flag_last = 2;   // nothing more follows from this sender
+  // responds to a record; must not trigger a response
+  static constexpr std::uint8_t flag_reply = 1;
+  static constexpr std::uint8_t flag_last = 2;  // the sender's final message
   static constexpr std::uint8_t flag_range = 4;
   static constexpr std::uint8_t flags_known = 7;
 
@@ -174,8 +181,8 @@ struct SyncRecords {
   bool of_range() const { return (flags & flag_range) != 0; }
 };
 
-// "This is where I stand": asks for the same, or answers. The answer has the serial of the
-// question; an answer to a digest has zero.
+// Reports the sender's current root and count, either as a request for the peer's or as a response.
+// A response repeats the request's serial; a response to a digest has serial 0.
 struct SyncFinished {
   std::uint8_t serial = 0;
   std::uint64_t root = 0;
@@ -189,16 +196,16 @@ struct SyncMessage {
   SyncBody body;
 };
 
-// Expects the bytes after the type byte. Ranges and folds that it gives lie within the 4096
+// Expects the bytes after the type byte. Validates that ranges and folds are within the 4096
 // buckets.
 Decoded<SyncMessage> decode_sync(Bytes body);
 
-// Whether a message, type byte included, is of this kind; and which side of the exchange sent it.
+// Returns true if `message`, including its type byte, has this kind and was sent by this side.
 bool is_sync(Bytes message, SyncKind kind, bool from_responder);
 bool is_from_responder(Bytes message);
 
-// Each writes the type byte and all of the message. Cells, symbols and records may be appended
-// afterwards instead of being given. Check out.ok().
+// Each overload writes the type byte and the whole message. The caller may append coded symbols,
+// symbols and records afterwards instead of passing them in, and must check out.ok().
 void encode(const SyncHeader& header, const SyncDigest& message, Writer& out);
 void encode(const SyncHeader& header, const SyncDiffering& message, Writer& out);
 void encode(const SyncHeader& header, const SyncCellsWanted& message, Writer& out);
@@ -209,11 +216,11 @@ void encode(const SyncHeader& header, const SyncRecords& message, Writer& out);
 void encode(const SyncHeader& header, const SyncFinished& message, Writer& out);
 void put_cell(const SyncCell& cell, Writer& out);
 
-// The length of a finished message.
+// Size of an encoded SyncFinished.
 inline constexpr std::size_t sync_finished_bytes = 1 + 1 + 4 + 4 + 1 + 8 + 4;
-// Where the flags stand in a want or records message, to add `last` once it is known.
+// Offset of the flags in a want or records message, for setting `last` after encoding.
 inline constexpr std::size_t sync_flags_offset = 10;
-// Where the last page stands in a records message of a range.
+// Offset of the last page in a records message that has a range.
 inline constexpr std::size_t sync_last_page_offset = sync_flags_offset + 1 + 6;
 
 }  // namespace starling

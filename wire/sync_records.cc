@@ -18,7 +18,7 @@ constexpr std::size_t share_max = 15;
 enum class AddressForm : std::uint8_t { four = 0, sixteen = 1, index = 2, none = 3 };
 enum class MetaForm : std::uint8_t { as_before = 0, index = 1, bytes = 2, none = 3 };
 
-// The index at which a value is remembered.
+// Returns the index of the matching value in the context, if any.
 template <class Values, class Same>
 std::optional<std::uint8_t> index_of(const Values& values, std::uint32_t seen, Same same) {
   const std::size_t count = std::min<std::size_t>(seen, values.size());
@@ -96,7 +96,7 @@ bool SyncRecordWriter::add(const SyncRecord& record) {
   if (address_form == AddressForm::four || address_form == AddressForm::sixteen) {
     memory_.remember_address(address);
   }
-  // The copy in the datagram: the record's own may be gone by the next call.
+  // Refer to the copy in the datagram, because the record's own meta may not outlive this call.
   if (meta_form == MetaForm::bytes) memory_.remember_meta(out_.written().last(record.meta.size()));
   if (meta_form == MetaForm::bytes || meta_form == MetaForm::none) {
     memory_.meta = out_.written().last(record.meta.size());

@@ -1,21 +1,26 @@
-// Rows of a member table, packed: what nodes of this kind send each other about members.
+// Compact encoding of member table rows, as exchanged by starling peers.
 //
-// A record is self-contained within its datagram. What repeats from record to record costs little:
-// a name gives only what differs from the name before it, a meta or an address that the datagram
-// has had already is an index of one byte, versions, port and meta equal to those before cost
-// nothing. A record with a 16-byte name of its own and an address of its own takes 27 bytes and
-// less.
+// A record depends only on earlier records in the same datagram. A name stores only the bytes that
+// differ from the previous name. An address or meta that has already appeared is a one-byte index.
+// Versions, port and meta take no space if they equal those of the previous record. A record with a
+// unique 16-byte name and a unique IPv4 address typically takes at most 27 bytes.
 //
-//   head  u8       bits 0-1 state, 2 versions as before, 3 port as before,
-//                  4-5 address: 0 four bytes, 1 sixteen, 2 index u8, 3 none
-//                  6-7 meta: 0 as before, 1 index u8, 2 length u16 and bytes, 3 empty
-//   share u8       high half: bytes at the front of the name that are as before; low half: at the
-//   back middle u8 and bytes: the rest of the name incarnation varint, status time varint, address,
-//   port u16, versions 6 bytes, meta
+//   head         u8  bits 0-1 state, 2 versions unchanged, 3 port unchanged,
+//                    4-5 address: 0 four bytes, 1 sixteen bytes, 2 index u8, 3 none
+//                    6-7 meta: 0 unchanged, 1 index u8, 2 length u16 and bytes, 3 empty
+//   share        u8  high nibble: length of the prefix shared with the previous name;
+//                    low nibble: length of the shared suffix
+//   middle       u8 length, then the rest of the name
+//   incarnation  varint
+//   status time  varint
+//   address      as selected by head
+//   port         u16, unless unchanged
+//   versions     7 bytes, unless unchanged
+//   meta         as selected by head
 //
-// "Before" the first record are an empty name, port 0, Versions{} and an empty meta. The last 32
-// addresses and 16 metas that were written out have indexes, which are used in turn. All values; a
-// reader or writer lives on somebody's stack and allocates nothing.
+// The first record is encoded against an empty name, port 0, Versions{} and an empty meta. The last
+// 32 addresses and 16 metas that were written in full have indexes, assigned round-robin. All types
+// are values. Readers and writers are stack objects and do not allocate.
 #pragma once
 
 #include "wire/base/bytes.h"
@@ -30,16 +35,16 @@ struct SyncRecord {
   MemberState state = MemberState::alive;
   Endpoint endpoint;
   Versions versions;
-  Bytes meta;  // meta_bytes_max at most
+  Bytes meta;  // at most meta_bytes_max
   LamportTime status_time{};
 };
 
 inline constexpr std::size_t sync_name_bytes_max = 255;
-// One record that shares nothing.
+// Maximum size of a record that shares nothing with earlier records.
 inline constexpr std::size_t sync_record_bytes_max =
     3 + sync_name_bytes_max + 5 + 10 + 16 + 2 + 7 + 2 + meta_bytes_max;
 
-// What both sides remember of the records of one datagram.
+// The compression context of one datagram, which the writer and the reader maintain identically.
 struct SyncRecordMemory {
   static constexpr std::uint8_t addresses_max = 32;
   static constexpr std::uint8_t metas_max = 16;
@@ -63,8 +68,8 @@ class SyncRecordWriter {
  public:
   explicit SyncRecordWriter(Writer& out) : out_(out) {}
 
-  // False: it does not fit any more, and nothing was written. Names and metas must keep their
-  // bounds.
+  // Returns false and writes nothing if the record does not fit. The name and the meta must be
+  // within their size limits.
   bool add(const SyncRecord& record);
   std::uint32_t count() const { return count_; }
 
@@ -73,18 +78,18 @@ class SyncRecordWriter {
 
   Writer& out_;
   SyncRecordMemory memory_;
-  std::array<char, sync_name_bytes_max> name_;  // of the record before
+  std::array<char, sync_name_bytes_max> name_;  // the previous record's name
   std::size_t name_bytes_ = 0;
   std::uint32_t count_ = 0;
 };
 
-// Takes records out of a view. A record's name is valid until the next call, its meta as long as
-// the datagram.
+// Decodes records from a view. A record's name is valid until the next call; its meta is valid as
+// long as the datagram.
 class SyncRecordReader {
  public:
   explicit SyncRecordReader(Bytes records) : in_(records, "sync record") {}
 
-  // False at the end and at the first fault.
+  // Returns false at the end of the input or on the first error.
   bool next(SyncRecord& record);
   bool ok() const { return in_.ok(); }
   // Only valid when !ok().
@@ -97,7 +102,7 @@ class SyncRecordReader {
 
   Reader in_;
   SyncRecordMemory memory_;
-  std::array<std::array<char, sync_name_bytes_max>, 2> names_;  // in turn
+  std::array<std::array<char, sync_name_bytes_max>, 2> names_;  // current and previous, alternating
   std::size_t name_bytes_ = 0;
   std::size_t turn_ = 0;
 };

@@ -1,6 +1,7 @@
-// Member metadata: a bare role, or byte ff and a map of tags.
+// Member metadata: either a bare role, or byte ff followed by a map of tags.
 //
-// protocol/serf section 2. Views into the input, nothing allocates; any thread.
+// See protocol/serf section 2. Decoding returns views into the input and does not allocate. Usable
+// from any thread.
 #pragma once
 
 #include <span>
@@ -10,7 +11,7 @@
 
 namespace starling {
 
-// memberlist refuses longer metadata (protocol/memberlist section 8).
+// memberlist rejects longer metadata (protocol/memberlist section 8).
 inline constexpr std::size_t meta_bytes_max = 512;
 
 // One tag, or one entry of any string-to-string map.
@@ -19,15 +20,15 @@ struct Tag {
   std::string_view value;
 };
 
-// A lazily walked msgpack map of strings; `raw` is the pairs without the map header.
+// A lazily decoded msgpack map of strings. `raw` holds the pairs without the map header.
 class TagMap {
  public:
   TagMap() = default;
   TagMap(Bytes raw, std::size_t count) : raw_(raw), count_(count) {}
-  // As announced; the pairs themselves are checked by for_each.
+  // Returns the announced count. Only for_each() validates the pairs.
   std::size_t size() const { return count_; }
-  // Calls on_tag(Tag) for each pair, in wire order; false when the map is malformed (pairs before
-  // the fault have been delivered, as Go keeps them).
+  // Calls on_tag(Tag) for each pair, in wire order. Returns false if the map is malformed. The
+  // pairs before the error are still delivered, as in Go.
   template <class OnTag>
   bool for_each(OnTag&& on_tag) const {
     Reader in(raw_, "tags");
@@ -46,23 +47,24 @@ class TagMap {
   std::size_t count_ = 0;
 };
 
-// Passes over a map of strings, checking every pair. Faults stick to `in`.
+// Consumes and validates a map of strings. Errors are recorded in `in`.
 TagMap read_tag_map(Reader& in);
 void write_tag_map(std::span<const Tag> tags, Writer& out);
 
-// Metadata as it stands: the tags, or the role of a node of Serf protocol 2.
+// Decoded metadata: the tags, or the bare role that Serf protocol 2 uses.
 struct Meta {
-  TagMap tags;            // when not bare
-  std::string_view role;  // when bare
+  TagMap tags;            // valid unless bare_role
+  std::string_view role;  // valid if bare_role
   bool bare_role = false;
 };
-// An error only when byte ff is followed by no map; the pairs are checked by for_each.
+// Fails only if byte ff is not followed by a map header. TagMap::for_each() validates the pairs.
 Decoded<Meta> decode_meta(Bytes meta);
-// Tags in the given order behind byte ff. Check out.ok() and meta_bytes_max.
+// Writes byte ff and the tags in the given order. The caller must check out.ok() and
+// meta_bytes_max.
 void encode_meta(std::span<const Tag> tags, Writer& out);
 
-// Calls on_tag(Tag) for every tag of any metadata, a bare role as tag "role". False when the
-// metadata is malformed; the tags before the fault have been delivered.
+// Calls on_tag(Tag) for every tag; a bare role is delivered as the tag "role". Returns false if the
+// metadata is malformed. The tags before the error are still delivered.
 template <class OnTag>
 bool for_each_tag(Bytes meta, OnTag&& on_tag) {
   const auto decoded = decode_meta(meta);

@@ -5,8 +5,8 @@
 namespace starling {
 namespace {
 
-// The whole size of a value that its first byte tells; 0 for containers and values with a length
-// field.
+// The total size of a value by its first byte; 0 for values that take the slow path, such as
+// containers and values with a length field.
 constexpr std::array<std::uint8_t, 256> short_value_bytes = [] {
   std::array<std::uint8_t, 256> bytes{};
   for (unsigned lead = 0; lead < 0x80; ++lead) bytes[lead] = 1;
@@ -32,7 +32,7 @@ void ValueScanner::reset() {
   length_of_ = Length::none;
 }
 
-// One value has ended; so may the containers around it.
+// Ends one value, and every container that this value completes.
 inline void ValueScanner::close() {
   while (--open_[depth_] == 0 && depth_ > 0) --depth_;
 }
@@ -149,7 +149,7 @@ Decoded<std::size_t> ValueScanner::scan(Bytes input) {
     }
     const std::uint8_t byte = std::to_integer<std::uint8_t>(input[at]);
     if (length_bytes_left_ == 0) {
-      // Most values are short and all there.
+      // Fast path: most values are short and complete.
       const std::size_t bytes = short_value_bytes[byte];
       if (bytes != 0 && bytes <= input.size() - at) {
         at += bytes;
@@ -173,7 +173,7 @@ Decoded<std::size_t> ValueScanner::scan(Bytes input) {
 }
 
 Decoded<Bytes> ValueCarry::next(Bytes& chunk) {
-  // What lies behind the limit is not looked at: a fault there must not hide that it is too large.
+  // Do not scan beyond the limit, so that an error there cannot mask too_large.
   const std::size_t space = room_.size() - held_;
   const auto taken = scanner_.scan(chunk.first(std::min(chunk.size(), space)));
   if (!taken) return std::unexpected(taken.error());

@@ -1,27 +1,28 @@
-// Finds where a msgpack value ends, when the value arrives in pieces.
+// Finds the end of a msgpack value that arrives in chunks.
 //
-// The problem: a push/pull is a row of msgpack values without lengths, cut anywhere by TCP. The
-// idea: look at every byte once, keep only the counts of the open arrays and maps, and decode a
-// value when all of it is there. The work per byte stays constant however small the pieces are.
+// A push/pull is a sequence of msgpack values without length prefixes, which TCP may split
+// anywhere. The scanner examines each byte once and keeps only the remaining counts of the open
+// arrays and maps. The caller decodes a value once it is complete. The work per byte is constant
+// for any chunk size.
 //
-// ValueScanner is the machine; ValueCarry adds a buffer that joins a split value. Both are values
-// owned by one reader and used by one thread. Neither allocates.
+// ValueScanner is the state machine; ValueCarry adds a buffer that reassembles a split value. Both
+// are values owned by one reader and used by one thread. Neither allocates.
 #pragma once
 
 #include "wire/base/types.h"
 
 namespace starling {
 
-// Arrays and maps inside each other; protocol/memberlist section 21 advises a bound.
+// Maximum nesting depth of arrays and maps. protocol/memberlist section 21 recommends a limit.
 inline constexpr std::size_t msgpack_nesting_max = 32;
 
 class ValueScanner {
  public:
-  // Takes bytes from the front of `input`, up to the end of the value at most, and says how many.
-  // Errors: malformed (byte c1) and too_deep; final until reset(). The offset in the error counts
-  // from the start of this `input`.
+  // Consumes `input` up to the end of the value and returns the number of bytes consumed. Fails
+  // with malformed (byte c1) or too_deep; an error is final until reset(). The error's offset is
+  // relative to this `input`.
   Decoded<std::size_t> scan(Bytes input);
-  // The last byte of the value has been taken.
+  // True once the last byte of the value has been consumed.
   bool complete() const { return open_[0] == 0; }
   void reset();
 
@@ -33,11 +34,12 @@ class ValueScanner {
   bool open(std::uint64_t values);
   void close();
 
-  // open_[0] counts the value itself, open_[n] the values missing in the n-th open container.
+  // open_[0] counts the top-level value; open_[n] counts the values left in the n-th open
+  // container.
   std::array<std::uint64_t, msgpack_nesting_max + 1> open_ = {1};
   std::size_t depth_ = 0;
-  std::uint64_t skip_ = 0;    // payload bytes still to pass over
-  std::uint64_t length_ = 0;  // a length field read so far
+  std::uint64_t skip_ = 0;    // payload bytes left to skip
+  std::uint64_t length_ = 0;  // the part of a length field read so far
   std::uint8_t length_bytes_left_ = 0;
   Length length_of_ = Length::none;
   WireFault fault_ = WireFault::malformed;
@@ -45,17 +47,18 @@ class ValueScanner {
 
 class ValueCarry {
  public:
-  // `room` holds a value that a chunk boundary splits; the owner keeps it alive. No value may be
-  // longer than `room`, split or not, so that the result never depends on the boundaries.
+  // `buffer` holds a value that spans chunks and must outlive this object. Its size limits every
+  // value, split or not, so the result never depends on chunk boundaries.
   explicit ValueCarry(MutableBytes buffer) : room_(buffer) {}
 
-  // The next whole value: a view into `chunk` when all of it is there, into the room otherwise,
-  // valid until the next call. Removes its bytes from the front of `chunk`. Empty when the chunk
-  // ends first; the chunk is then used up. Errors as ValueScanner, and too_large; final.
+  // Consumes the next value from `chunk`. Returns a view into `chunk` if the value is not split,
+  // and into the buffer otherwise; the view is valid until the next call. Returns an empty view if
+  // the chunk ends before the value does. Fails like ValueScanner, or with too_large. Errors are
+  // final.
   Decoded<Bytes> next(Bytes& chunk);
-  // Bytes of a split value held at the moment.
+  // Returns the number of buffered bytes of a split value.
   std::size_t held() const { return held_; }
-  // The longest value.
+  // Returns the maximum size of a value.
   std::size_t space() const { return room_.size(); }
 
  private:

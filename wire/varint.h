@@ -1,6 +1,5 @@
-// Numbers in as few bytes as they need: seven bits a byte, lowest first, the top bit says "more".
-//
-// Pure functions on cursors.
+// Variable-length integers (unsigned LEB128): seven bits per byte, least significant first. The top
+// bit is set if another byte follows.
 #pragma once
 
 #include "wire/base/bytes.h"
@@ -18,7 +17,8 @@ inline void put_varint(std::uint64_t value, Writer& out) {
   out.u8(static_cast<std::uint8_t>(value));
 }
 
-// Faults: truncated; out_of_range for more than 64 bits; malformed for a form longer than needed.
+// Fails with truncated, with out_of_range above 64 bits, or with malformed for an overlong
+// encoding.
 inline std::uint64_t read_varint(Reader& in) {
   const std::size_t start = in.offset();
   std::uint64_t value = 0;

@@ -10,10 +10,10 @@ namespace starling::agent {
 
 namespace {
 
-// What RE2 takes for the program and its states.
+// RE2 memory per instruction, for the program and its states.
 constexpr std::size_t instruction_bytes = 16;
 
-// Whether a group of flags such as (?i) or (?si: makes letters of both cases equal.
+// Returns true if a flag group such as (?i) or (?si: may enable case folding.
 bool may_fold(std::string_view text) {
   for (auto at = text.find("(?"); at != text.npos; at = text.find("(?", at + 1)) {
     const std::string_view rest = text.substr(at + 2);
@@ -26,9 +26,9 @@ struct Repeats {
   std::size_t least = 0, most = 0;
 };
 
-// Of "{2,5}" or "{2}", which `text` begins with; 0 where that is no repetition.
+// Parses the "{2,5}" or "{2}" at the start of `text`. Returns zeros if it is not a repetition.
 Repeats repeats_at(std::string_view text) {
-  constexpr std::size_t repeats_max = 1'000;  // RE2 refuses more
+  constexpr std::size_t repeats_max = 1'000;  // RE2's limit
   const char* const end = text.data() + text.size();
   std::size_t least = 0, most = 0;
   const char* const behind = std::from_chars(text.data() + 1, end, least).ptr;
@@ -37,16 +37,15 @@ Repeats repeats_at(std::string_view text) {
           .most = std::min(std::max(least, most), repeats_max)};
 }
 
-// An estimate from above of what RE2 does before it knows the size of the program, in about
-// microseconds. What only looks like one of these things counts as well.
+// Returns an upper estimate, roughly in microseconds, of RE2's work before it knows the program
+// size. Text that merely resembles an expensive construct is also counted.
 std::size_t work_of(std::string_view text) {
   constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
-  // Repetitions that may be left out cost their square, and RE2 joins those that stand side by
-  // side.
+  // The cost of optional repetitions is quadratic, and RE2 merges adjacent ones.
   constexpr std::size_t optional_pairs_per_work = 150;
   std::size_t optional = 0;
   const bool folds = may_fold(text);
-  bool classes = false;  // where one ends is not looked for
+  bool classes = false;  // true after the first '['; the end of a class is not tracked
   std::size_t work = any + text.size();
   for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(1)) {
     if (rest.starts_with("\\p") || rest.starts_with("\\P")) work += unicode_class;

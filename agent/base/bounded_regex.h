@@ -1,9 +1,9 @@
-// Regular expressions that a peer or a client has sent: RE2 with bounds.
+// RE2 with resource limits, for regular expressions from peers and clients.
 //
-// RE2 never runs for ever, but a few bytes can ask for a program of a hundred thousand steps, which
-// takes seconds to make and milliseconds for each text. Its own bound is for the program alone: a
-// kilobyte of `\PL` is read for a fifth of a second before that is looked at. So all expressions of
-// one request share a budget, and what they would cost is judged from their text first.
+// RE2 always terminates, but a few bytes can compile to 100,000 instructions, which take seconds to
+// build and milliseconds per match. RE2's own limit covers only the program size: a kilobyte of
+// `\PL` takes 0.2 s to parse before that limit is checked. All expressions of one request therefore
+// share a budget, and their cost is estimated from the text before parsing.
 #pragma once
 
 #include <cstddef>
@@ -18,17 +18,17 @@ class RE2;
 
 namespace starling::agent {
 
-// Immutable; any thread.
+// A compiled expression. Immutable and thread-safe.
 class BoundedRegex {
  public:
   ~BoundedRegex();
   BoundedRegex(BoundedRegex&&) noexcept;
   BoundedRegex& operator=(BoundedRegex&&) noexcept;
 
-  // True when it is found anywhere in the text.
+  // Returns true if the expression matches anywhere in `text`.
   bool is_in(std::string_view text) const;
-  // Instructions of the program. To look through a text takes so many steps for each byte at most,
-  // of some 60 ns each; mostly it is one.
+  // Returns the number of program instructions. A match takes at most this many steps of about 60
+  // ns per input byte, and usually one.
   std::size_t size() const;
 
  private:
@@ -37,13 +37,14 @@ class BoundedRegex {
   std::unique_ptr<re2::RE2> compiled_;
 };
 
-// For the expressions of one request. A value.
+// The compilation budget shared by the expressions of one request.
 class ExpressionBudget {
  public:
-  // Of all programs together. Reading their texts takes about as many microseconds at most.
+  // `instructions_max` limits the total size of all programs. It also limits the total parse time,
+  // to about that many microseconds.
   explicit ExpressionBudget(std::size_t instructions_max);
 
-  // The error is RE2's, e.g. "missing ): (web", or says that the budget is spent.
+  // The error is RE2's, e.g. "missing ): (web", or reports that the budget is exhausted.
   std::expected<BoundedRegex, std::string> compile(std::string_view text);
 
  private:

@@ -1,6 +1,6 @@
-// Those who want to be told of something, each for as long as it keeps its seat.
+// A list of callbacks. Each stays registered for the lifetime of its CallbackHandle.
 //
-// One thread. Whoever is told may add others and let go of others' seats, not of its own.
+// Not thread-safe. A running callback may add callbacks and destroy other handles, but not its own.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 namespace starling::agent {
 
-// Ends a subscription when it goes; may outlive the Listeners. Move-only.
+// Unregisters a callback when destroyed. May outlive the CallbackList. Move-only.
 class CallbackHandle {
  public:
   CallbackHandle() = default;
@@ -42,7 +42,7 @@ class CallbackList {
     });
   }
   bool empty() const { return listeners_->empty(); }
-  void tell(What... what) const {
+  void notify(What... what) const {
     for (auto at = listeners_->begin(); at != listeners_->end();
          at = listeners_->upper_bound(at->first)) {
       at->second(what...);

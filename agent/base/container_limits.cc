@@ -9,9 +9,9 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::size_t levels_max = 64;  // of nested groups
+constexpr std::size_t levels_max = 64;  // maximum cgroup nesting depth
 
-// The first number of a file; nothing for "max", or when there is none.
+// Returns the first number in a file, or nullopt if there is none, as for "max".
 std::optional<double> number_in(const std::string& path) {
   std::ifstream file(path);
   double number = 0;
@@ -19,7 +19,7 @@ std::optional<double> number_in(const std::string& path) {
   return std::nullopt;
 }
 
-// The value of `key` in a file of lines "key value"; 0 when it is not there.
+// Returns the value of `key` in a file of "key value" lines, or 0 if the key is absent.
 double value_in(const std::string& path, std::string_view key) {
   std::ifstream file(path);
   std::string word;
@@ -55,15 +55,15 @@ void read_memory(const std::string& group, ContainerLimits& limits) {
   for (const Names& names : versions) {
     const auto limit = number_in(group + names.limit);
     const auto used = number_in(group + names.used);
-    constexpr double none = 1ull << 60;  // version 1 has a huge number there
+    constexpr double none = 1ull << 60;  // cgroup v1 reports no limit as a huge number
     if (!limit || !used || *limit >= none) continue;
     const double free = *limit - *used + value_in(group + "/memory.stat", names.caches);
     lower(limits.free_memory, static_cast<std::uint64_t>(std::clamp(free, 0.0, *limit)));
   }
 }
 
-// `group` and everything above it, up to the root. Inside a container the path may be the host's,
-// and then only the root is there.
+// Reads `group` and its ancestors up to the root. Inside a container the path may be the host's, in
+// which case only the root exists.
 void read_upwards(const std::string& root, std::string group, ContainerLimits& limits) {
   for (std::size_t level = 0; level < levels_max; ++level) {
     read_cpu(root + group, limits);
@@ -75,7 +75,7 @@ void read_upwards(const std::string& root, std::string group, ContainerLimits& l
   }
 }
 
-// As /proc/meminfo says it; 0 when it does not.
+// Returns MemAvailable from /proc/meminfo in bytes, or 0 if it is missing.
 std::uint64_t memory_of_machine() {
   std::ifstream file("/proc/meminfo");
   std::string word;

@@ -1,7 +1,7 @@
-// What the container we run in may use, where that is less than the machine has.
+// The CPU and memory limits of this process's container.
 //
-// Reads the control groups, version 2 or 1, of this process and everything above it: the least of
-// them counts. A free function, any thread; a few small files are read.
+// Reads the process's cgroup (v2 or v1) and all its ancestors; the lowest limit applies.
+// Thread-safe. Each call reads a few small files.
 #pragma once
 
 #include <cstdint>
@@ -11,9 +11,8 @@
 namespace starling::agent {
 
 struct ContainerLimits {
-  std::optional<double> cpus;  // processors' worth of time; 1.5 is one and a half
-  std::optional<std::uint64_t>
-      free_memory;  // bytes that we may still take; file caches count as free
+  std::optional<double> cpus;                // CPU quota, in CPUs; may be fractional
+  std::optional<std::uint64_t> free_memory;  // bytes still available; file caches count as free
 };
 
 struct ContainerPaths {
@@ -22,10 +21,10 @@ struct ContainerPaths {
 };
 ContainerLimits container_limits(const ContainerPaths& paths = {});
 
-// Shards or threads that make sense on `cores` cores: no more than there is time for, at least one.
+// Returns how many shards or threads to run: `cores`, capped by the CPU quota, and at least 1.
 unsigned worth_of(unsigned cores, const ContainerLimits& limits);
 
-// Bytes free for a new program, on the machine and in the container; 0 when neither is known.
+// Returns the available bytes, the lower of host and container, or 0 if neither is known.
 std::uint64_t memory_available();
 
 }  // namespace starling::agent

@@ -27,14 +27,14 @@ bool is_digit(char c) {
   return c >= '0' && c <= '9';
 }
 
-// A number with its fraction, in units of `nanoseconds` each.
+// A decimal number, split into its integer and fractional parts.
 struct Amount {
   std::uint64_t whole = 0;
   std::uint64_t fraction = 0;
-  double scale = 1;  // what `fraction` is to be divided by
+  double scale = 1;  // the divisor of `fraction`
 };
 
-// The leading number of `text`, taken off it; nullopt when there is none or it does not fit.
+// Consumes the leading number of `text`. Returns nullopt if there is none or it overflows.
 std::optional<Amount> take_amount(std::string_view& text) {
   constexpr std::uint64_t limit = std::uint64_t{1} << 63;
   Amount amount;
@@ -47,7 +47,7 @@ std::optional<Amount> take_amount(std::string_view& text) {
   if (!text.empty() && text[0] == '.') {
     text.remove_prefix(1);
     for (; !text.empty() && is_digit(text[0]); text.remove_prefix(1), digits = true) {
-      if (amount.fraction > (limit - 10) / 10) continue;  // further digits change nothing
+      if (amount.fraction > (limit - 10) / 10) continue;  // ignore excess precision
       amount.fraction = amount.fraction * 10 + static_cast<std::uint64_t>(text[0] - '0');
       amount.scale *= 10;
     }
@@ -56,7 +56,7 @@ std::optional<Amount> take_amount(std::string_view& text) {
   return amount;
 }
 
-// `value` nanoseconds in units of 10^digits ns, without trailing zeros.
+// Formats `value` nanoseconds in units of 10^digits ns, without trailing zeros.
 std::string decimal(std::uint64_t value, unsigned digits) {
   std::uint64_t power = 1;
   for (unsigned i = 0; i < digits; ++i) power *= 10;

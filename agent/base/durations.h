@@ -1,4 +1,4 @@
-// Durations as Go writes and reads them: "300ms", "1.5h", "2h45m", "1m0s".
+// Parses and formats durations in Go's syntax: "300ms", "1.5h", "2h45m", "1m0s".
 #pragma once
 
 #include <chrono>

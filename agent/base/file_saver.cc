@@ -15,14 +15,14 @@ void FileSaver::save(std::string content) {
   if (auto started = io::Thread::start([this] { run(); })) {
     thread_ = std::move(*started);
   } else {
-    run();  // the system has no thread for us now
+    run();  // no thread is available, so write synchronously
   }
 }
 
 void FileSaver::run() {
   const auto written = write_text_file(path_, content_);
   error_ = written ? std::string() : written.error();
-  ended_.store(true, std::memory_order_release);  // for busy()
+  ended_.store(true, std::memory_order_release);  // pairs with the acquire in busy()
 }
 
 std::string FileSaver::take_error() {

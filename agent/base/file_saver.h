@@ -1,5 +1,5 @@
-// Gives a small file new content, again and again, on a thread of its own: a slow disk holds up
-// nobody. See write_text_file for what a crash may leave. One owner, one thread besides its own.
+// Rewrites a small file on a background thread, so that a slow disk does not block the caller. See
+// write_text_file for crash safety. Call from one thread only.
 #pragma once
 
 #include <atomic>
@@ -15,24 +15,25 @@ class FileSaver {
   FileSaver(const FileSaver&) = delete;
   FileSaver& operator=(const FileSaver&) = delete;
 
-  // The last content is still being written.
-  bool busy() const { return !ended_.load(std::memory_order_acquire); }  // with run()'s release
-  // Begins to write. Not while it is busy.
+  // Returns true while a write is in progress.
+  // pairs with run()'s release
+  bool busy() const { return !ended_.load(std::memory_order_acquire); }
+  // Starts a write. Requires !busy().
   void save(std::string content);
-  // Waits for the end of it.
+  // Waits for the write to finish.
   void finish() { thread_.join(); }
-  // Why the last content is not in the file; empty when it is, or still busy. Once.
+  // Returns and clears the error of the last write. Empty after success and while busy().
   std::string take_error();
 
  private:
   void run();
 
   const std::string path_;
-  // The thread's while it is busy.
+  // Owned by the background thread while busy().
   std::string content_;
   std::string error_;
   std::atomic<bool> ended_{true};
-  io::Thread thread_;  // last: it uses the rest
+  io::Thread thread_;  // declared last because it uses the other members
 };
 
 }  // namespace starling::agent

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "agent/base/deprecated_names.h"
 #include "agent/base/go_text.h"
 
 namespace starling::agent {
@@ -128,6 +129,20 @@ FlagSet::Flag* FlagSet::find(std::string_view name) {
   return at == flags_.end() ? nullptr : &*at;
 }
 
+FlagSet::Flag* FlagSet::find_by_deprecated_name(std::string_view name) {
+  for (const DeprecatedName& renamed : deprecated_flags) {
+    if (renamed.old_name != name) continue;
+    Flag* const flag = find(renamed.new_name);
+    if (flag == nullptr) continue;
+    std::string warning = deprecation_warning("Flag", renamed, "-");
+    if (std::ranges::find(warnings_, warning) == warnings_.end()) {
+      warnings_.push_back(std::move(warning));
+    }
+    return flag;
+  }
+  return nullptr;
+}
+
 bool FlagSet::given(std::string_view name) const {
   return std::ranges::any_of(flags_, [&](const Flag& f) { return f.text.name == name && f.given; });
 }
@@ -139,6 +154,7 @@ std::optional<std::string> FlagSet::value(std::string_view name) const {
 
 std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
     std::span<const std::string> arguments) {
+  warnings_.clear();
   for (Flag& flag : flags_) {
     flag.given = false;
     flag.value.clear();
@@ -161,7 +177,8 @@ std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
       name = name.substr(0, equals);
     }
     const std::string dashed = "-" + std::string(name);
-    Flag* const flag = find(name);
+    Flag* flag = find(name);
+    if (flag == nullptr) flag = find_by_deprecated_name(name);
     if (flag == nullptr) {
       if (name == "h" || name == "help") return std::unexpected(FlagError{"", true});
       return std::unexpected(FlagError{"flag provided but not defined: " + dashed});

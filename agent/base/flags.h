@@ -1,8 +1,8 @@
-// Command line flags in Go's syntax, so that scripts written for Serf keep working.
+// Command-line flags in Go's syntax, so that scripts written for Serf keep working.
 //
-// protocol/serf section 16.1: `-x v`, `-x=v`, `--x`, booleans `-x` or `-x=false`, flags before
-// positional arguments, `--` ends them. The error texts are the ones Go prints. A FlagSet is filled
-// by one command, owned by it, and points at that command's variables.
+// protocol/serf section 16.1: `-x v`, `-x=v`, `--x`, booleans `-x` or `-x=false`. Flags precede
+// positional arguments, and `--` ends the flags. Error texts match Go's. Each command owns its
+// FlagSet, which points to that command's variables.
 #pragma once
 
 #include <expected>
@@ -17,26 +17,26 @@
 
 namespace starling::agent {
 
-// What a flag looks like in the help: `-name=hint`, then the help text.
+// The help entry of a flag: `-name=hint`, then the help text.
 struct FlagText {
   std::string_view name;
   std::string_view hint;  // may be empty
   std::string_view help;  // lines separated by \n
 };
 
-// A flag as it is defined: what help, completion and manual pages are made from.
+// A flag definition, from which help, completion and man pages are generated.
 struct FlagDescription {
   FlagText text;
-  bool boolean = false;     // needs no value
-  bool repeatable = false;  // each adds one more
+  bool boolean = false;     // takes no value
+  bool repeatable = false;  // each occurrence adds a value
 };
 
-// A paragraph of a help text: `left` and its hint, then the help in a column of its own.
+// Formats one help entry: `left` and its hint, then `help` in a second column.
 std::string help_lines(std::string_view left, std::string_view hint, std::string_view help);
 
 struct FlagError {
   std::string text;
-  bool help_wanted = false;  // -h or -help where no such flag is defined
+  bool help_wanted = false;  // -h or -help was given and is not a defined flag
 };
 
 class FlagSet {
@@ -48,25 +48,29 @@ class FlagSet {
   void integer(FlagText flag, int& target);
   void integer(FlagText flag, std::optional<int>& target);
   void duration(FlagText flag, Duration& target);
-  // `set` returns what is wrong with the value, or nullopt.
+  // `set` returns an error message, or nullopt if the value is valid.
   using Setter = std::function<std::optional<std::string>(std::string_view)>;
   enum class Repeats : bool { no, yes };
   void custom(FlagText flag, Setter set, Repeats repeats = Repeats::no);
 
-  // The positional arguments that follow the flags.
+  // Parses the flags and returns the positional arguments that follow them. A name from
+  // deprecated_names.h acts as its replacement and adds a warning.
   std::expected<std::vector<std::string>, FlagError> parse(std::span<const std::string> arguments);
 
-  // True when the flag stood on the command line of the last parse().
+  // One warning for each deprecated flag name in the last parse(). The caller prints them.
+  const std::vector<std::string>& warnings() const { return warnings_; }
+
+  // Returns true if the flag was on the command line in the last parse().
   bool given(std::string_view name) const;
 
-  // The value that the last parse() gave a flag, "true" or "false" for a boolean; empty when none
-  // was given, nullopt when there is no such flag.
+  // Returns the flag's value in the last parse(): "true" or "false" for a boolean, empty if the
+  // flag was not given, nullopt if it is not defined.
   std::optional<std::string> value(std::string_view name) const;
 
   // All flags, in the order of definition.
   std::vector<FlagDescription> descriptions() const;
 
-  // The options of a help text, one paragraph a flag, in the order of definition.
+  // Returns the options section of a help text, one entry per flag, in the order of definition.
   std::string usage() const;
 
  private:
@@ -79,7 +83,10 @@ class FlagSet {
     std::string value;
   };
   Flag* find(std::string_view name);
+  // Returns the flag that replaces the deprecated `name` and records a warning, or returns nullptr.
+  Flag* find_by_deprecated_name(std::string_view name);
   std::vector<Flag> flags_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace starling::agent

@@ -22,8 +22,8 @@ std::string illegal_base64(std::size_t at) {
   return "illegal base64 data at input byte " + std::to_string(at);
 }
 
-// Characters that Go's strconv does not print raw, of those that occur outside tests: controls,
-// format characters and spaces other than the plain one.
+// Approximates Go's strconv.IsPrint for the characters that occur in practice. Returns false for
+// controls, format characters, and spaces other than U+0020.
 bool is_printable(char32_t code) {
   if (code < 0x20 || (code >= 0x7f && code <= 0xa0) || code == 0xad) return false;
   if (code >= 0x2000 && code <= 0x200f) return false;
@@ -177,7 +177,7 @@ std::string base64_encode(std::string_view bytes) {
 std::expected<std::string, std::string> base64_decode(std::string_view text) {
   std::string out;
   std::uint32_t group = 0;
-  std::size_t digits = 0;  // of the group being read
+  std::size_t digits = 0;  // in the current group
   std::size_t at = 0;
   const auto skip_breaks = [&] {
     while (at < text.size() && (text[at] == '\n' || text[at] == '\r')) ++at;
@@ -196,7 +196,7 @@ std::expected<std::string, std::string> base64_decode(std::string_view text) {
       digits = 0;
       continue;
     }
-    // Padding: only after two or three digits, completing the group, and then the end.
+    // Padding must follow two or three digits, complete the group, and end the input.
     if (digits < 2) return std::unexpected(illegal_base64(here));
     if (digits == 2) {
       skip_breaks();
@@ -210,7 +210,7 @@ std::expected<std::string, std::string> base64_decode(std::string_view text) {
     if (digits == 3) out += static_cast<char>((group >> 2) & 0xff);
     return out;
   }
-  // Go names the start of the unfinished group.
+  // Go reports the offset of the incomplete group.
   if (digits > 0) return std::unexpected(illegal_base64(text.size() - digits));
   return out;
 }

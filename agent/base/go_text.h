@@ -1,4 +1,4 @@
-// Text as Go prints it: JSON strings, %q, base64 with its error text.
+// Text helpers compatible with Go: JSON strings, %q, and base64 with Go's error texts.
 #pragma once
 
 #include <cstddef>
@@ -9,23 +9,23 @@
 
 namespace starling::agent {
 
-// A JSON string with quotes, escaped as Go's encoding/json does: < > & and U+2028, U+2029 too;
-// bytes that are not UTF-8 become U+FFFD. Beyond Go, what commands_terminal() is escaped: it is the
-// same string to whoever reads JSON.
+// Returns a quoted JSON string, escaped like Go's encoding/json, including < > & U+2028 and U+2029.
+// Invalid UTF-8 becomes U+FFFD. Unlike Go, it also escapes the characters for which
+// commands_terminal() is true; the decoded string is the same.
 std::string json_quote(std::string_view text);
 
-// Beside the controls of ASCII: those up to U+009F, and what turns the direction of writing.
+// Returns true for DEL, the C1 controls (up to U+009F) and the bidirectional text controls.
 bool commands_terminal(char32_t code);
 
 // Go's %q: double quotes, backslash escapes, \x for bytes that are not UTF-8.
 std::string go_quote(std::string_view text);
 
-// For a terminal, or a line of a log, in which text from strangers must stay what it is: control
-// and format characters and bytes that are not UTF-8 as %q writes them, the rest as it stands.
+// Makes untrusted text safe for a terminal or a log line. Escapes control characters, format
+// characters and invalid UTF-8 as %q does, and leaves the rest unchanged.
 std::string printable(std::string_view text);
-// The same for a text that may have several lines: breaks and tabs stay.
+// Like printable(), but keeps newlines and tabs.
 std::string printable_text(std::string_view text);
-// Beyond that, the lines after the first begin with a tab: none can pass for a first one.
+// Like printable_text(), but indents continuation lines with a tab so they cannot forge a log line.
 std::string printable_lines(std::string_view text);
 
 // Standard base64 with padding.
@@ -33,8 +33,8 @@ std::string base64_encode(std::string_view bytes);
 // The error is Go's, e.g. "illegal base64 data at input byte 3". Line breaks are skipped.
 std::expected<std::string, std::string> base64_decode(std::string_view text);
 
-// One character from the front of `text`: its bytes, and whether they are valid UTF-8. An invalid
-// sequence is one byte. `text` must not be empty.
+// The first character of a non-empty text: its bytes, and whether they are valid UTF-8. An invalid
+// sequence yields one byte.
 struct Character {
   std::string_view bytes;
   char32_t code = 0;

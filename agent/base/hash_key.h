@@ -1,4 +1,4 @@
-// The key of a table of the agent into which strangers' names go: see HashKey in core/base/hash.h.
+// Random keys for agent hash tables that store untrusted names. See HashKey in core/base/hash.h.
 #pragma once
 
 #include "agent/base/random_seed.h"
@@ -6,7 +6,7 @@
 
 namespace starling::agent {
 
-// Another one each time.
+// Returns a new random key on each call.
 inline HashKey random_place_key() {
   return HashKey(random_seed());
 }

@@ -94,7 +94,7 @@ std::string fitted(std::string_view text, std::size_t width) {
   std::size_t columns = 0;
   while (!text.empty()) {
     const Piece piece = first_piece(text);
-    // What is cut keeps its escape sequences, so that colours end where they should.
+    // Keep the escape sequences of the truncated part, so that colors are still reset.
     if (columns + piece.columns <= width) out += text.substr(0, piece.bytes);
     if (columns + piece.columns <= width) columns += piece.columns;
     text.remove_prefix(piece.bytes);

@@ -1,6 +1,6 @@
-// Figures as people read them: counts in groups, bytes, seconds, bars and sparklines.
+// Human-readable formatting of counts, byte sizes, durations, bars and sparklines.
 //
-// Pure functions; the results are UTF-8, one column a character.
+// Pure functions. The results are UTF-8, with one column per character.
 #pragma once
 
 #include <cstdint>
@@ -14,19 +14,19 @@ namespace starling::agent {
 
 // "1 000 000"
 std::string grouped(std::uint64_t count);
-// "512 B", "1.50 KiB", "20.0 GiB": three digits that matter.
+// "512 B", "1.50 KiB", "20.0 GiB": three significant digits.
 std::string bytes_text(double bytes);
 // "3.2 ms", "53 ms", "1.23 s", "12.3 s", "2m05s", "1h02m"
 std::string time_text(Duration time);
-// `share` (0..1) of `width` columns filled, in eighths of a column.
+// Returns a bar of `width` columns with `share` (0..1) filled, in eighths of a column.
 std::string bar(double share, std::size_t width);
-// The last `width` values, lowest to highest of eight steps from 0 to the largest.
+// Plots the last `width` values in eight levels, scaled from 0 to the largest value.
 std::string sparkline(std::span<const double> values, std::size_t width);
-// Columns that a text takes; escape sequences take none.
+// Returns the display width of `text`. Escape sequences have zero width.
 std::size_t columns_of(std::string_view text);
-// Cut or padded with blanks to `width` columns; escape sequences stay whole.
+// Truncates or pads with spaces to `width` columns. Escape sequences are preserved.
 std::string fitted(std::string_view text, std::size_t width);
-// The same with blanks before it, and never cut.
+// Right-aligns `text` in `width` columns. Never truncates.
 std::string at_right(std::string_view text, std::size_t width);
 
 }  // namespace starling::agent

@@ -13,7 +13,7 @@ class Walk {
  public:
   explicit Walk(std::string_view json) : rest_(json) {}
 
-  // One value at `path`; false at the end of what makes sense.
+  // Scans one value at `path`. Returns false on malformed or truncated input.
   bool value(const std::string& path, std::size_t depth) {
     skip_space();
     if (rest_.empty()) return false;
@@ -72,7 +72,7 @@ class Walk {
     }
     return false;
   }
-  // With its quotes; empty where none stands.
+  // Consumes a string and returns it with its quotes. Returns empty if no string starts here.
   std::string_view string() {
     if (rest_.empty() || rest_.front() != '"') return {};
     std::size_t end = 1;

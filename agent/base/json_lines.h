@@ -1,7 +1,7 @@
-// In which line of a JSON text each of its values stands, for messages to people.
+// Maps the values of a JSON text to line numbers, for error messages.
 //
-// The text has been parsed already; what is malformed ends the look-up early and gives fewer lines.
-// Nested deeper than json_lines_depth_max, values have the line of what they are in.
+// The text should already be valid JSON; the scan stops at malformed input and returns fewer
+// entries. Values nested deeper than json_lines_depth_max get no entry of their own.
 #pragma once
 
 #include <cstddef>
@@ -13,8 +13,8 @@ namespace starling::agent {
 
 inline constexpr std::size_t json_lines_depth_max = 4;
 
-// "key" of the outermost object in lower case, "key[name]" and "key[0]" inside it; lines count
-// from 1. A key's line is that of its name.
+// Paths are "key" (lowercased) at the top level, and "key[name]" or "key[0]" below it. Line numbers
+// start at 1. An object member has the line of its key.
 using JsonLines = std::map<std::string, std::size_t>;
 JsonLines json_lines(std::string_view json);
 

@@ -1,4 +1,4 @@
-// What this machine calls itself.
+// The hostname of this machine.
 #pragma once
 
 #include <array>
@@ -8,7 +8,7 @@
 
 namespace starling::agent {
 
-// "localhost" where it has no name.
+// Returns "localhost" if gethostname() fails.
 inline std::string machine_name() {
   std::array<char, 256> name{};
   if (gethostname(name.data(), name.size() - 1) != 0) return "localhost";

@@ -1,4 +1,4 @@
-// What nobody outside can foresee, for generators that need not be secret.
+// Unpredictable seeds for non-cryptographic random number generators.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
-// Jobs that are done one after another, each perhaps over many turns of the loop.
+// Runs asynchronous jobs one at a time. A job may span many iterations of the event loop.
 //
-// Whoever is told of a job's end may add the next one at once, and a job may end while it is being
-// begun: the queue is in order before anybody is called, and a job never begins inside the end of
-// another or the beginning of one. Owned by whoever does the jobs; one thread.
+// The queue is reentrant: a completion callback may add a job, and a job may end inside `begin`.
+// The queue updates its state before it runs a callback, and never starts a job from within `begin`
+// or a completion callback. Owned by the object that runs the jobs. Not thread-safe.
 #pragma once
 
 #include <deque>
@@ -17,27 +17,27 @@ namespace starling::agent {
 template <class Job>
 class SerialQueue {
  public:
-  // `begin` starts a job that has become current(); somebody calls end() then, at once or later.
+  // `begin` starts the job that has become current(). The job must call end(), then or later.
   explicit SerialQueue(std::function<void(Job&)> begin) : begin_(std::move(begin)) {}
   SerialQueue(const SerialQueue&) = delete;
   SerialQueue& operator=(const SerialQueue&) = delete;
 
-  // Begins it within this call if nothing else is being done.
+  // Starts the job within this call if the queue is idle.
   void add(Job job) {
     waiting_.push_back(std::move(job));
     go_on();
   }
 
   bool busy() const { return current_.has_value(); }
-  // The job that is being done; wants busy(). The reference is good until end().
+  // Returns the running job. Requires busy(). The reference is valid until end().
   Job& current() {
     CHECK(busy());
     return *current_;
   }
-  // The current one among them.
+  // Includes the running job.
   std::size_t size() const { return waiting_.size() + (busy() ? 1 : 0); }
 
-  // The current job is done: tell(Job&) tells whoever wanted it, and the next one begins.
+  // Completes the running job: calls `on_done(Job&)`, then starts the next job.
   template <class Tell>
   void end(Tell&& tell) {
     Job job = std::move(current());
@@ -51,7 +51,7 @@ class SerialQueue {
 
  private:
   void go_on() {
-    if (std::exchange(changing_, true)) return;  // whoever is further out goes on
+    if (std::exchange(changing_, true)) return;  // an outer call will start the next job
     while (!current_ && !waiting_.empty()) {
       current_.emplace(std::move(waiting_.front()));
       waiting_.pop_front();
@@ -63,7 +63,7 @@ class SerialQueue {
   std::function<void(Job&)> begin_;
   std::optional<Job> current_;
   std::deque<Job> waiting_;
-  bool changing_ = false;  // a job is being begun or ended further out
+  bool changing_ = false;  // an outer call is starting or ending a job
 };
 
 }  // namespace starling::agent

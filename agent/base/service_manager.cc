@@ -65,7 +65,7 @@ void ServiceManager::alive(Instant now, std::string_view unreadiness,
   if (!socket_.open()) return;
   const bool ready = ready_ || unreadiness.empty();
   const std::string told = unreadiness.empty() ? members_text(stats) : std::string(unreadiness);
-  // Four times as often as needed: a lost word does no harm.
+  // Ping four times per watchdog period, so that a lost ping is harmless.
   const bool word = watchdog_ > Duration::zero() && now - last_word_ >= watchdog_ / 4;
   std::string lines;
   if (ready && !ready_) lines += "READY=1\n";
@@ -79,7 +79,7 @@ void ServiceManager::alive(Instant now, std::string_view unreadiness,
 
 void ServiceManager::reload(Instant now, const std::function<void()>& read) {
   const auto us = std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch());
-  // Before the agent is ready the second word would end its start.
+  // Before the agent is ready, READY=1 would make systemd consider startup complete.
   if (ready_) send(fmt::format("RELOADING=1\nMONOTONIC_USEC={}\n", us.count()));
   read();
   if (ready_) send("READY=1\n");

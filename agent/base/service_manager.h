@@ -1,11 +1,10 @@
-// What systemd is told about the agent while it runs: sd_notify(3), a datagram to the socket that
-// the unit's environment names.
+// Reports the agent's state to systemd with sd_notify(3) datagrams, sent to NOTIFY_SOCKET.
 //
-// With Type=notify a unit counts as started when the agent is ready, `systemctl status` says how
-// many members there are, and with WatchdogSec an agent whose shards hang is started anew. The
-// variables stay in the environment: of what the agent starts systemd believes nothing, unless
-// NotifyAccess says so. Does nothing where there is no such socket. Never waits: what is lost is
-// said again soon. Owned by the agent, control thread only.
+// With Type=notify, the unit counts as started once the agent is ready, and `systemctl status`
+// shows the member count. With WatchdogSec, systemd restarts an agent whose shards hang. The
+// variables stay in the environment, because systemd ignores notifications from child processes
+// unless NotifyAccess allows them. Does nothing without a socket. Never blocks: alive() repeats a
+// lost notification. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -21,29 +20,29 @@ namespace starling::agent {
 class ServiceManager {
  public:
   struct Place {
-    std::string socket;   // a path, or @ and an abstract name; empty: nobody wants to know
-    Duration watchdog{};  // after so long without a word the agent is ended; zero: never
+    std::string socket;   // a path, or @ and an abstract name; empty disables notifications
+    Duration watchdog{};  // systemd kills the agent after this long without a ping; zero: never
   };
-  // NOTIFY_SOCKET, and WATCHDOG_USEC if it is meant for this process.
+  // Reads NOTIFY_SOCKET, and WATCHDOG_USEC if it applies to this process.
   static Place named_by_environment();
 
   explicit ServiceManager(const Place& place);
 
-  // To be called about once a second, but only while all shards answer. `unreadiness` says what
-  // keeps the agent from its work; empty: it is ready.
+  // Call about once per second, and only while all shards respond. `not_ready_reason` is empty if
+  // the agent is ready.
   void alive(Instant now, std::string_view unreadiness, const starling::Stats& stats);
-  // Calls `read`, which takes the configuration anew.
+  // Calls `read`, which reloads the configuration, between RELOADING=1 and READY=1.
   void reload(Instant now, const std::function<void()>& read);
   void stopping();
 
  private:
-  bool send(std::string_view lines);  // false: lost
+  bool send(std::string_view lines);  // returns false if the datagram was not sent
 
   io::File socket_;
   Duration watchdog_{};
   Instant last_word_{};
-  std::string status_;  // as it was last told
-  bool ready_ = false;  // has been told
+  std::string status_;  // the last STATUS sent
+  bool ready_ = false;  // READY=1 has been sent
 };
 
 }  // namespace starling::agent

@@ -53,7 +53,7 @@ std::expected<std::string, std::string> read_text_file(const std::string& path) 
 
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {
   const std::string target = behind_links(path);
-  if (is_special_file(target)) return std::unexpected(path + " is no plain file");
+  if (is_special_file(target)) return std::unexpected(path + " is not a regular file");
   const std::string beside = target + ".new";
   const auto written = [&](const io::File& file) {
     return write_whole(file.descriptor(), text) &&
@@ -63,7 +63,7 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
   int error = 0;
   {
     const io::File file(open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    // It may be there from a crash, with any mode.
+    // A crash may have left the temporary file behind, with any mode.
     if (file.open() && fchmod(file.descriptor(), 0600) == 0 && written(file) &&
         rename(beside.c_str(), target.c_str()) == 0) {
       return {};
@@ -80,12 +80,12 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
 }
 
 std::string behind_links(const std::string& path) {
-  constexpr int links_max = 40;  // as the kernel has it
+  constexpr int links_max = 40;  // the kernel's limit
   std::filesystem::path at = path;
   for (int links = 0; links < links_max; ++links) {
     std::error_code error;
     if (const auto real = std::filesystem::canonical(at, error); !error) return real;
-    // A link may lead to a file that is still to be made.
+    // The link's target may not exist yet.
     const std::filesystem::path next = std::filesystem::read_symlink(at, error);
     if (error) break;
     at = at.parent_path() / next;
@@ -125,7 +125,7 @@ std::expected<ResultFile, std::string> ResultFile::open(const std::string& path)
 }
 
 std::expected<void, std::string> ResultFile::write(std::string_view text) {
-  // Pipes and devices have no length.
+  // Pipes and devices cannot be truncated.
   const bool emptied = ftruncate(file_.descriptor(), 0) == 0 || errno == EINVAL;
   if (!emptied || !write_whole(file_.descriptor(), text))
     return file_failure("write", path_, errno);

@@ -9,25 +9,25 @@
 
 namespace starling::agent {
 
-// An error as Go words it: "open PATH: no such file or directory". `error` is an errno.
+// Returns an error in Go's format: "open PATH: no such file or directory". `error` is an errno.
 std::unexpected<std::string> file_failure(std::string_view call, const std::string& path,
                                           int error);
 
-// The whole file; errors as above. Bound: 16 MiB.
+// Reads a whole file of at most 16 MiB. Errors have the format of file_failure().
 std::expected<std::string, std::string> read_text_file(const std::string& path);
 
-// Gives the file this content. Written beside it with mode 0600 and renamed, so that a crash leaves
-// the old or the new content. Where that cannot be, the file is overwritten where it is: a
-// directory that we may not write, or a file that is mounted by itself.
+// Replaces the file atomically: writes a temporary file with mode 0600 and renames it, so a crash
+// leaves the old or the new content. Overwrites the file in place if its directory is not writable
+// or the file is a mount point.
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text);
 
-// Where results go that take long: opened before the work begins, so that a wrong path costs none
-// of it. Until write() the file keeps what it held. Move-only.
+// The output file of a long-running command. It is opened before the work starts, so that a bad
+// path fails early. The file keeps its old content until write(). Move-only.
 class ResultFile {
  public:
-  // Errors as above.
+  // Errors have the format of file_failure().
   static std::expected<ResultFile, std::string> open(const std::string& path);
-  // Once, at the end.
+  // Replaces the content. Call once.
   std::expected<void, std::string> write(std::string_view text);
 
  private:
@@ -36,23 +36,23 @@ class ResultFile {
   io::File file_;
 };
 
-// All of it, or errno says why not.
+// Writes all of `text`. Returns false and sets errno on failure.
 bool write_whole(int descriptor, std::string_view text);
 
 bool file_exists(const std::string& path);
 
-// The file that `path` leads to through links, so that it is replaced and not the link. It need not
-// be there yet.
+// Follows symbolic links in `path`, so that a write replaces the target and not the link. The
+// target need not exist.
 std::string behind_links(const std::string& path);
-// A device, a pipe or a socket: no file of ours may take its place.
+// Returns true for a device, pipe or socket, which must never be replaced by a regular file.
 bool is_special_file(const std::string& path);
 
-// Whether an errno of creating or renaming a file beside `path` says that the directory or the file
-// is not to be changed that way, while its content may be.
+// Returns true if `error`, the errno from creating or renaming a temporary file, means that the
+// target cannot be replaced but may still be writable in place.
 bool only_in_place(int error);
 
-// Gives the file at `path`, which may be open elsewhere, the content of `source`; an errno, or 0.
-// A crash may leave parts of both.
+// Copies the content of `source` into the file at `path`, which may be open elsewhere. Returns 0 or
+// an errno. A crash may leave a mix of old and new content.
 int overwrite_file(const std::string& path, int source);
 
 }  // namespace starling::agent

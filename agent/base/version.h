@@ -1,4 +1,4 @@
-// What this program calls itself and which Serf protocols it speaks.
+// The program version and the supported Serf protocol versions.
 #pragma once
 
 #include <string_view>

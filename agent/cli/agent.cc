@@ -17,14 +17,14 @@ Help agent_help() {
   define_agent_flags(flags, target);
   Help help =
       help_text("agent [options]",
-                "  Runs a member of a cluster until it is interrupted. Other commands talk to it\n"
-                "  through -rpc-addr.\n",
+                "  Runs the agent, a member of the cluster, until it is interrupted. Other\n"
+                "  commands connect to it at -rpc-addr.\n",
                 flags);
   std::vector<KeyDescription> keys;
   for (const Option& option : all_options) {
     const auto& [flag, hint, text] = option.flag;
     if (option.key.empty()) continue;
-    // Where there is no example, the default is one.
+    // A key without an example value shows its default.
     keys.push_back({.key = option.key,
                     .hint = hint.empty() ? shown(option, Config()) : std::string(hint),
                     .flag = flag,
@@ -35,8 +35,7 @@ Help agent_help() {
 }
 
 std::string loss_text(std::uint64_t lines) {
-  const std::string text =
-      fmt::format("agent: {} lines are missing here: the output took nothing for too long", lines);
+  const std::string text = fmt::format("agent: Dropped {} log lines: output blocked", lines);
   return "    " + log_line(LogLevel::warn, text) + "\n";
 }
 
@@ -47,6 +46,8 @@ int run_with(LoadedConfig loaded, std::span<const std::string> arguments, std::o
 
 int run_agent(std::span<const std::string> arguments, Console& console) {
   auto loaded = load_config(arguments);
+  const auto& flag_warnings = loaded ? loaded->flag_warnings : loaded.error().flag_warnings;
+  for (const std::string& warning : flag_warnings) console.err << warning << "\n";
   if (!loaded) {
     const ConfigError& error = loaded.error();
     switch (error.kind) {
@@ -83,7 +84,7 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command agent_command() {
-  return {"agent", "Run a member of a cluster", agent_help(), run_agent};
+  return {"agent", "Run a starling agent", agent_help(), run_agent};
 }
 
 }  // namespace starling::agent::cli

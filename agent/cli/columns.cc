@@ -8,7 +8,7 @@
 namespace starling::agent::cli {
 namespace {
 
-// Writes lines, but no white space at either end of the whole.
+// Writes lines, trimming whitespace from both ends of the whole output.
 class Trimmed {
  public:
   explicit Trimmed(std::ostream& out) : out_(out) {}
@@ -27,7 +27,7 @@ class Trimmed {
 
  private:
   std::ostream& out_;
-  std::string pending_;  // white space that is written when something follows
+  std::string pending_;  // whitespace that is written only if more text follows
   bool begun_ = false;
 };
 

@@ -1,9 +1,10 @@
-// Text in columns as Serf prints it. protocol/serf section 18.
+// Prints text in columns, as Serf does. protocol/serf section 18.
 //
-// Every column but the last is padded to its widest cell, counted in characters; two spaces stand
-// between columns; white space at both ends of the whole is cut. Cells are made printable: names
-// and tags come from strangers, who could forge rows otherwise. Colour goes around a cell's text,
-// never into its width. Rows are kept as one run of text, since there may be a million of them.
+// Every column but the last is padded to its widest cell, counted in characters. Two spaces
+// separate columns. Whitespace is trimmed from both ends of the whole output. Cells are escaped,
+// because names and tags come from untrusted senders and could otherwise forge rows. Color codes do
+// not count toward a cell's width. All rows are stored in one string, because there may be a
+// million.
 #pragma once
 
 #include <cstdint>
@@ -31,13 +32,13 @@ class Columns {
   struct Header {
     std::uint32_t bytes = 0;
     Colour colour = Colour::none;
-    bool last = false;  // in its row
+    bool last = false;  // last cell of its row
   };
-  std::string cells_;  // each a Header and its text
+  std::string cells_;  // for each cell, a Header followed by the text
   std::vector<std::size_t> widths_;
 };
 
-// UTF-8 characters; an invalid byte counts as one.
+// Counts UTF-8 characters. An invalid byte counts as one character.
 std::size_t width_of(std::string_view text);
 
 }  // namespace starling::agent::cli

@@ -18,7 +18,7 @@ std::string from_environment(const char* name, std::string_view otherwise) {
   return std::string(value != nullptr && *value != '\0' ? value : otherwise);
 }
 
-// Whether one of these arguments is there, of a flag that the command has.
+// Returns true if the command defines `flag` and `arguments` contains one of its `forms`.
 bool wants(const FlagSet& flags, std::string_view flag, std::span<const std::string> arguments,
            std::initializer_list<std::string_view> forms) {
   const auto is_form = [&](std::string_view argument) {
@@ -27,7 +27,7 @@ bool wants(const FlagSet& flags, std::string_view flag, std::span<const std::str
   return flags.value(flag).has_value() && std::ranges::any_of(arguments, is_form);
 }
 
-// JSON as it is, but without what commands_terminal().
+// Escapes the terminal control characters in a JSON text.
 std::string printable_json(std::string_view json) {
   std::string out;
   while (!json.empty()) {
@@ -51,23 +51,23 @@ RpcFlags::RpcFlags()
 
 void RpcFlags::define(FlagSet& flags) {
   flags.text({"rpc-addr", "127.0.0.1:7373",
-              "Where the agent listens for commands: host:port, or the\n"
-              "path of a UNIX socket, /run/starling.sock.\n"
-              "Default: the variable SERF_RPC_ADDR, if set."},
+              "RPC address of the agent: host:port, or the path of a UNIX\n"
+              "socket such as /run/starling.sock. Defaults to\n"
+              "SERF_RPC_ADDR if that is set."},
              address);
   flags.text({"rpc-auth", "token",
-              "What the agent wants to see before it obeys.\n"
-              "Default: the variable SERF_RPC_AUTH, if set."},
+              "RPC authentication token. Defaults to SERF_RPC_AUTH if\n"
+              "that is set."},
              token);
   flags.boolean({"strict", "",
-                 "Errors go to the standard error, and a member that nobody\n"
-                 "knows is an error. Without: as Serf does it, to the\n"
-                 "standard output, and to act on nobody is a success."},
+                 "Print errors to standard error, and fail if a named member\n"
+                 "is unknown. By default, as in Serf, errors go to standard\n"
+                 "output and unknown members are accepted."},
                 strict);
 }
 
 void FormatFlag::define(FlagSet& flags) {
-  flags.text({"format", "text|json", "How to print."}, format);
+  flags.text({"format", "text|json", "Output format."}, format);
 }
 
 FlagSet AnswerFlags::flags() {
@@ -77,7 +77,7 @@ FlagSet AnswerFlags::flags() {
   return set;
 }
 
-std::optional<std::string> FormatFlag::problem() const {
+std::optional<std::string> FormatFlag::validate() const {
   if (format == "text" || format == "json") return std::nullopt;
   return "Invalid output format " + go_quote(format);
 }
@@ -119,7 +119,7 @@ Help help_text(std::string_view usage, std::string_view text, const FlagSet& fla
 }
 
 void add_keys(Help& help, std::vector<KeyDescription> keys) {
-  help.text += "\n\nKeys of configuration files that no flag stands for:\n\n";
+  help.text += "\n\nConfiguration file keys that have no flag:\n\n";
   for (const KeyDescription& key : keys) {
     if (key.flag.empty()) help.text += help_lines(key.key, key.hint, key.help);
   }
@@ -131,7 +131,8 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
                                                          std::span<const std::string> arguments,
                                                          std::string_view help, Console& console) {
   auto positional = flags.parse(arguments);
-  // Of several runs over the arguments, see below, each adds to the manner.
+  for (const std::string& warning : flags.warnings()) console.err << warning << "\n";
+  // parse_flags_and_name() parses twice, so a mode set by the first pass must stay set.
   console.strict |= flags.value("strict") == "true";
   console.json |= flags.value("format") == "json";
   if (positional) return std::move(*positional);
@@ -139,7 +140,7 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
     console.err << help << "\n";
     return std::unexpected(0);
   }
-  // What comes after the faulty flag has not been read.
+  // Parsing stopped at the invalid flag, so look for these two in the remaining arguments.
   console.strict |= wants(flags, "strict", arguments, {"-strict", "--strict"});
   console.json |= wants(flags, "format", arguments, {"-format=json", "--format=json"});
   if (console.json) return std::unexpected(console.fail(positional.error().text));

@@ -1,7 +1,8 @@
-// What a subcommand is, and what all of them share: the console, RPC flags, help.
+// The Command type and the parts that all subcommands share: the console, RPC flags and help.
 //
-// protocol/serf section 18. One file a subcommand; each defines one function that returns its
-// Command. Output and errors go to `out`, only complaints about flags and top-level help to `err`.
+// protocol/serf section 18. Each subcommand has its own file, with one function that returns its
+// Command. As in Serf, output and errors go to `out`; only flag errors and requested help go to
+// `err`.
 #pragma once
 
 #include <expected>
@@ -21,35 +22,36 @@
 
 namespace starling::agent::cli {
 
-// Where a command speaks, and in which manner: parse_flags finds that out for all of them.
+// The output streams of a command and its error format. parse_flags() sets `strict` and `json`.
 struct Console {
   std::ostream& out;
   std::ostream& err;
-  bool coloured = false;  // `out` is a terminal that wants colour
-  bool strict = false;    // -strict: errors go to `err`; without, as Serf's, to `out`
-  bool json = false;      // -format=json: an error is an object, {"error": "..."}
+  bool coloured = false;  // `out` is a terminal that supports color
+  bool strict = false;    // -strict: errors go to `err`, not to `out` as in Serf
+  bool json = false;      // -format=json: an error is printed as {"error": "..."}
 
   std::ostream& errors() const { return strict ? err : out; }
-  // Tells an error and gives exit status 1.
+  // Prints an error and returns exit status 1.
   int fail(std::string_view sentence) const;
 };
 
-// A key of configuration files: what `flag` says, or where there is none, `help`.
+// A configuration file key. It is documented by its equivalent `flag`, or by `help` if it has none.
 struct KeyDescription {
   std::string_view key;
   std::string hint;
   std::string_view flag, help;
 };
 
-// What a command says about itself: its help, its completion and its manual page come from here.
+// The documentation of a command. Help text, shell completion and manual page are generated from
+// it.
 struct Help {
   std::string usage;  // "members [options]"
-  std::string about;  // a paragraph or more, each line indented by two spaces
+  std::string about;  // one or more paragraphs, each line indented by two spaces
   std::vector<FlagDescription> flags;
-  std::string text;  // all of it as -help shows it
+  std::string text;  // the complete output of -help
   std::vector<KeyDescription> keys = {};
 
-  operator std::string_view() const { return text; }  // NOLINT: a text with its parts
+  operator std::string_view() const { return text; }  // NOLINT: implicit on purpose
   friend std::ostream& operator<<(std::ostream& out, const Help& help) { return out << help.text; }
 };
 
@@ -60,8 +62,8 @@ struct Command {
   std::function<int(std::span<const std::string> arguments, Console& console)> run;
 };
 
-// -rpc-addr and -rpc-auth with their environment variables, and -strict, which all commands have
-// that talk to an agent.
+// The flags of every command that connects to an agent: -rpc-addr and -rpc-auth, which default to
+// their environment variables, and -strict.
 struct RpcFlags {
   RpcFlags();
   void define(FlagSet& flags);
@@ -70,51 +72,53 @@ struct RpcFlags {
   bool strict = false;
 };
 
-// -format=text|json, of commands that say what they have done: one JSON object then.
+// -format=text|json. With json, a command prints its result as one JSON object.
 struct FormatFlag {
   void define(FlagSet& flags);
   bool json() const { return format == "json"; }
-  // What is wrong with it, as a sentence; nullopt when nothing is.
-  std::optional<std::string> problem() const;
+  // Returns an error message if the format is invalid, otherwise nullopt.
+  std::optional<std::string> validate() const;
   std::string format = "text";
 };
 
-// The options of a command that asks the agent something and has no others.
+// The flags of a command that sends a request to the agent and has no flags of its own.
 struct AnswerFlags {
   FlagSet flags();
   RpcFlags rpc;
   FormatFlag format;
 };
 
-// One line of JSON. Bytes that are no text are replaced, and what is a command to a terminal is
-// escaped, which is the same to whoever reads JSON.
+// Prints one line of JSON. Invalid UTF-8 is replaced. Terminal control characters are escaped,
+// which does not change the decoded value.
 void print_json(std::ostream& out, const nlohmann::ordered_json& value);
 
-// What strangers have named, for people to read: each text on one line, see printable().
+// Escapes untrusted section names, keys and values so that each prints on one line. See
+// printable().
 Stats printable_stats(const Stats& stats);
 
-// "Usage: ..." with the text and the options.
+// Builds the help from the usage line, the description and the flags.
 Help help_text(std::string_view usage, std::string_view text, const FlagSet& flags);
 
-// Adds the keys of the command's files: to the text those that no flag stands for.
+// Adds configuration file keys to the help. Only keys without a flag appear in the -help text.
 void add_keys(Help& help, std::vector<KeyDescription> keys);
 
-// The positional arguments, or the exit status after having complained with `help`. Sets the
-// manner of the console, for its complaint as well.
+// Parses the flags and returns the positional arguments. On an error or -help, prints `help` and
+// returns the exit status. Sets `console.strict` and `console.json` before it prints an error.
 std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
                                                          std::span<const std::string> arguments,
                                                          std::string_view help, Console& console);
 
-// For commands about one name, which may stand anywhere among the flags: the name, empty when there
-// is none or more than one.
+// Parses the flags of a command that takes one name, which may appear anywhere among them. Returns
+// the name, or an empty string if there is none or more than one.
 std::expected<std::string, int> parse_flags_and_name(FlagSet& flags,
                                                      std::span<const std::string> arguments,
                                                      std::string_view help, Console& console);
 
-// Prints "Error connecting ..." when there is no connection.
+// Connects to the agent. On failure, prints "Error connecting ..." and returns nullopt.
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console);
 
-// `message`, an empty line, the help; the message alone in JSON. Gives exit status 1.
+// Prints `message`, an empty line and the help; in JSON mode, only the message. Returns exit status
+// 1.
 int refuse(std::string_view message, std::string_view help, Console& console);
 
 Command agent_command();
@@ -149,13 +153,13 @@ Command trace_command();
 Command unhost_command();
 Command version_command();
 
-// Whether a member of this name is known to the agent, or why that cannot be said.
+// Returns whether the agent knows a member with this name, or the RPC error.
 std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name);
 
-// Every subcommand, by name.
+// Returns all subcommands, sorted by name.
 std::vector<Command> all_commands();
 
-// The whole program: `arguments` without the program's name.
+// Runs the program and returns its exit status. `arguments` excludes the program name.
 int run(std::span<const std::string> arguments, Console& console);
 
 }  // namespace starling::agent::cli

@@ -62,7 +62,7 @@ std::vector<Command> all_commands() {
 
 int run(std::span<const std::string> arguments, Console& console) {
   const std::vector<Command> commands = all_commands();
-  // As in Serf -h and -v count wherever they stand; but for kv they may be a value.
+  // As in Serf, -h and -v apply in any position, except for kv, where they may be values.
   const bool has_values = !arguments.empty() && arguments.front() == "kv";
   const auto end = has_values ? arguments.begin() : std::ranges::find(arguments, "--");
   const bool help = std::any_of(arguments.begin(), end, is_help);
@@ -78,7 +78,7 @@ int run(std::span<const std::string> arguments, Console& console) {
       name == arguments.end() ? commands.end() : std::ranges::find(commands, *name, &Command::name);
   if (command == commands.end()) {
     print_usage(commands, console.err);
-    if (name != arguments.end()) console.err << "There is no command " << go_quote(*name) << ".\n";
+    if (name != arguments.end()) console.err << "Unknown command " << go_quote(*name) << ".\n";
     return help && name == arguments.end() ? 0 : 127;
   }
   if (help) {
@@ -86,7 +86,7 @@ int run(std::span<const std::string> arguments, Console& console) {
     return 0;
   }
   if (name != arguments.begin()) {
-    console.err << "Flags of a command come after its name: starling " << command->name << " "
+    console.err << "Flags must follow the command name: starling " << command->name << " "
                 << arguments.front() << "\n\n"
                 << command->help << "\n";
     return 1;

@@ -6,10 +6,13 @@ namespace {
 
 Help completion_help() {
   return help_text("completion bash|zsh|fish",
-                   "  Prints a script that makes a shell complete commands, flags and values.\n"
-                   "  For bash: source <(starling completion bash). For zsh: put it as\n"
-                   "  _starling into a directory of fpath. For fish: put it as starling.fish into\n"
-                   "  ~/.config/fish/completions.\n",
+                   "  Prints a shell script that completes commands, flags and flag values.\n"
+                   "\n"
+                   "  For bash, run: source <(starling completion bash)\n"
+                   "\n"
+                   "  For zsh, save the script as _starling in a directory of fpath.\n"
+                   "\n"
+                   "  For fish, save it as ~/.config/fish/completions/starling.fish.\n",
                    FlagSet());
 }
 
@@ -26,7 +29,7 @@ int run_completion(std::span<const std::string> arguments, Console& console) {
   } else if (shell == "fish") {
     console.out << fish_completion(commands);
   } else {
-    return refuse("One shell must be named: bash, zsh or fish.", completion_help(), console);
+    return refuse("A shell must be specified: bash, zsh or fish.", completion_help(), console);
   }
   return 0;
 }
@@ -34,7 +37,7 @@ int run_completion(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command completion_command() {
-  return {"completion", "Print a completion script for a shell", completion_help(), run_completion};
+  return {"completion", "Print a shell completion script", completion_help(), run_completion};
 }
 
 }  // namespace starling::agent::cli

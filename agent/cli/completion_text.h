@@ -1,6 +1,7 @@
-// Completion for shells, made from the commands and their flags as the help is. Pure functions.
+// Generates shell completion scripts from the commands' help. Pure functions.
 //
-// Commands, flags, and values of flags whose hint lists them ("text|json") or is a kind of file.
+// The scripts complete commands and flags. They complete a flag's value if its hint lists the
+// choices ("text|json") or names a file or directory.
 #pragma once
 
 #include <span>
@@ -10,11 +11,11 @@
 
 namespace starling::agent::cli {
 
-// To be sourced; /usr/share/bash-completion/completions/starling.
+// A script to source, installed as /usr/share/bash-completion/completions/starling.
 std::string bash_completion(std::span<const Command> commands);
-// The function _starling; to lie in a directory of fpath as _starling.
+// Defines the function _starling. Installed as _starling in a directory of fpath.
 std::string zsh_completion(std::span<const Command> commands);
-// ~/.config/fish/completions/starling.fish
+// Installed as ~/.config/fish/completions/starling.fish.
 std::string fish_completion(std::span<const Command> commands);
 
 }  // namespace starling::agent::cli

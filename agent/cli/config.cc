@@ -15,17 +15,19 @@ Help config_help() {
   FormatFlag format;
   FlagSet flags;
   format.define(flags);
-  return help_text(
-      "config check [options] path ...",
-      "  Reads configuration files, and directories of them, as an agent would: in their\n"
-      "  order, later ones over earlier ones. Says what is wrong and in which line.\n"
-      "  The files that they name are read too, such as the keyring; no name is looked\n"
-      "  up and no port opened. The exit status is 0 when nothing is wrong; a directory\n"
-      "  without any file is an error.\n",
-      flags);
+  return help_text("config check [options] path ...",
+                   "  Validates configuration files and directories. They are read in order, as\n"
+                   "  the agent reads them, and later files override earlier ones. Errors are\n"
+                   "  reported with their line numbers.\n"
+                   "\n"
+                   "  Referenced files, such as the keyring, are also read. No names are resolved\n"
+                   "  and no ports are opened. A directory without configuration files is an\n"
+                   "  error. The exit status is 0 if the configuration is valid.\n",
+                   flags);
 }
 
-// What an agent finds only when it starts, as far as that can be seen beside one that runs.
+// Returns the errors that an agent would find at startup, limited to checks that are safe next to a
+// running agent.
 std::vector<std::string> faults_at_start(const Config& config) {
   std::vector<std::string> faults;
   const auto sound = [&](const std::string& key, const auto& result) {
@@ -50,7 +52,7 @@ std::vector<std::string> faults_at_start(const Config& config) {
     file("http_tls_cert", config.http_tls_cert);
     file("http_tls_key", config.http_tls_key);
     if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
-      faults.push_back("http_tls_cert and http_tls_key belong together");
+      faults.push_back("http_tls_cert and http_tls_key must be set together");
     }
   }
   if (const auto files = read_named_files(config); sound("", files)) {
@@ -67,14 +69,14 @@ int run_config(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, config_help(), console);
   if (!positional) return positional.error();
   if (positional->empty() || positional->front() != "check") {
-    return refuse("What to do must be said: config check, and at least one path.", config_help(),
+    return refuse("The subcommand 'check' and at least one path must be specified.", config_help(),
                   console);
   }
   const auto given = parse_flags(flags, std::span(*positional).subspan(1), config_help(), console);
   if (!given) return given.error();
-  if (const auto problem = format.problem()) return console.fail(*problem);
+  if (const auto error = format.validate()) return console.fail(*error);
   if (given->empty()) {
-    return refuse("What to do must be said: config check, and at least one path.", config_help(),
+    return refuse("The subcommand 'check' and at least one path must be specified.", config_help(),
                   console);
   }
   std::vector<ConfigPath> paths;
@@ -82,7 +84,7 @@ int run_config(std::span<const std::string> arguments, Console& console) {
   for (const std::string& path : *given) {
     std::error_code ignored;
     paths.push_back({path, std::filesystem::is_directory(path, ignored)});
-    // One by one first, so that every file's faults are told.
+    // Check each file separately first, so that the errors of all files are reported.
     for (const std::string& fault : config_faults(paths.back())) faults.push_back(fault);
   }
   if (faults.empty()) {
@@ -109,7 +111,7 @@ int run_config(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command config_command() {
-  return {"config", "Check configuration files", config_help(), run_config};
+  return {"config", "Validate configuration files", config_help(), run_config};
 }
 
 }  // namespace starling::agent::cli

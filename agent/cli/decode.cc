@@ -26,29 +26,29 @@ struct DecodeFlags {
 
   FlagSet flags() {
     FlagSet set;
-    set.text({"udp", "hex", "The payload of a datagram; '-' reads it from standard input."}, udp);
+    set.text({"udp", "hex", "Payload of one datagram; '-' reads it from standard input."}, udp);
     set.text({"tcp", "hex",
-              "One direction of a connection, from its first byte;\n"
+              "One direction of a TCP connection, from its first byte;\n"
               "'-' reads it from standard input."},
              tcp);
     set.text({"pcap", "file",
-              "A capture file (pcap or pcapng). Gives one line of JSON for\n"
-              "each datagram and for each direction of a connection, and\n"
-              "counts them on standard error."},
+              "Capture file (pcap or pcapng). Prints one line of JSON per\n"
+              "datagram and per direction of a connection, and a summary\n"
+              "on standard error."},
              pcap);
     set.list({"key", "base64",
-              "A key that the cluster uses. May be given several times.\n"
-              "With a key, everything must be encrypted."},
+              "Encryption key of the cluster. Can be repeated. With a\n"
+              "key, unencrypted input is an error."},
              keys);
     set.text({"label", "text",
-              "The label that the cluster uses; anything else is bad.\n"
-              "Default: any label, as it is found."},
+              "Label of the cluster; any other label is an error.\n"
+              "Default: accept any label."},
              label);
     set.list({"port", "7946",
-              "With -pcap: the port to look at. May be given several\n"
-              "times; 0 means all ports."},
+              "With -pcap, the port to decode. Can be repeated; 0 means\n"
+              "all ports."},
              ports);
-    set.text({"format", "text|json", "text: JSON on many lines, to be read; json: on one line."},
+    set.text({"format", "text|json", "Output format: text is indented JSON, json is one line."},
              format);
     return set;
   }
@@ -56,14 +56,15 @@ struct DecodeFlags {
 
 Help decode_help() {
   DecodeFlags options;
-  return help_text("decode [options]",
-                   "  Shows a captured datagram or stream as JSON, layer by layer: label,\n"
-                   "  encryption, checksum, compression, compound, then the messages with\n"
-                   "  what Serf put inside. Exits with 1 if anything is bad; the JSON then\n"
-                   "  ends with the layer, the field and the offset at fault. Offsets count\n"
-                   "  from the first byte of that layer, in messages from the byte behind\n"
-                   "  the type. Exactly one of -udp, -tcp and -pcap must be given.\n",
-                   options.flags());
+  return help_text(
+      "decode [options]",
+      "  Decodes a captured datagram or stream to JSON, layer by layer: label,\n"
+      "  encryption, checksum, compression, compound, then the messages and their\n"
+      "  Serf payloads. Exits with 1 if any input is invalid; the JSON then ends with\n"
+      "  the layer, field and offset of the error. Offsets count from the first byte\n"
+      "  of the layer, or from the byte after a message's type. Exactly one of -udp,\n"
+      "  -tcp and -pcap must be given.\n",
+      options.flags());
 }
 
 std::expected<std::vector<AesKey>, std::string> parse_keys(const std::vector<std::string>& texts) {
@@ -74,13 +75,13 @@ std::expected<std::vector<AesKey>, std::string> parse_keys(const std::vector<std
     const auto raw = base64_decode(text);
     if (!raw) return std::unexpected(name + raw.error());
     const auto key = AesKey::from(as_bytes(*raw));
-    if (!key) return std::unexpected(name + "it must have 16, 24 or 32 bytes");
+    if (!key) return std::unexpected(name + "key size must be 16, 24 or 32 bytes");
     keys.push_back(*key);
   }
   return keys;
 }
 
-// Empty for all ports.
+// An empty result means all ports.
 std::expected<std::vector<std::uint16_t>, std::string> parse_ports(
     const std::vector<std::string>& texts) {
   if (texts.empty()) return std::vector<std::uint16_t>{gossip_port};
@@ -107,7 +108,7 @@ std::string read_input() {
   return text;
 }
 
-// What is no part of the decoded output; an object, too, where that is JSON on one line.
+// Prints an error to standard error, as a JSON object with -format=json. Returns the exit status.
 int complain(const Console& console, const std::string& sentence) {
   if (console.json) {
     print_json(console.err, {{"error", sentence}});
@@ -140,12 +141,12 @@ int decode_file(Decoder& decoder, const decode::CaptureOptions& options, Console
                              {"datagrams", counts->datagrams},
                              {"streams", counts->streams},
                              {"bad", counts->bad},
-                             {"passed_over", counts->passed_over}});
+                             {"skipped", counts->passed_over}});
     return counts->bad == 0 ? 0 : 1;
   }
   console.err << counts->frames << " packets: " << counts->datagrams << " datagrams, "
               << counts->streams << " streams, " << counts->bad << " bad, " << counts->passed_over
-              << " passed over\n";
+              << " skipped\n";
   return counts->bad == 0 ? 0 : 1;
 }
 
@@ -184,7 +185,7 @@ int run_decode(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command decode_command() {
-  return {"decode", "Show captured packets as JSON", decode_help(), run_decode};
+  return {"decode", "Decode captured packets to JSON", decode_help(), run_decode};
 }
 
 }  // namespace starling::agent::cli

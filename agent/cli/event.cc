@@ -16,24 +16,21 @@ struct EventFlags {
   bool fallback = false, early = false;
   FlagSet flags() {
     FlagSet set;
-    set.text({"order", "order",
-              "Deliver it in its place among other events: fifo, causal,\n"
-              "time or total; see above."},
-             order);
-    set.text({"topic", "name", "Of an ordered event: topics never wait for each other."}, topic);
-    set.duration({"timeout", "5s", "In total order: how long to wait for a sequencer."}, timeout);
-    set.boolean({"fallback", "", "When none answers: send it in order of its sender."}, fallback);
-    set.boolean({"early", "",
-                 "Show it to those who follow with -early while the\n"
-                 "sequencer still works on it."},
+    set.text({"order", "order", "Delivery order: fifo, causal, time or total (see above)."}, order);
+    set.text({"topic", "name", "Topic of an ordered event. Topics are independent."}, topic);
+    set.duration({"timeout", "5s", "Time to wait for a sequencer (total order only)."}, timeout);
+    set.boolean({"fallback", "", "Send in FIFO order if no sequencer responds in time."}, fallback);
+    set.boolean({"optimistic", "",
+                 "Deliver the event as tentative to optimistic subscribers\n"
+                 "before the sequencer has confirmed it."},
                 early);
     set.text({"gossip", "rule",
-              "When members stop passing it on; see above. Without it\n"
-              "the agent's event_gossip decides."},
+              "Stop rule for gossip (see above). Defaults to the agent's\n"
+              "event_gossip."},
              gossip);
     set.boolean({"coalesce", "true",
-                 "Of equally named events within a short time, handlers\n"
-                 "may be shown only the last."},
+                 "Allow coalescing: of several events with the same name in\n"
+                 "a short period, handlers may receive only the last."},
                 coalesce);
     format.define(set);
     rpc.define(set);
@@ -45,20 +42,20 @@ Help event_help() {
   EventFlags options;
   return help_text(
       "event [options] name [payload]",
-      "  Sends a user event to all members. Whatever the rule, everybody gets it; the\n"
-      "  rule decides how soon, and what it costs:\n\n"
-      "    auto              once for each member, in hundredths of a second\n"
-      "    hops[:HOPS]       fastest, also between continents, for ten copies\n"
-      "    count             as Serf does, 16 to 28 copies\n"
-      "    saturate[:TIMES]  until others have said it again so often\n"
-      "    decay[:CHANCE]    with a chance that falls, such as 0.8\n"
-      "    compare[:ROUNDS]  by id, until nobody asks for so many rounds\n"
-      "    digest[:ROUNDS]   by checksum, until all agree for so many rounds\n\n"
-      "  Events come in any order, unless one is asked for:\n\n"
-      "    fifo              as this member has sent them\n"
-      "    causal            the same, and after all that it had seen of the topic\n"
-      "    time              by the senders' clocks, about a second later\n"
-      "    total             as a sequencer says, the same for everybody\n",
+      "  Sends a user event to all members. The event reaches every member under any\n"
+      "  -gossip rule; the rule determines latency and traffic:\n\n"
+      "    auto              one copy per member, within tens of milliseconds\n"
+      "    hops[:HOPS]       fastest, also between continents; ten copies per member\n"
+      "    count             Serf's rule; 16 to 28 copies per member\n"
+      "    saturate[:TIMES]  forward until TIMES duplicates have been received\n"
+      "    decay[:CHANCE]    forward with a decaying probability, such as 0.8\n"
+      "    compare[:ROUNDS]  announce the id until ROUNDS rounds bring no request\n"
+      "    digest[:ROUNDS]   compare checksums until they match for ROUNDS rounds\n\n"
+      "  Events are unordered unless -order is given:\n\n"
+      "    fifo              in the order in which this member sent them\n"
+      "    causal            fifo, and after the topic's events delivered here so far\n"
+      "    time              by the senders' clocks, delayed by about a second\n"
+      "    total             in one order on all members, assigned by a sequencer\n",
       options.flags());
 }
 
@@ -86,7 +83,7 @@ int publish(RpcClient& client, const EventRequest& event, const EventFlags& opti
   return 0;
 }
 
-// It is sent all the same, as by Serf.
+// Warns if the payload looks like an option. The event is still sent, as in Serf.
 void warn_if_option(std::string_view payload, const FlagSet& flags, Console& console) {
   const std::size_t dashes = payload.find_first_not_of('-');
   if (dashes != 1 && dashes != 2) return;
@@ -114,18 +111,19 @@ int run_event(std::span<const std::string> arguments, Console& console) {
     warn_if_option(positional->back(), flags, console);
   }
 
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
-  // Here, because an agent of Serf's would pass over it without a word.
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  // Validated in the client, because a Serf agent would silently ignore the field.
   if (!options.gossip.empty()) {
     if (const auto rule = parse_gossip(options.gossip); !rule) return console.fail(rule.error());
   }
-  const bool only_total = flags.given("timeout") || flags.given("fallback") || flags.given("early");
+  const bool only_total =
+      flags.given("timeout") || flags.given("fallback") || flags.given("optimistic");
   if (options.order != "total" && only_total) {
-    return console.fail("-timeout, -fallback and -early are for events in total order");
+    return console.fail("-timeout, -fallback and -optimistic require -order=total");
   }
   if (options.timeout <= Duration::zero()) return console.fail("-timeout must be positive");
   if (options.order.empty() && !options.topic.empty()) {
-    return console.fail("-topic is for ordered events: give their -order, too");
+    return console.fail("-topic requires -order");
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;

@@ -1,7 +1,7 @@
-// What `lab` and `swarm` have in common: they take flags only, work for a while, and report what
-// they found, with -format json as JSON.
+// Shared code of `lab` and `swarm`. Both take only flags, run an experiment and print a report, as
+// JSON with -format json.
 //
-// `Flags` has flags(), and finish(), which gives the options or a sentence about what is wrong.
+// `Flags` must provide flags() and finish(). finish() returns the options or an error message.
 #pragma once
 
 #include "agent/cli/command.h"
@@ -17,7 +17,8 @@ Help experiment_help(std::string_view name, std::string_view text) {
   return help_text(std::string(name) + " [options]", text, flags);
 }
 
-// `run(options)` says whether all was as it should be, or what went wrong. Gives the exit status.
+// Parses the flags, calls `run(options)` and returns the exit status. `run` returns whether the
+// experiment passed, or an error message.
 template <class Flags, class Run>
 int run_experiment(std::string_view name, const Help& help, std::span<const std::string> arguments,
                    Console& console, Run&& run) {
@@ -30,7 +31,7 @@ int run_experiment(std::string_view name, const Help& help, std::span<const std:
   if (!positional->empty()) {
     return refuse(std::string(name) + " takes no arguments", help, console);
   }
-  if (const auto problem = format.problem()) return console.fail(*problem);
+  if (const auto error = format.validate()) return console.fail(*error);
   const auto finished = options.finish();
   if (!finished) return console.fail("Error: " + finished.error());
   const std::expected<bool, std::string> done = run(*finished);

@@ -11,12 +11,13 @@ namespace {
 
 Help explain_help() {
   AnswerFlags options;
-  return help_text("explain name [options]",
-                   "  Says why a member is in its state, as far as this agent knows: its status\n"
-                   "  and since when, the last probe, a running suspicion with who accused it\n"
-                   "  and when it ends, who declared it dead, leave intents, and what was seen\n"
-                   "  of it lately. Other agents may have seen other things.\n",
-                   options.flags());
+  return help_text(
+      "explain name [options]",
+      "  Shows why a member is in its current state, as observed by this agent: its\n"
+      "  status, the last probe, any active suspicion with its accusers and deadline,\n"
+      "  the member that declared it dead, leave intents, and recent history. Other\n"
+      "  agents may have observed different events.\n",
+      options.flags());
 }
 
 std::string value(const Stats& answer, const std::string& section, const std::string& key) {
@@ -29,14 +30,15 @@ std::string value(const Stats& answer, const std::string& section, const std::st
 void print_member(const Stats& answer, std::ostream& out) {
   const auto of = [&](const std::string& key) { return value(answer, "member", key); };
   out << of("name") << " is " << of("status");
-  if (!of("gone_s").empty()) out << " since " << of("gone_s") << " s";
+  if (!of("gone_s").empty()) out << " for " << of("gone_s") << " s";
   out << ", status time " << (of("status_time").empty() ? "unknown" : of("status_time")) << "\n";
   out << "  address      " << of("address") << "\n";
-  out << "  state        " << of("state") << " since " << of("changed_s") << " s, incarnation "
+  out << "  state        " << of("state") << " for " << of("changed_s") << " s, incarnation "
       << of("incarnation") << "\n";
-  if (of("listed") == "false") out << "  listed       no: only Serf remembers it\n";
-  if (of("event_ids") == "false" && of("status") == "alive") {
-    out << "  events       as Serf's members get them: it understands no ids\n";
+  if (of("in_node_list") == "false")
+    out << "  node list    removed (only the Serf layer still tracks it)\n";
+  if (of("supports_extensions") == "false" && of("status") == "alive") {
+    out << "  extensions   not supported: events are sent in full, as to Serf peers\n";
   }
   if (of("hosted") == "true") {
     out << "  hosted       by this agent, health " << value(answer, "host", "health_score")
@@ -46,19 +48,20 @@ void print_member(const Stats& answer, std::ostream& out) {
 
 void print_detection(const Stats& answer, std::ostream& out) {
   const auto of = [&](const std::string& key) { return value(answer, "detection", key); };
-  out << "  detection    within " << of("time") << (of("trial") == "true" ? ", on trial" : "")
-      << ", watched by " << (of("watchers").empty() ? "nobody" : of("watchers")) << "\n";
-  if (!of("answered_s").empty()) {
-    out << "               answered us " << of("answered_s") << " s ago, in " << of("round_trip_ms")
-        << " ms; longest silence " << of("longest_silence_ms") << " ms\n";
+  out << "  detection    within " << of("time") << (of("dry_run") == "true" ? " (dry run)" : "")
+      << ", observers: " << (of("observers").empty() ? "none" : of("observers")) << "\n";
+  if (!of("last_ack_ago_s").empty()) {
+    out << "               last ack " << of("last_ack_ago_s") << " s ago, RTT "
+        << of("round_trip_ms") << " ms, longest heartbeat gap " << of("longest_heartbeat_gap_ms")
+        << " ms\n";
   }
-  if (!of("verdict_s").empty()) {
-    out << "               " << of("verdict_s") << " s ago ";
-    if (of("jurors") == "0") {
-      out << "there was no need to ask others\n";
+  if (!of("decided_ago_s").empty()) {
+    out << "               decided " << of("decided_ago_s") << " s ago ";
+    if (of("voters_asked") == "0") {
+      out << "without a quorum probe\n";
     } else {
-      out << "nobody else reached it: " << of("jurors") << " asked, " << of("jurors_there")
-          << " answered us\n";
+      out << "by quorum probe: unreachable, " << of("voters_responded") << " of "
+          << of("voters_asked") << " voters responded\n";
     }
   }
 }
@@ -78,7 +81,7 @@ void print_text(const std::string& name, const Stats& answer, std::ostream& out)
   }
   if (answer.contains("suspicion")) {
     const auto of = [&](const std::string& key) { return value(answer, "suspicion", key); };
-    out << "  suspicion    since " << of("since_s") << " s, accused by " << of("accusers")
+    out << "  suspicion    for " << of("since_s") << " s, accused by " << of("accusers")
         << ", ends in " << of("ends_in_s") << " s, " << of("confirmations") << " of "
         << of("confirmations_needed") << " confirmations\n";
   }
@@ -86,22 +89,22 @@ void print_text(const std::string& name, const Stats& answer, std::ostream& out)
   if (answer.contains("death")) {
     const std::string by = value(answer, "death", "by");
     out << (by == name ? "  left         " : "  dead         ") << value(answer, "death", "ago_s")
-        << " s ago, said by " << by << ", incarnation " << value(answer, "death", "incarnation")
+        << " s ago, declared by " << by << ", incarnation " << value(answer, "death", "incarnation")
         << "\n";
   }
   if (answer.contains("intent")) {
-    out << "  intent       to " << value(answer, "intent", "kind") << ", time "
+    out << "  intent       " << value(answer, "intent", "kind") << ", Lamport time "
         << value(answer, "intent", "time") << "\n";
   }
   const auto history = answer.find("history");
   if (history == answer.end()) return;
   const std::string dropped = value(answer, "history_limit", "dropped");
-  out << "  seen lately"
-      << (dropped.empty() ? "" : ", after " + dropped + " that are no longer kept") << "\n";
+  out << "  history" << (dropped.empty() ? "" : " (older entries dropped: " + dropped + ")")
+      << "\n";
   for (const auto& [number, line] : history->second) {
-    const std::size_t tx_buffer = std::min(line.find(' '), line.size());
-    out << fmt::format("  {:>10} s ago  {}\n", line.substr(0, tx_buffer),
-                       line.substr(std::min(tx_buffer + 1, line.size())));
+    const std::size_t space = std::min(line.find(' '), line.size());
+    out << fmt::format("  {:>10} s ago  {}\n", line.substr(0, space),
+                       line.substr(std::min(space + 1, line.size())));
   }
 }
 
@@ -111,7 +114,7 @@ int run_explain(std::span<const std::string> arguments, Console& console) {
   const auto name = parse_flags_and_name(flags, arguments, explain_help(), console);
   if (!name) return name.error();
   if (name->empty()) return refuse("A name must be specified.", explain_help(), console);
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const auto answer = client->explain({.node = *name});
@@ -129,7 +132,7 @@ int run_explain(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command explain_command() {
-  return {"explain", "Say why a member is in its state", explain_help(), run_explain};
+  return {"explain", "Show why a member is in its current state", explain_help(), run_explain};
 }
 
 }  // namespace starling::agent::cli

@@ -18,12 +18,12 @@ struct FollowFlags {
   FlagSet flags() {
     FlagSet set;
     set.text({"after", "id",
-              "Begin behind the event with this id; 1: with all that the\n"
-              "agent remembers."},
+              "Start after the event with this id. Use 1 to replay all\n"
+              "events that the agent has retained."},
              after);
-    set.integer({"count", "N", "End after so many lines. Default: when interrupted."}, count);
-    set.boolean({"early", "",
-                 "Also show events that wait for their sequencer. Each line\n"
+    set.integer({"count", "N", "Exit after N lines. Default: run until interrupted."}, count);
+    set.boolean({"optimistic", "",
+                 "Also show events that are not yet sequenced. Each line\n"
                  "then begins with tentative, confirmed or void."},
                 early);
     format.define(set);
@@ -34,16 +34,17 @@ struct FollowFlags {
 
 Help follow_help() {
   FollowFlags options;
-  return help_text("follow [options] [topic]",
-                   "  Shows ordered events as they are delivered, one on a line: id, sender,\n"
-                   "  name, payload. Without a topic those of all topics. Events that nobody\n"
-                   "  has any more are announced as a gap. Until interrupted.\n",
-                   options.flags());
+  return help_text(
+      "follow [options] [topic]",
+      "  Prints ordered events as they are delivered, one per line: id, sender, name,\n"
+      "  payload. Without a topic, prints all topics. Lost events are reported as a\n"
+      "  gap. Runs until interrupted.\n",
+      options.flags());
 }
 
 void show_line(const nlohmann::ordered_json& event, bool all_topics, bool early,
                std::ostream& out) {
-  // An empty payload is nil.
+  // An empty payload is encoded as nil.
   const auto text = [&](const char* key) {
     const auto found = event.find(key);
     if (found == event.end() || found->is_null()) return std::string();
@@ -60,15 +61,17 @@ void show_line(const nlohmann::ordered_json& event, bool all_topics, bool early,
   if (early) out << (text("event") == "ordered" ? "confirmed" : text("event")) << "  ";
   out << topic << text("id") << "  " << text("sender") << "  " << text("name");
   if (const std::string payload = text("payload"); !payload.empty()) out << "  " << payload;
-  if (early && !text("early").empty()) out << "  (was " << text("early") << ")";
+  if (early && !text("tentative_id").empty()) out << "  (was " << text("tentative_id") << ")";
   if (text("late") == "true") out << "  (late)";
   out << "\n";
 }
 
-// The keys of our own commands are in lower case.
+// Converts RPC field names to the lower-case JSON keys of starling's own commands.
 nlohmann::ordered_json lower_keys(const nlohmann::ordered_json& record) {
   nlohmann::ordered_json lower;
-  for (const auto& [key, value] : record.items()) lower[to_lower(key)] = value;
+  for (const auto& [key, value] : record.items()) {
+    lower[key == "TentativeId" ? std::string("tentative_id") : to_lower(key)] = value;
+  }
   return lower;
 }
 
@@ -78,16 +81,16 @@ int run_follow(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, follow_help(), console);
   if (!positional) return positional.error();
   if (positional->size() > 1)
-    return refuse("There is one topic at most, and options come before it.", follow_help(),
+    return refuse("At most one topic can be given, and options must precede it.", follow_help(),
                   console);
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
   FollowRequest request{.topic = positional->empty() ? "" : positional->front(),
                         .early = options.early};
   if (!options.after.empty()) {
     const auto [end, error] = std::from_chars(
         options.after.data(), options.after.data() + options.after.size(), request.after);
     if (error != std::errc() || end != options.after.data() + options.after.size()) {
-      return console.fail("-after wants the id of an event, a number");
+      return console.fail("-after must be a numeric event id");
     }
   }
   std::optional<RpcClient> client = connect(options.rpc, console);

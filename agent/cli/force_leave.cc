@@ -10,7 +10,7 @@ struct ForceLeaveFlags {
   bool prune = false;
   FlagSet flags() {
     FlagSet set;
-    set.boolean({"prune", "", "Also remove the member from every list at once."}, prune);
+    set.boolean({"prune", "", "Also remove the member from all member lists immediately."}, prune);
     format.define(set);
     rpc.define(set);
     return set;
@@ -19,12 +19,14 @@ struct ForceLeaveFlags {
 
 Help force_leave_help() {
   ForceLeaveFlags options;
-  return help_text("force-leave [options] name",
-                   "  Turns a failed member into one that has left, so that nobody tries to\n"
-                   "  reach it any more. A member that is in fact alive comes back by itself.\n"
-                   "  A name that nobody knows is not an error, as in Serf: the cluster is told\n"
-                   "  all the same. With -strict it is one, and nothing is done.\n",
-                   options.flags());
+  return help_text(
+      "force-leave [options] name",
+      "  Marks a failed member as left, so that the cluster stops trying to reconnect\n"
+      "  to it. A member that is still alive rejoins automatically.\n"
+      "\n"
+      "  As in Serf, an unknown name is not an error, and the request is still\n"
+      "  broadcast. With -strict, an unknown name is an error and nothing is sent.\n",
+      options.flags());
 }
 
 int run_force_leave(std::span<const std::string> arguments, Console& console) {
@@ -35,7 +37,7 @@ int run_force_leave(std::span<const std::string> arguments, Console& console) {
   if (positional->size() != 1) {
     return refuse("A node name must be specified to force leave.", force_leave_help(), console);
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (options.rpc.strict) {
@@ -44,8 +46,7 @@ int run_force_leave(std::span<const std::string> arguments, Console& console) {
       return console.fail("Error retrieving members: " + known.error());
     }
     if (!*known) {
-      return console.fail("Error force leaving: no member is known by the name " +
-                          go_quote(positional->front()));
+      return console.fail("Error force leaving: unknown member " + go_quote(positional->front()));
     }
   }
   const auto done = client->force_leave({.node = positional->front(), .prune = options.prune});
@@ -61,8 +62,7 @@ int run_force_leave(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command force_leave_command() {
-  return {"force-leave", "Turn a failed member into a left one", force_leave_help(),
-          run_force_leave};
+  return {"force-leave", "Mark a failed member as left", force_leave_help(), run_force_leave};
 }
 
 }  // namespace starling::agent::cli

@@ -12,7 +12,7 @@
 namespace starling::agent::cli {
 namespace {
 
-// Go names the element type `byte` at the top and `uint8` inside an interface value.
+// Go prints the element type as `byte` at the top level and as `uint8` inside an interface value.
 std::string format_bytes(Bytes bytes, std::string_view element) {
   std::string out = fmt::format("[]{}{{", element);
   for (std::size_t i = 0; i < bytes.size(); ++i) {
@@ -22,7 +22,7 @@ std::string format_bytes(Bytes bytes, std::string_view element) {
   return out + "}";
 }
 
-// The lead byte tells Go's type: fixint and the signed family are int64, the rest uint64.
+// The first byte determines the Go type: fixint and the signed formats are int64, the rest uint64.
 std::string format_integer(Reader& in) {
   const auto lead = std::to_integer<std::uint8_t>(in.rest()[0]);
   const bool is_unsigned = lead >= 0xcc && lead <= 0xcf;

@@ -1,4 +1,5 @@
-// A msgpack value as Go's %#v prints what its RPC client decoded: what `monitor` shows of events.
+// Formats a msgpack value as Go's %#v prints it after Serf's RPC client has decoded it. `monitor`
+// prints events in this format.
 #pragma once
 
 #include <string>
@@ -7,7 +8,7 @@
 
 namespace starling::agent::cli {
 
-// One "<TAB>Key: value" line for each pair of a map, in the order received.
+// Returns one "<TAB>Key: value" line for each entry of a map, in the order received.
 Decoded<std::string> format_event(Bytes value);
 
 }  // namespace starling::agent::cli

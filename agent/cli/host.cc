@@ -11,14 +11,15 @@ struct HostFlags {
   std::optional<int> pid;
   FlagSet flags() {
     FlagSet set;
-    set.list({"tag", "key=value", "A tag of the member; may be repeated."}, tag_pairs);
+    set.list({"tag", "key=value", "Tag of the hosted member. May be repeated."}, tag_pairs);
     set.text({"advertise", "ip[:port]",
-              "What other members are told; what is left out is as\n"
-              "for the agent's own member."},
+              "Address to advertise for the hosted member. Omitted parts\n"
+              "default to the agent's advertise address."},
              advertise);
     set.integer({"pid", "4711",
-                 "The process that the member stands for: when it ends, the\n"
-                 "member has failed, and everybody knows at once."},
+                 "ID of the process that the member represents. When the\n"
+                 "process exits, the member is immediately announced as\n"
+                 "failed."},
                 pid);
     format.define(set);
     rpc.define(set);
@@ -30,13 +31,14 @@ Help host_help() {
   HostFlags options;
   return help_text(
       "host name [options]",
-      "  Makes a running agent host a further member, which looks to all others\n"
-      "  like an agent of its own. It lasts as long as the agent runs, or as the\n"
-      "  process of -pid.\n\n"
-      "  A member that has failed behind another agent can be hosted here at once. The\n"
-      "  others show it as alive when they have forgotten the failure: after a minute or\n"
-      "  two, real serf agents later in a cluster of hundreds. One that is alive\n"
-      "  elsewhere is refused.\n",
+      "  Adds a hosted member to a running agent. To the rest of the cluster it looks\n"
+      "  like a separate agent. It exists until the agent stops or the process given\n"
+      "  by -pid exits.\n"
+      "\n"
+      "  A name that is alive elsewhere is rejected. A member that failed on another\n"
+      "  agent can be hosted here immediately, but peers show it as alive only after\n"
+      "  they have forgotten the failure. That takes one to two minutes, and longer\n"
+      "  for Serf agents in a cluster of hundreds.\n",
       options.flags());
 }
 
@@ -47,10 +49,10 @@ int run_host(std::span<const std::string> arguments, Console& console) {
   if (!name) return name.error();
   if (name->empty()) return refuse("A name must be specified to host.", host_help(), console);
   auto tags = parse_tags(options.tag_pairs);
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   if (!tags) return console.fail("Error: " + tags.error());
   if (options.pid && *options.pid < 1) {
-    return console.fail("Error: -pid must be the number of a process");
+    return console.fail("Error: -pid must be a positive process ID");
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
@@ -73,7 +75,7 @@ int run_host(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command host_command() {
-  return {"host", "Make an agent host a further member", host_help(), run_host};
+  return {"host", "Add a hosted member to the agent", host_help(), run_host};
 }
 
 }  // namespace starling::agent::cli

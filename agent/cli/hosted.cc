@@ -6,7 +6,8 @@ namespace {
 
 Help hosted_help() {
   AnswerFlags options;
-  return help_text("hosted [options]", "  Lists the members that an agent hosts besides its own.\n",
+  return help_text("hosted [options]",
+                   "  Lists the agent's hosted members, excluding the agent itself.\n",
                    options.flags());
 }
 
@@ -28,7 +29,7 @@ int run_hosted(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command hosted_command() {
-  return {"hosted", "List the members that an agent hosts", hosted_help(), run_hosted};
+  return {"hosted", "List the agent's hosted members", hosted_help(), run_hosted};
 }
 
 }  // namespace starling::agent::cli

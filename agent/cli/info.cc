@@ -7,7 +7,7 @@ namespace {
 
 Help info_help() {
   AnswerFlags options;
-  return help_text("info [options]", "  Shows what the agent knows about itself, for operators.\n",
+  return help_text("info [options]", "  Shows the agent's status and statistics.\n",
                    options.flags());
 }
 
@@ -31,8 +31,8 @@ int run_info(std::span<const std::string> arguments, Console& console) {
   if (!stats) {
     return console.fail("Error querying agent: " + stats.error());
   }
-  if (const auto problem = options.format.problem()) {
-    return console.fail("Encoding error: " + *problem);
+  if (const auto error = options.format.validate()) {
+    return console.fail("Encoding error: " + *error);
   }
   const std::string shown =
       options.format.json() ? stats_json(*stats) : as_lines(printable_stats(*stats));
@@ -43,7 +43,7 @@ int run_info(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command info_command() {
-  return {"info", "Show what the agent knows about itself", info_help(), run_info};
+  return {"info", "Show the agent's status and statistics", info_help(), run_info};
 }
 
 }  // namespace starling::agent::cli

@@ -12,8 +12,8 @@
 namespace starling::agent::cli {
 namespace {
 
-// What the handler needs: written by the one InterruptDescriptor, on the thread that is interrupted
-// or before another can be.
+// State of the signal handler. The single InterruptDescriptor writes it, either on the thread that
+// receives the signal or before another thread can receive one.
 std::atomic<int> bell_of_handler = -1;
 std::atomic<bool> has_rung = false;
 
@@ -21,7 +21,7 @@ void on_interrupt(int signal) {
   const int errno_before = errno;
   if (has_rung.exchange(true)) {
     std::signal(signal, SIG_DFL);
-    raise(signal);  // comes when this handler has ended
+    raise(signal);  // delivered when this handler returns
   }
   const std::uint64_t one = 1;
   static_cast<void>(!write(bell_of_handler, &one, sizeof one));
@@ -35,10 +35,10 @@ InterruptDescriptor::InterruptDescriptor() : bell_(eventfd(0, EFD_CLOEXEC | EFD_
   bell_of_handler = bell_.descriptor();
   struct sigaction action {};
   action.sa_handler = on_interrupt;
-  action.sa_flags = SA_RESTART;  // what is being printed is printed to its end
+  action.sa_flags = SA_RESTART;  // lets a write in progress complete
   sigaction(SIGINT, &action, &interrupt_before_);
   sigaction(SIGTERM, &action, &terminate_before_);
-  // Whoever started us may have blocked them.
+  // The parent process may have blocked these signals.
   sigset_t signals;
   sigemptyset(&signals);
   sigaddset(&signals, SIGINT);
@@ -49,7 +49,7 @@ InterruptDescriptor::InterruptDescriptor() : bell_(eventfd(0, EFD_CLOEXEC | EFD_
 bool InterruptDescriptor::wait(std::chrono::milliseconds most) const {
   pollfd watched{.fd = descriptor(), .events = POLLIN, .revents = 0};
   const auto bounded = std::clamp<std::int64_t>(most.count(), 0, 24 * 3600 * 1000);
-  // The signal itself ends the waiting, too.
+  // The signal itself also ends poll(), with EINTR.
   if (poll(&watched, 1, static_cast<int>(bounded)) < 0) return poll(&watched, 1, 0) == 1;
   return watched.revents != 0;
 }

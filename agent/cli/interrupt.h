@@ -1,9 +1,9 @@
-// Interrupts as a readable descriptor, for commands that wait for records.
+// Converts SIGINT and SIGTERM into a readable file descriptor, for commands that wait for records.
 //
-// While one lives, the first SIGINT or SIGTERM does not end the program but makes the descriptor
-// readable. A second one ends it as ever: whatever holds the command up, a terminal that takes no
-// output for instance, cannot keep it from ending. One at a time, made and used by the thread that
-// runs the command.
+// While an InterruptDescriptor exists, the first signal makes the descriptor readable instead of
+// terminating the program. A second signal terminates it as usual, even if the command is blocked,
+// for example on terminal output. At most one instance may exist at a time. It must be created and
+// used on the thread that runs the command.
 #pragma once
 
 #include <chrono>
@@ -20,7 +20,7 @@ class InterruptDescriptor {
   InterruptDescriptor(const InterruptDescriptor&) = delete;
   InterruptDescriptor& operator=(const InterruptDescriptor&) = delete;
   int descriptor() const { return bell_.descriptor(); }
-  // Waits so long, or until an interrupt: true then.
+  // Waits for an interrupt, up to the timeout. Returns true if one was received.
   bool wait(std::chrono::milliseconds most) const;
   bool came() const { return wait(std::chrono::milliseconds(0)); }
 

@@ -9,7 +9,7 @@ struct JoinFlags {
   bool replay = false;
   FlagSet flags() {
     FlagSet set;
-    set.boolean({"replay", "", "Deliver user events from before the join too."}, replay);
+    set.boolean({"replay", "", "Also deliver user events sent before the join."}, replay);
     format.define(set);
     rpc.define(set);
     return set;
@@ -19,9 +19,9 @@ struct JoinFlags {
 Help join_help() {
   JoinFlags options;
   return help_text("join [options] address ...",
-                   "  Makes the agent join the cluster of one or more of these members. An\n"
-                   "  address is host, host:port or name/host:port. The name of a DNS service,\n"
-                   "  as _serf._tcp.example.com, stands for all of its places.\n",
+                   "  Joins the agent to a cluster by contacting one or more existing members. An\n"
+                   "  address is host, host:port or name/host:port. A DNS SRV name such as\n"
+                   "  _serf._tcp.example.com expands to all of its targets.\n",
                    options.flags());
 }
 
@@ -33,7 +33,7 @@ int run_join(std::span<const std::string> arguments, Console& console) {
   if (positional->empty()) {
     return refuse("At least one address to join must be specified.", join_help(), console);
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const auto joined = client->join({.existing = *positional, .replay = options.replay});
@@ -51,7 +51,7 @@ int run_join(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command join_command() {
-  return {"join", "Make the agent join a cluster", join_help(), run_join};
+  return {"join", "Join the agent to a cluster", join_help(), run_join};
 }
 
 }  // namespace starling::agent::cli

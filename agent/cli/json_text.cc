@@ -6,7 +6,7 @@
 namespace starling::agent::cli {
 namespace {
 
-// A JSON object of strings; its lines after the first start with `indent`.
+// Formats a JSON object of strings. Every line after the first starts with `indent`.
 std::string object(const Tags& tags, const std::string& indent) {
   if (tags.empty()) return "{}";
   std::string out = "{";
@@ -67,7 +67,7 @@ std::string query_json(const QueryAnswers& answers) {
 }
 
 std::optional<nlohmann::ordered_json> record_json(std::string_view body) {
-  // The client has checked that it is one whole value of bounded depth.
+  // RpcClient has already checked that the body is one complete value of bounded depth.
   auto record = nlohmann::ordered_json::from_msgpack(body, true, false);
   if (!record.is_object()) return std::nullopt;
   for (auto& [key, value] : record.items()) {

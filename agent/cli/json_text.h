@@ -1,5 +1,5 @@
-// The JSON that `members`, `info` and `query` print: two spaces a level, Go's escapes, keys in
-// Serf's order.
+// JSON output of `members`, `info` and `query`. It matches Serf's: two-space indentation, Go's
+// escapes and the same key order.
 #pragma once
 
 #include <optional>
@@ -14,12 +14,12 @@
 
 namespace starling::agent::cli {
 
-// A list of members, written one by one as they come.
+// Writes a member list incrementally, one member at a time.
 class MembersJson {
  public:
   explicit MembersJson(std::ostream& out) : out_(out) {}
   void add(const MemberInfo& member);
-  // After the last one, or where the list broke off: with the key "error" then.
+  // Closes the document. If the list is incomplete, `error` is added under the key "error".
   void finish(std::string_view error = {});
 
  private:
@@ -29,13 +29,14 @@ class MembersJson {
 
 std::string stats_json(const Stats& stats);
 
-// A record of a stream as an object, with its bytes as texts; nothing when it is none.
+// Converts a stream record to a JSON object, with binary fields as strings. Returns nullopt if the
+// record is not a map.
 std::optional<nlohmann::ordered_json> record_json(std::string_view body);
 
-// What a query brought: acks in the order in which they came.
+// The results of a query. Acks are in order of arrival.
 struct QueryAnswers {
   std::vector<std::string> acks;
-  Tags responses;  // payload by member
+  Tags responses;  // payload by member name
 };
 std::string query_json(const QueryAnswers& answers);
 

@@ -29,8 +29,9 @@ int print_pair(const FormatFlag& format, Console& console) {
 Command keygen_command() {
   const auto define = [](FlagSet& flags, FormatFlag& format, bool& sign) {
     flags.boolean({"sign", "",
-                   "A pair for sequencers that sign: the secret half for\n"
-                   "sequencer_key, the other for order_public_keys."},
+                   "Generate a signing key pair for a sequencer instead: the\n"
+                   "private key for sequencer_key and the public key for\n"
+                   "order_public_keys."},
                   sign);
     format.define(flags);
   };
@@ -38,11 +39,12 @@ Command keygen_command() {
   FlagSet described_flags;
   bool described_sign = false;
   define(described_flags, described, described_sign);
-  Help help = help_text("keygen [options]",
-                        "  Makes a new encryption key: 32 random bytes in base64, as the\n"
-                        "  agent's -encrypt takes it.\n",
-                        described_flags);
-  return {"keygen", "Make a new encryption key", help,
+  Help help =
+      help_text("keygen [options]",
+                "  Generates an encryption key for the agent's -encrypt flag: 32 random bytes,\n"
+                "  encoded in base64.\n",
+                described_flags);
+  return {"keygen", "Generate an encryption key", help,
           [help, define](std::span<const std::string> arguments, Console& console) {
             FormatFlag format;
             FlagSet flags;
@@ -51,7 +53,7 @@ Command keygen_command() {
             if (const auto parsed = parse_flags(flags, arguments, help, console); !parsed) {
               return parsed.error();
             }
-            if (const auto problem = format.problem()) return console.fail(*problem);
+            if (const auto error = format.validate()) return console.fail(*error);
             if (sign) return print_pair(format, console);
             std::array<char, 32> key{};
             if (getrandom(key.data(), key.size(), 0) != static_cast<ssize_t>(key.size())) {

@@ -16,14 +16,16 @@ struct KeysFlags {
   bool list = false;
   FlagSet flags() {
     FlagSet set;
-    set.text({"install", "key", "Every member is to understand this key, too."}, install);
+    set.text({"install", "key", "Add this key to the keyring of every member."}, install);
     set.text({"use", "key",
-              "Every member is to encrypt with this key, which must have\n"
-              "been installed everywhere before."},
+              "Make this the primary key, which members use to encrypt.\n"
+              "It must already be installed on every member."},
              use);
-    set.text({"remove", "key", "Every member is to forget this key; it must not be in use."},
+    set.text({"remove", "key",
+              "Remove this key from the keyring of every member. The\n"
+              "primary key cannot be removed."},
              remove);
-    set.boolean({"list", "", "Show every key and how many members have it."}, list);
+    set.boolean({"list", "", "List all keys and the number of members that have each."}, list);
     format.define(set);
     rpc.define(set);
     return set;
@@ -32,13 +34,16 @@ struct KeysFlags {
 
 Help keys_help() {
   KeysFlags options;
-  return help_text("keys [options]",
-                   "  Changes the encryption keys of a running cluster, or lists them. A key is\n"
-                   "  replaced in three steps: -install the new one, -use it, -remove the old\n"
-                   "  one. Keys are base64, as keygen makes them. The exit status is 0 when every\n"
-                   "  member has answered and none has failed; after a failure some members may\n"
-                   "  have changed theirs, and the same command may be given again.\n",
-                   options.flags());
+  return help_text(
+      "keys [options]",
+      "  Changes or lists the encryption keys of a running cluster. To rotate a key,\n"
+      "  -install the new key, -use it, then -remove the old key. Keys are base64, as\n"
+      "  printed by keygen.\n"
+      "\n"
+      "  The exit status is 0 if every member responded without an error. After a\n"
+      "  failure, some members may have applied the change; it is safe to repeat the\n"
+      "  command.\n",
+      options.flags());
 }
 
 struct Words {
@@ -141,12 +146,13 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
     return console.fail("Only one of -install, -use, -remove, or -list allowed");
   }
   if (wanted == 0) {
-    if (console.json) return console.fail("One of -install, -use, -remove and -list must be given");
+    if (console.json)
+      return console.fail("One of -install, -use, -remove, or -list must be specified");
     console.errors() << keys_help() << "\n";
     return 1;
   }
-  if (const auto problem = options.format.problem()) {
-    return console.fail(*problem);
+  if (const auto error = options.format.validate()) {
+    return console.fail(*error);
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
@@ -160,7 +166,7 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command keys_command() {
-  return {"keys", "Change or list the encryption keys of a cluster", keys_help(), run_keys};
+  return {"keys", "Manage the cluster's encryption keys", keys_help(), run_keys};
 }
 
 }  // namespace starling::agent::cli

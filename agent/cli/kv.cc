@@ -14,21 +14,21 @@ namespace {
 Help kv_help() {
   AnswerFlags options;
   return help_text("kv [options] operation [key] [value]",
-                   "  Reads and writes the map of keys and values that all starlings of a cluster\n"
-                   "  share. It is for settings: every agent has all of it, and a write is\n"
-                   "  everywhere within a moment. Of two writes at once the later one stays.\n\n"
-                   "    get KEY           prints the value\n"
-                   "    set KEY VALUE     for all members\n"
-                   "    delete KEY\n"
-                   "    list [PREFIX]     all keys that begin so, with their values and writers\n"
-                   "    sum [PREFIX]      adds up their values\n"
-                   "    watch [PREFIX]    shows each change, until interrupted\n",
+                   "  Reads and writes the KV store that all starling agents of a cluster share.\n"
+                   "  The store is meant for small settings: every agent holds a full copy, and\n"
+                   "  writes spread by gossip. Among concurrent writes, the latest one wins.\n\n"
+                   "    get KEY           print the value\n"
+                   "    set KEY VALUE     set the key on all members\n"
+                   "    delete KEY        delete the key on all members\n"
+                   "    list [PREFIX]     list matching keys with their values and writers\n"
+                   "    sum [PREFIX]      add up the integer values of matching keys\n"
+                   "    watch [PREFIX]    print each change until interrupted\n",
                    options.flags());
 }
 
 struct Operation {
   std::string_view name;
-  std::size_t least, most;  // arguments
+  std::size_t least, most;  // number of arguments
 };
 constexpr std::array<Operation, 6> operations{{
     {"get", 1, 1},
@@ -76,7 +76,7 @@ void print_answer_json(const KvRequest& request, const KvAnswer& answer, const C
   print_json(console.out, {{"entries", std::move(entries)}});
 }
 
-// As the command that would do it again.
+// The text format is the kv operation that would repeat the change.
 void print_change(const KvChange& change, bool as_json, const Console& console) {
   if (as_json) {
     nlohmann::ordered_json shown = entry_json(
@@ -114,9 +114,11 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
                              ? operations.end()
                              : std::ranges::find(operations, words->front(), &Operation::name);
   if (operation == operations.end()) {
-    return refuse("It must be one of get, set, delete, list, sum and watch.", kv_help(), console);
+    return refuse("The operation must be one of get, set, delete, list, sum and watch.", kv_help(),
+                  console);
   }
-  // Flags may also stand before the key and at the end. A value is a value, however it begins.
+  // Flags may also precede the key or follow the last argument. A value is never parsed as a flag,
+  // even if it begins with a dash.
   const auto rest = parse_flags(flags, std::span(*words).subspan(1), kv_help(), console);
   if (!rest) return rest.error();
   const std::size_t taken = std::min(rest->size(), operation->most);
@@ -128,7 +130,7 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
                               operation->name),
                   kv_help(), console);
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
   const KvRequest request{.operation = words->front(),
                           .key = given > 0 ? rest->at(0) : "",
                           .value = given > 1 ? rest->at(1) : ""};
@@ -137,7 +139,7 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   if (request.operation == "watch") {
     return watch(*client, request.key, options.format.json(), console);
   }
-  // What a script reads of it is a value or nothing.
+  // Errors go to stderr, so that a script reads either the value or nothing.
   if (request.operation == "get") console.strict = true;
   const auto answer = client->kv(request);
   if (!answer) return console.fail(fmt::format("Error in {}: {}", operation->name, answer.error()));
@@ -149,7 +151,7 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command kv_command() {
-  return {"kv", "Read and write the map that all members share", kv_help(), run_kv};
+  return {"kv", "Read and write the cluster's KV store", kv_help(), run_kv};
 }
 
 }  // namespace starling::agent::cli

@@ -10,11 +10,11 @@ namespace {
 Help lab_help() {
   return experiment_help<lab::LabFlags>(
       "lab",
-      "  Compares the rules by which members stop talking about an event: how fast\n"
-      "  it reaches everybody, and what it costs. Runs the rules of the agent in a\n"
-      "  model of the network, with up to ten million members, for each combination\n"
-      "  of -members, -loss and -gossip. Copies, ids and bytes are what each member\n"
-      "  sends for one event; times are medians of all runs.\n");
+      "  Compares the latency and cost of the stop rules, which decide when a member\n"
+      "  stops forwarding an event. Runs the agent's rule code in a network model\n"
+      "  with up to ten million members, for each combination of -members, -loss and\n"
+      "  -gossip. Copies, ids and bytes are sent per member for one event. Times are\n"
+      "  medians over all runs.\n");
 }
 
 int run_lab(std::span<const std::string> arguments, Console& console) {
@@ -35,7 +35,7 @@ int run_lab(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command lab_command() {
-  return {"lab", "Compare the rules by which events travel", lab_help(), run_lab};
+  return {"lab", "Compare the stop rules of event gossip", lab_help(), run_lab};
 }
 
 }  // namespace starling::agent::cli

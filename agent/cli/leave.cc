@@ -5,7 +5,7 @@ namespace {
 
 Help leave_help() {
   AnswerFlags options;
-  return help_text("leave [options]", "  Makes the agent leave the cluster gracefully and stop.\n",
+  return help_text("leave [options]", "  Leaves the cluster gracefully and stops the agent.\n",
                    options.flags());
 }
 
@@ -14,13 +14,13 @@ int run_leave(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, leave_help(), console);
   if (!positional) return positional.error();
-  // Serf passes over the name, and stops an agent that was not meant.
+  // Serf ignores a name here and stops the local agent, which the user probably did not intend.
   if (!positional->empty()) {
     return console.fail(
-        "leave takes no name: it stops the agent at -rpc-addr. For other members there are "
-        "force-leave and unhost.");
+        "leave takes no name: it stops the agent at -rpc-addr. To remove another member, use "
+        "force-leave or unhost.");
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (const auto done = client->leave(); !done) {

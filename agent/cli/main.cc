@@ -8,7 +8,8 @@
 
 namespace {
 
-// Started without standard streams, we must not write the log to the first socket that we open.
+// Opens /dev/null for any closed standard stream. Otherwise the first socket would reuse that
+// descriptor and receive the log.
 void open_standard_streams() {
   int descriptor = 0;
   do {

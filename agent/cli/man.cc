@@ -13,7 +13,7 @@ struct ManFlags {
   std::string directory;
   FlagSet flags() {
     FlagSet set;
-    set.text({"dir", "directory", "Write all pages into this directory, which is made if need be."},
+    set.text({"dir", "directory", "Write all pages to this directory, creating it if needed."},
              directory);
     return set;
   }
@@ -22,8 +22,8 @@ struct ManFlags {
 Help man_help() {
   ManFlags options;
   return help_text("man [options] [command]",
-                   "  Prints the manual page of this program, or of one of its commands, for\n"
-                   "  man -l: starling man members | man -l -\n",
+                   "  Prints the manual page of starling, or of one command, in troff format.\n"
+                   "  To read it, run: starling man members | man -l -\n",
                    options.flags());
 }
 
@@ -44,7 +44,7 @@ int write_all(const std::filesystem::path& directory, Console& console) {
     written = written && write_page(directory / file, man_page(command));
   }
   if (written) return 0;
-  console.err << "Error: cannot write manual pages into " << directory.string() << "\n";
+  console.err << "Error: cannot write manual pages to " << directory.string() << "\n";
   return 1;
 }
 
@@ -53,7 +53,8 @@ int run_man(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, man_help(), console);
   if (!positional) return positional.error();
-  if (positional->size() > 1) return refuse("One command at most.", man_help(), console);
+  if (positional->size() > 1)
+    return refuse("At most one command may be specified.", man_help(), console);
   if (!options.directory.empty()) return write_all(options.directory, console);
   const std::vector<Command> commands = all_commands();
   if (positional->empty()) {
@@ -62,8 +63,7 @@ int run_man(std::span<const std::string> arguments, Console& console) {
   }
   const auto command = std::ranges::find(commands, positional->front(), &Command::name);
   if (command == commands.end()) {
-    return refuse("There is no command " + go_quote(positional->front()) + ".", man_help(),
-                  console);
+    return refuse("Unknown command " + go_quote(positional->front()) + ".", man_help(), console);
   }
   console.out << man_page(*command);
   return 0;

@@ -13,7 +13,7 @@ std::string heading(std::string_view title) {
                      program_version);
 }
 
-// Indented lines, and empty ones between paragraphs.
+// Converts indented lines to troff. An empty line starts a new paragraph.
 std::string paragraphs(std::string_view text) {
   std::string out;
   bool empty_before = false;
@@ -40,7 +40,7 @@ std::string option(const FlagDescription& flag) {
 
 std::string key_of_files(const KeyDescription& key) {
   std::string out = ".TP\n\\fB" + troff_text(key.key) + "\\fR";
-  if (!key.flag.empty()) return out + "\nAs \\fB\\-" + troff_text(key.flag) + "\\fR.\n";
+  if (!key.flag.empty()) return out + "\nSame as \\fB\\-" + troff_text(key.flag) + "\\fR.\n";
   if (!key.hint.empty()) out += "=\\fI" + troff_text(key.hint) + "\\fR";
   return out + "\n" + paragraphs(key.help);
 }
@@ -51,7 +51,7 @@ std::string troff_text(std::string_view text) {
   std::string out;
   bool line_begins = true;
   for (const char c : text) {
-    // A line that begins with one of these would be a request.
+    // troff would parse a line that begins with one of these characters as a request.
     if (line_begins && (c == '.' || c == '\'')) out += "\\&";
     line_begins = c == '\n';
     if (c == '\\') {
@@ -74,9 +74,9 @@ std::string man_overview(std::span<const Command> commands) {
       ".B starling\n"
       "[\\fB\\-\\-version\\fR] [\\fB\\-\\-help\\fR] \\fIcommand\\fR [\\fIarguments\\fR]\n"
       ".SH DESCRIPTION\n"
-      "An agent is a member of a cluster: it finds out who else is, notices when one fails, and\n"
-      "passes events and questions on to all. It speaks Serf's protocol with Serf's agents, and\n"
-      "Serf's RPC with their clients. The other commands talk to a running agent, or to nobody.\n"
+      "starling is a Serf\\-compatible gossip agent. Each agent is a member of a cluster: it\n"
+      "tracks membership, detects failures, and broadcasts events and queries. It interoperates\n"
+      "with Serf agents and Serf RPC clients. Most other commands connect to a running agent.\n"
       ".SH COMMANDS\n";
   for (const Command& command : commands) {
     out += fmt::format(".TP\n.BR starling\\-{} (1)\n{}\n", troff_text(command.name),
@@ -84,14 +84,12 @@ std::string man_overview(std::span<const Command> commands) {
   }
   out +=
       ".SH ENVIRONMENT\n"
-      ".TP\n.B SERF_RPC_ADDR\nWhere the agent listens for commands, unless \\fB\\-rpc\\-addr\\fR "
-      "says.\n"
-      ".TP\n.B SERF_RPC_AUTH\nWhat the agent wants to see before it obeys, unless "
-      "\\fB\\-rpc\\-auth\\fR says.\n"
-      ".TP\n.B NO_COLOR\nNo colours, if it is set.\n"
+      ".TP\n.B SERF_RPC_ADDR\nRPC address of the agent. Overridden by \\fB\\-rpc\\-addr\\fR.\n"
+      ".TP\n.B SERF_RPC_AUTH\nRPC authentication token. Overridden by \\fB\\-rpc\\-auth\\fR.\n"
+      ".TP\n.B NO_COLOR\nDisables colored output if set and not empty.\n"
       ".SH EXIT STATUS\n"
-      "0 for success, 1 for an error, 127 for a command that there is not. As Serf's, commands\n"
-      "print errors to the standard output, unless they are given \\fB\\-strict\\fR.\n";
+      "0 on success, 1 on error, 127 for an unknown command. As in Serf, commands print errors\n"
+      "to standard output unless \\fB\\-strict\\fR is given.\n";
   return out;
 }
 
@@ -109,8 +107,8 @@ std::string man_page(const Command& command) {
   for (const FlagDescription& flag : command.help.flags) out += option(flag);
   if (!command.help.keys.empty()) {
     out +=
-        ".SH CONFIGURATION FILES\nA file is a JSON object. A key with a dot stands in an object of "
-        "its own, {\"mdns\": {\"interface\": \"eth0\"}}.\n";
+        ".SH CONFIGURATION FILES\nA configuration file contains one JSON object. A dot in a key "
+        "denotes a nested object: {\"mdns\": {\"interface\": \"eth0\"}}.\n";
   }
   for (const KeyDescription& key : command.help.keys) out += key_of_files(key);
   return out + ".SH SEE ALSO\n.BR starling (1)\n";

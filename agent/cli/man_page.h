@@ -1,4 +1,4 @@
-// Manual pages, made from the commands and their flags as the help is. Pure functions.
+// Generates manual pages in troff from the commands' help. Pure functions.
 #pragma once
 
 #include <span>
@@ -9,12 +9,12 @@
 
 namespace starling::agent::cli {
 
-// starling(1), in troff: all commands, what they share.
+// Returns starling(1): the command list, environment variables and exit statuses.
 std::string man_overview(std::span<const Command> commands);
-// starling-COMMAND(1).
+// Returns starling-COMMAND(1).
 std::string man_page(const Command& command);
 
-// A text as troff shows it unchanged, one line or many.
+// Escapes one or more lines so that troff renders them literally.
 std::string troff_text(std::string_view text);
 
 }  // namespace starling::agent::cli

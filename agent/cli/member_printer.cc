@@ -49,7 +49,7 @@ int MemberPrinter::fail(std::string_view error) {
   if (format_ == "json" && begun_) {
     json_.finish(error);
     console_.out << "\n";
-    if (!console_.strict) return 1;  // the errors go to the same place
+    if (!console_.strict) return 1;  // the error is already on the error stream, in the document
   }
   return console_.fail(error);
 }

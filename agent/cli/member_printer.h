@@ -1,7 +1,7 @@
-// Shows a list of members while it arrives, as columns or as JSON. protocol/serf section 18.
+// Prints a member list as it is received, in columns or as JSON. protocol/serf section 18.
 //
-// JSON is written at once, so that a list of any length needs no memory. Columns need their widths
-// first: the rows are kept as text until the end.
+// JSON is written immediately, so memory use does not grow with the list. Columns need their widths
+// first, so the rows are buffered as text until the end.
 #pragma once
 
 #include <string>
@@ -14,16 +14,16 @@ namespace starling::agent::cli {
 
 class MemberPrinter {
  public:
-  // `format` is "text" or "json"; finish() complains about any other. `detailed` adds the protocol
-  // versions to the columns.
+  // `format` is "text" or "json"; finish() reports any other value as an error. `detailed` adds the
+  // protocol versions to the columns.
   MemberPrinter(Console& console, std::string format, bool detailed)
       : console_(console), format_(std::move(format)), detailed_(detailed), json_(console.out) {}
 
   void add(const MemberInfo& member);
-  // After the last one; the exit status.
+  // Completes the output after the last member. Returns the exit status.
   int finish();
-  // Instead, when no more will come. What JSON has been written is closed, with the error in it;
-  // columns are not shown. The exit status.
+  // Call instead of finish() if the list is incomplete. Closes any JSON already written and adds
+  // `error` to it. Buffered columns are discarded. Returns the exit status.
   int fail(std::string_view error);
 
  private:

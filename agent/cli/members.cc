@@ -21,19 +21,19 @@ struct MembersFlags {
   bool watch = false;
   FlagSet flags() {
     FlagSet set;
-    set.boolean({"detailed", "", "Show protocol versions too (text only)."}, detailed);
+    set.boolean({"detailed", "", "Also show protocol versions (text format only)."}, detailed);
     format.define(set);
-    set.text({"name", "regexp", "Only members whose whole name matches."}, name);
-    set.text({"role", "regexp", "Old form of -tag role=regexp."}, role);
-    set.text({"status", "regexp", "Only members whose whole status matches."}, status);
+    set.text({"name", "regexp", "Show only members whose entire name matches."}, name);
+    set.text({"role", "regexp", "Deprecated form of -tag role=regexp."}, role);
+    set.text({"status", "regexp", "Show only members whose entire status matches."}, status);
     set.list({"tag", "key=regexp",
-              "Only members with this tag whose whole value matches;\n"
-              "may be given several times."},
+              "Show only members that have this tag and whose entire tag\n"
+              "value matches. May be repeated."},
              tag_pairs);
     set.boolean({"watch", "",
-                 "Go on until interrupted: print the list again when it has\n"
-                 "changed. As JSON: an object on a line for each member\n"
-                 "that was added, has changed or was removed."},
+                 "Print the list again whenever it changes, until\n"
+                 "interrupted. With -format=json, print one object per line\n"
+                 "for each added, changed or removed member."},
                 watch);
     rpc.define(set);
     return set;
@@ -42,11 +42,11 @@ struct MembersFlags {
 
 Help members_help() {
   MembersFlags options;
-  return help_text("members [options]", "  Lists the members that the agent knows.\n",
+  return help_text("members [options]", "  Lists the cluster members known to the agent.\n",
                    options.flags());
 }
 
-// What is shown of a member when it is compared with what it was.
+// The displayed fields of each member, by name. -watch compares successive lists.
 using Seen = std::map<std::string, nlohmann::ordered_json>;
 
 nlohmann::ordered_json json_of(const MemberInfo& member) {
@@ -78,12 +78,13 @@ void print_differences(const Seen& before, const Seen& now, Console& console) {
   }
 }
 
-// Lists again twice a second; long lists only as often as they take a tenth of the time.
+// Polls the member list every 500 ms, or pauses ten times as long as a listing took if that is
+// longer.
 int watch(RpcClient& client, const MembersFilteredRequest& filter, const MembersFlags& options,
           Console& console) {
   using Clock = std::chrono::steady_clock;
-  if (const auto problem = options.format.problem()) {
-    return console.fail("Encoding error: " + *problem);
+  if (const auto error = options.format.validate()) {
+    return console.fail("Encoding error: " + *error);
   }
   const InterruptDescriptor interrupt;
   client.interrupt_by(interrupt.descriptor());

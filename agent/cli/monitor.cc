@@ -14,7 +14,7 @@ struct MonitorFlags {
   std::string log_level = "INFO";
   FlagSet flags() {
     FlagSet set;
-    set.text({"log-level", "info", "Show lines of this level and above."}, log_level);
+    set.text({"log-level", "info", "Minimum level of the log lines to show."}, log_level);
     format.define(set);
     rpc.define(set);
     return set;
@@ -24,9 +24,9 @@ struct MonitorFlags {
 Help monitor_help() {
   MonitorFlags options;
   return help_text("monitor [options]",
-                   "  Shows the agent's latest log lines, then each new one, and every event as\n"
-                   "  it happens, until interrupted. As JSON each is an object on a line, with\n"
-                   "  \"log\" or \"event\".\n",
+                   "  Prints the agent's recent log lines, then streams new log lines and all\n"
+                   "  events until interrupted. With -format=json, each is one object per line,\n"
+                   "  with the key \"log\" or \"event\".\n",
                    options.flags());
 }
 
@@ -34,7 +34,8 @@ void show(const RpcClient::Record& record, bool is_log, Console& console) {
   if (is_log) {
     const auto raw = decode_as<LogRecord>(as_bytes(record.body));
     if (!raw) return;
-    const std::string line = printable_lines(raw->line);  // a serf agent sends what strangers said
+    // a Serf agent logs untrusted text unescaped
+    const std::string line = printable_lines(raw->line);
     console.out << (console.coloured ? paint(line, colour_of_log_line(line)) : line) << "\n";
   } else {
     const auto lines = format_event(as_bytes(record.body));
@@ -60,8 +61,8 @@ int run_monitor(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, monitor_help(), console);
   if (!positional) return positional.error();
-  if (const auto problem = options.format.problem()) {
-    return console.fail(*problem);
+  if (const auto error = options.format.validate()) {
+    return console.fail(*error);
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
@@ -85,7 +86,7 @@ int run_monitor(std::span<const std::string> arguments, Console& console) {
           "\nRemote side ended the monitor! This usually means that the\n"
           "remote side has exited or crashed.");
     }
-    if (!*record) return 0;  // the agent forgets both with the connection
+    if (!*record) return 0;  // closing the connection ends both subscriptions
     const bool is_log = (*record)->subscription == *logs;
     if (options.format.json()) {
       show_json(**record, is_log, console);
@@ -98,7 +99,7 @@ int run_monitor(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command monitor_command() {
-  return {"monitor", "Show the agent's log and events as they happen", monitor_help(), run_monitor};
+  return {"monitor", "Stream the agent's logs and events", monitor_help(), run_monitor};
 }
 
 }  // namespace starling::agent::cli

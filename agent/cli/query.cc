@@ -19,18 +19,18 @@ struct QueryFlags {
   std::optional<int> relay_factor;
   FlagSet flags() {
     FlagSet set;
-    set.text({"format", "text|json", "How to print."}, format);
-    set.list({"node", "name", "Ask only this member; may be given several times."}, nodes);
+    set.text({"format", "text|json", "Output format."}, format);
+    set.list({"node", "name", "Query only this member. May be repeated."}, nodes);
     set.list({"tag", "key=regexp",
-              "Ask only members with this tag in whose value the\n"
-              "expression is found; may be given several times."},
+              "Query only members that have this tag and whose tag value\n"
+              "contains a match. May be repeated."},
              tag_pairs);
     set.duration({"timeout", "15s",
-                  "How long to wait for answers; by default as long as\n"
-                  "gossip takes in a cluster of this size."},
+                  "Time to wait for responses. The default is the estimated\n"
+                  "gossip time for the cluster's size."},
                  timeout);
-    set.boolean({"no-ack", "", "Members need not say that the query has arrived."}, no_ack);
-    set.integer({"relay-factor", "0", "Answers come through so many other members, too."},
+    set.boolean({"no-ack", "", "Do not request acks from members."}, no_ack);
+    set.integer({"relay-factor", "0", "Also relay each response through this many other members."},
                 relay_factor);
     rpc.define(set);
     return set;
@@ -40,13 +40,15 @@ struct QueryFlags {
 Help query_help() {
   QueryFlags options;
   return help_text("query [options] name [payload]",
-                   "  Asks all members, or some, and shows their answers as they come.\n"
-                   "  To ask a -node that nobody knows is a question without answers, as in\n"
-                   "  Serf; with -strict it is an error.\n",
+                   "  Sends a query to all members, or to those selected by -node and -tag, and\n"
+                   "  prints the responses as they arrive.\n"
+                   "\n"
+                   "  As in Serf, querying an unknown -node yields no responses. With -strict it\n"
+                   "  is an error.\n",
                    options.flags());
 }
 
-// Prints a line for each answer, and the counts at the end.
+// Prints one line for each ack and response, then the totals.
 class TextAnswers {
  public:
   TextAnswers(std::ostream& out, bool show_acks) : out_(out), show_acks_(show_acks) {}
@@ -112,9 +114,8 @@ int run_query(std::span<const std::string> arguments, Console& console) {
     for (const std::string& node : options.nodes) {
       const auto known = is_known(*client, node);
       if (known && *known) continue;
-      return console.fail(
-          "Error sending query: " +
-          (known ? "no member is known by the name " + go_quote(node) : known.error()));
+      return console.fail("Error sending query: " +
+                          (known ? "unknown member " + go_quote(node) : known.error()));
     }
   }
   if (const auto asked = client->query(request); !asked) {
@@ -127,18 +128,18 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   const InterruptDescriptor interrupt;
   for (;;) {
     const auto record = client->next_record(interrupt.descriptor());
-    // Serf says nothing when the agent goes away, or the user.
+    // Serf prints nothing if the agent disconnects or the user interrupts.
     const bool says_why = json || console.strict;
     if (!record || !*record) {
       return says_why ? console.fail(record ? "The query was interrupted"
-                                            : "The agent went away: " + record.error())
+                                            : "Lost connection to the agent: " + record.error())
                       : 1;
     }
     const auto answer = decode_as<QueryRecord>(as_bytes((*record)->body));
-    if (!answer) return says_why ? console.fail("The agent's answer cannot be read") : 1;
+    if (!answer) return says_why ? console.fail("Invalid response from the agent") : 1;
     if (answer->type == "done") break;
-    // A serf agent closes its channels before it ends the stream, and may read nobody's acks and
-    // answers from them meanwhile, by the hundred.
+    // A Serf agent closes its channels before it ends the stream. In between it may send hundreds
+    // of empty acks and responses, read from the closed channels.
     if (answer->from.empty()) continue;
     if (!json) {
       text.add(*answer);
@@ -159,8 +160,7 @@ int run_query(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command query_command() {
-  return {"query", "Ask the members of the cluster and show their answers", query_help(),
-          run_query};
+  return {"query", "Send a query and print the responses", query_help(), run_query};
 }
 
 }  // namespace starling::agent::cli

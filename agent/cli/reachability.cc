@@ -18,7 +18,7 @@ struct ReachabilityFlags {
   bool verbose = false;
   FlagSet flags() {
     FlagSet set;
-    set.boolean({"verbose", "", "Show each member that answers, and how long it took."}, verbose);
+    set.boolean({"verbose", "", "Show each ack and the total response time."}, verbose);
     format.define(set);
     rpc.define(set);
     return set;
@@ -28,22 +28,22 @@ struct ReachabilityFlags {
 Help reachability_help() {
   ReachabilityFlags options;
   return help_text("reachability [options]",
-                   "  Asks all members for a sign of life and compares who answers with who is\n"
-                   "  listed as alive.\n",
+                   "  Tests network reachability. Sends a ping query to all members and compares\n"
+                   "  the acks with the members listed as alive.\n",
                    options.flags());
 }
 
 constexpr std::string_view advice =
-    "Things to look at:\n"
-    "* Are these members running, and are their machines up?\n"
-    "* Do firewalls let UDP and TCP through on the gossip port, in both directions?\n"
-    "* Does the address that each member advertises lead to it from everywhere?\n"
-    "* Do all members have the same encryption keys and the same profile?\n"
-    "* Do their logs, or the machines, tell of overload or of lost packets?\n";
+    "Troubleshooting:\n"
+    "* Check that these members are running and that their machines are up.\n"
+    "* Check that firewalls allow UDP and TCP on the gossip port in both directions.\n"
+    "* Check that each member's advertise address is reachable from all members.\n"
+    "* Check that all members use the same encryption keys and the same profile.\n"
+    "* Check the members' logs and machines for overload and packet loss.\n";
 
 struct Reached {
   std::set<std::string> live;       // members listed as alive
-  std::set<std::string> acks_from;  // members that answered
+  std::set<std::string> acks_from;  // members that sent an ack
   std::size_t acks = 0;
   bool twice = false;
 };
@@ -79,7 +79,8 @@ int print_verdict(const Reached& reached, std::size_t members, Console& console)
 int judge(const Reached& reached, Console& console) {
   int status = 0;
   if (reached.twice) {
-    console.out << "Who answers twice shares its name with another member: names must be unique.\n";
+    console.out
+        << "Duplicate responses mean that two members share a name. Names must be unique.\n";
     status = 1;
   }
   if (reached.acks == reached.live.size()) {
@@ -89,11 +90,14 @@ int judge(const Reached& reached, Console& console) {
   if (reached.acks > reached.live.size()) {
     console.out << "Received more acks than live nodes! Acks from non-live nodes:\n";
     print_names(reached.acks_from, reached.live, console.out);
-    console.out << "They run, but are held for failed: probes of them get lost.\n\n" << advice;
+    console.out
+        << "These members are running but marked as failed: probes to them are being lost.\n\n"
+        << advice;
   } else {
     console.out << "Received less acks than live nodes! Missing acks from:\n";
     print_names(reached.live, reached.acks_from, console.out);
-    console.out << "Gossip does not reach them, or their answers do not come back.\n\n" << advice;
+    console.out << "Either gossip does not reach these members, or their acks are being lost.\n\n"
+                << advice;
   }
   return 1;
 }
@@ -103,8 +107,8 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, reachability_help(), console);
   if (!positional) return positional.error();
-  if (const auto problem = options.format.problem()) {
-    return console.fail(*problem);
+  if (const auto error = options.format.validate()) {
+    return console.fail(*error);
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
@@ -144,7 +148,7 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
     }
     const auto answer = decode_as<QueryRecord>(as_bytes((*record)->body));
     if (!answer || answer->type == "done") break;
-    if (answer->type != "ack" || answer->from.empty()) continue;  // as in `query`
+    if (answer->type != "ack" || answer->from.empty()) continue;  // see query.cc on empty senders
     if (options.verbose && !json)
       console.out << "\tAck from '" << printable(answer->from) << "'\n" << std::flush;
     ++reached.acks;
@@ -167,7 +171,7 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command reachability_command() {
-  return {"reachability", "Find out which members do not answer", reachability_help(),
+  return {"reachability", "Test network reachability of all members", reachability_help(),
           run_reachability};
 }
 

@@ -20,34 +20,36 @@ namespace starling::agent::cli {
 namespace {
 
 constexpr Duration look_interval = std::chrono::milliseconds(500);
-// After a command has failed, nothing else having changed.
+// Delay before retrying a failed render if the instances have not changed.
 constexpr Duration retry_interval = std::chrono::seconds(30);
 
 struct RenderFlags {
   RpcFlags rpc;
   std::string service, template_path, wait = "2s:10s";
-  std::vector<std::string> service_tags;  // none: role
+  std::vector<std::string> service_tags;  // empty means role
   FileSwap file;
   bool once = false, allow_empty = false;
   FlagSet flags() {
     FlagSet set;
-    set.text({"service", "name", "Whose instances are wanted: svc.NAME among the tags, or role."},
+    set.text({"service", "name", "Service to render: members with the tag svc.NAME or that role."},
              service);
     set.list({"service-tag", "key",
-              "A tag whose value names a service, as in the agent's\n"
-              "service_tags. Can be given several times. Default: role."},
+              "Tag whose value names a service, as in the agent's\n"
+              "service_tags. Can be repeated. Default: role."},
              service_tags);
-    set.text({"template", "path", "A mustache template."}, template_path);
-    set.text({"out", "path", "The file to be made of it."}, file.path);
-    set.text({"check", "command", "Fails if the new file is wrong: the old one is put back then."},
-             file.check);
-    set.text({"reload", "command", "Makes the new file count."}, file.reload);
+    set.text({"template", "path", "Path of the mustache template."}, template_path);
+    set.text({"out", "path", "Path of the file to write."}, file.path);
+    set.text(
+        {"check", "command", "Command that validates the new file; failure restores the old one."},
+        file.check);
+    set.text({"reload", "command", "Command that makes the program load the new file."},
+             file.reload);
     set.text({"wait", "2s:10s",
-              "How long nothing must have changed, and how long to wait\n"
-              "for that at most."},
+              "MIN:MAX. Render after MIN without a change, but at most\n"
+              "MAX after the first change."},
              wait);
-    set.boolean({"once", "", "Make the file now, and end."}, once);
-    set.boolean({"allow-empty", "", "Make it also when there is no instance."}, allow_empty);
+    set.boolean({"once", "", "Render once and exit."}, once);
+    set.boolean({"allow-empty", "", "Render even if no instance is up."}, allow_empty);
     rpc.define(set);
     return set;
   }
@@ -56,8 +58,8 @@ struct RenderFlags {
 Help render_help() {
   RenderFlags options;
   return help_text("render -service name -template path -out path [options]",
-                   "  Makes a file of the instances of a service, again whenever they change,\n"
-                   "  and has a program read it. Until interrupted.\n\n"
+                   "  Renders a file from the instances of a service whenever they change, then\n"
+                   "  runs the reload command. Runs until interrupted. Example template:\n\n"
                    "    {{#instances}}server {{address}}:{{port}};{{/instances}}\n",
                    options.flags());
 }
@@ -68,7 +70,8 @@ std::string address_text(const IpAddress& address) {
   return plain.bytes().size() == 16 ? "[" + text + "]" : text;
 }
 
-// Those that are up, by name. The agent looks for them, so that a large cluster is not sent here.
+// Returns the instances that are up, sorted by name. The agent filters the members, so that a large
+// member list is not transferred.
 std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& client,
                                                                      const RenderFlags& options) {
   std::set<ServedInstance> found;
@@ -93,13 +96,13 @@ std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& 
   return std::vector<ServedInstance>(found.begin(), found.end());
 }
 
-// Makes the file; what is wrong with it or its commands.
+// Renders and installs the file. Returns the error of the template, the file or a command.
 std::expected<void, std::string> make(const RenderFlags& options,
                                       const std::vector<ServedInstance>& instances,
                                       const Console& console) {
   if (instances.empty() && !options.allow_empty) {
-    return std::unexpected("No instance of " + options.service + " is up, so " + options.file.path +
-                           " stays as it is (see -allow-empty)");
+    return std::unexpected("No instance of " + options.service + " is up; leaving " +
+                           options.file.path + " unchanged (see -allow-empty)");
   }
   const auto text = read_text_file(options.template_path);
   if (!text) return std::unexpected(text.error());
@@ -108,8 +111,8 @@ std::expected<void, std::string> make(const RenderFlags& options,
   const auto swapped = swap_file(options.file, *content);
   if (!swapped) return std::unexpected(swapped.error());
   if (*swapped == Swapped::yes) {
-    console.out << options.file.path << " has " << instances.size() << " instances of "
-                << options.service << "\n"
+    console.out << "Rendered " << options.file.path << ": service=" << options.service
+                << " instances=" << instances.size() << "\n"
                 << std::flush;
   }
   return {};
@@ -135,7 +138,7 @@ int follow(RpcClient& client, const RenderFlags& options, const SettlingTimes& t
       if (!made) console.errors() << made.error() << "\n" << std::flush;
       retry = made || before->empty() ? Instant::max() : EventLoop::now() + retry_interval;
     }
-    // A large cluster is not asked all the time.
+    // Poll less often when the request is slow, as in a large cluster.
     const Duration pause = std::max(look_interval, 10 * (seen - began));
     if (interrupt.wait(std::chrono::ceil<std::chrono::milliseconds>(pause))) return 0;
   }
@@ -147,16 +150,16 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, render_help(), console);
   if (!positional) return positional.error();
   if (options.service.empty() || options.template_path.empty() || options.file.path.empty()) {
-    return refuse("It needs -service, -template and -out.", render_help(), console);
+    return refuse("-service, -template and -out are required.", render_help(), console);
   }
   if (!can_name_service(options.service)) {
-    return console.fail("A service has letters, digits, '-' and '_' in its name");
+    return console.fail("Invalid service name: use letters, digits, '-' and '_'");
   }
-  options.service = to_lower(options.service);  // as names of services are everywhere
+  options.service = to_lower(options.service);  // service names are always lower case
   if (options.service_tags.empty()) options.service_tags = {"role"};
   const auto times = SettlingTimes::from(options.wait);
   if (!times) return console.fail("-wait: " + times.error());
-  // A check or reload that does not read what it is given must not end us.
+  // A check or reload command that does not read its input must not kill this process.
   sigset_t pipe;
   ::sigemptyset(&pipe);
   ::sigaddset(&pipe, SIGPIPE);

@@ -29,7 +29,7 @@ constexpr std::string_view interrupted = "interrupted";
 struct NoRequest {};
 void append(std::string&, const NoRequest&) {}
 
-// True when the socket became ready within `ms`, and before `interrupt` did.
+// Returns true if the socket becomes ready within `ms` and `interrupt` is not readable.
 bool wait_for(int socket, short what, int ms, int interrupt = -1) {
   std::array<pollfd, 2> entries{{{.fd = socket, .events = what, .revents = 0},
                                  {.fd = interrupt, .events = POLLIN, .revents = 0}}};
@@ -49,7 +49,7 @@ std::expected<int, std::string> dial(const Endpoint& endpoint) {
   const int family = io::family_of(endpoint.address);
   io::SocketAddress address;
   if (!io::to_socket_address(endpoint, family, io::Zone::none, address)) {
-    return failed(-1, "", "no way to this address");
+    return failed(-1, "", "address not usable");
   }
   const int socket = ::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (socket < 0) return failed(socket, "socket: ", io::errno_text(errno));
@@ -147,7 +147,7 @@ std::expected<std::optional<std::string>, std::string> RpcClient::receive(int in
   std::size_t scanned = 0;
   for (;;) {
     const Decoded<std::size_t> taken = scanner.scan(as_bytes(received()).subspan(scanned));
-    if (!taken) return std::unexpected("bad answer from the agent");
+    if (!taken) return std::unexpected("invalid response from the agent");
     scanned += *taken;
     if (scanner.complete()) {
       std::string value(received().substr(0, scanned));
@@ -188,7 +188,7 @@ std::expected<std::optional<ResponseHeader>, std::string> RpcClient::receive_hea
   if (!*value) return std::nullopt;
   ResponseHeader header;
   if (!decode_into(as_bytes(**value), header)) {
-    return std::unexpected("bad answer from the agent");
+    return std::unexpected("invalid response from the agent");
   }
   return header;
 }
@@ -207,11 +207,11 @@ std::expected<RpcClient::Answer, std::string> RpcClient::call(std::string_view c
     if (sequence != sequence_ && !subscriptions_.contains(sequence)) continue;
     Answer answer{.error = (*header)->error, .body = {}};
     const bool is_record = sequence != sequence_;
-    // Without a token the agent answers with a bare header whatever the command.
+    // To an unauthenticated client the agent sends only a header, whatever the command.
     const bool has_body = body == Body::present && answer.error != "Authentication required";
     if (is_record || has_body) {
       auto value = receive(-1);
-      // Serf's agent answers what it does not know with a bare header, and ends the connection.
+      // For an unknown command, a Serf agent sends only a header and closes the connection.
       const bool hung_up = !value && value.error() == closed;
       if (hung_up && !is_record && !answer.error.empty()) return answer;
       if (!value) return std::unexpected(value.error());
@@ -231,10 +231,10 @@ std::expected<void, std::string> RpcClient::call_plain(std::string_view command,
   return {};
 }
 
-// For an answer whose body means nothing beside an error.
+// Sends a request and decodes the response body. The body is ignored if the header has an error.
 template <class Message, class Request>
-std::expected<Message, std::string> RpcClient::ask(std::string_view command,
-                                                   const Request& request) {
+std::expected<Message, std::string> RpcClient::call_decoded(std::string_view command,
+                                                            const Request& request) {
   const auto answer = call(command, request, Body::present);
   if (!answer) return std::unexpected(answer.error());
   if (!answer->error.empty()) return std::unexpected(answer->error);
@@ -245,7 +245,7 @@ std::expected<Message, std::string> RpcClient::ask(std::string_view command,
       return decode_as<Message>(as_bytes(answer->body));
     }
   }();
-  if (!message) return std::unexpected("bad answer from the agent");
+  if (!message) return std::unexpected("invalid response from the agent");
   return *message;
 }
 
@@ -267,7 +267,7 @@ std::expected<void, std::string> RpcClient::list(std::string_view command, const
     Bytes chunk = as_bytes(received());
     const std::size_t before = chunk.size();
     const auto fed = decoder.feed(chunk, on_member);
-    if (!fed) return std::unexpected("bad answer from the agent");
+    if (!fed) return std::unexpected("invalid response from the agent");
     taken_ += before - chunk.size();
     if (decoder.complete()) return {};
     if (const auto more = receive_more(-1); !more) return std::unexpected(more.error());
@@ -300,7 +300,7 @@ std::expected<std::int64_t, std::string> RpcClient::join(const JoinRequest& requ
   if (!answer) return std::unexpected(answer.error());
   if (!answer->error.empty()) return std::unexpected(answer->error);
   const auto reached = decode_as<JoinAnswer>(as_bytes(answer->body));
-  if (!reached) return std::unexpected("bad answer from the agent");
+  if (!reached) return std::unexpected("invalid response from the agent");
   return reached->count;
 }
 
@@ -329,10 +329,10 @@ std::expected<RpcClient::KeysAnswer, std::string> RpcClient::call_keys(std::stri
                                                                        const Request& request) {
   auto answer = call(command, request, Body::present);
   if (!answer) return std::unexpected(answer.error());
-  // Without a token there is no body.
+  // The response to an unauthenticated client has no body.
   if (answer->body.empty()) return std::unexpected(answer->error);
   auto outcome = decode_as<KeyOutcome>(as_bytes(answer->body));
-  if (!outcome) return std::unexpected("bad answer from the agent");
+  if (!outcome) return std::unexpected("invalid response from the agent");
   if (!outcome->keys) outcome->keys.emplace();
   return KeysAnswer{std::move(*outcome), std::move(answer->error)};
 }
@@ -347,23 +347,23 @@ std::expected<RpcClient::KeysAnswer, std::string> RpcClient::list_keys() {
 }
 
 std::expected<Stats, std::string> RpcClient::stats() {
-  return ask<Stats>("stats", NoRequest{});
+  return call_decoded<Stats>("stats", NoRequest{});
 }
 
 std::expected<Stats, std::string> RpcClient::explain(const ExplainRequest& request) {
-  return ask<Stats>("explain", request);
+  return call_decoded<Stats>("explain", request);
 }
 
 std::expected<EventTrace, std::string> RpcClient::trace_event(const TraceEventRequest& request) {
-  return ask<EventTrace>("trace-event", request);
+  return call_decoded<EventTrace>("trace-event", request);
 }
 
 std::expected<Published, std::string> RpcClient::publish(const PublishRequest& request) {
-  return ask<Published>("publish", request);
+  return call_decoded<Published>("publish", request);
 }
 
 std::expected<Stats, std::string> RpcClient::topics(const TopicsRequest& request) {
-  return ask<Stats>("topics", request);
+  return call_decoded<Stats>("topics", request);
 }
 
 std::expected<std::uint64_t, std::string> RpcClient::follow(const FollowRequest& request) {
@@ -371,7 +371,7 @@ std::expected<std::uint64_t, std::string> RpcClient::follow(const FollowRequest&
 }
 
 std::expected<KvAnswer, std::string> RpcClient::kv(const KvRequest& request) {
-  return ask<KvAnswer>("kv", request);
+  return call_decoded<KvAnswer>("kv", request);
 }
 
 std::expected<std::optional<Coordinate>, std::string> RpcClient::coordinate(
@@ -380,7 +380,7 @@ std::expected<std::optional<Coordinate>, std::string> RpcClient::coordinate(
   if (!answer) return std::unexpected(answer.error());
   if (!answer->error.empty()) return std::unexpected(answer->error);
   const auto known = decode_coordinate(as_bytes(answer->body));
-  if (!known) return std::unexpected("bad answer from the agent");
+  if (!known) return std::unexpected("invalid response from the agent");
   return *known;
 }
 

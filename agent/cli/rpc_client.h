@@ -1,10 +1,10 @@
-// The command line's side of the RPC: one connection, requests answered in order, records between.
+// The RPC client of the command line. It uses one connection, on which responses arrive in request
+// order, interleaved with subscription records.
 //
-// protocol/serf section 17. Blocking, for one thread. Dialling and each write have 10 seconds;
-// there is no limit on waiting for an answer, since a join or a leave may take long: a command that
-// takes interrupts upon itself hands them on with interrupt_by(). Errors are the
-// texts that Serf's commands print after their own words; a connection closed by the agent is
-// "client closed".
+// protocol/serf section 17. Blocking and single-threaded. Dialing and each write time out after 10
+// seconds. Waiting for a response has no timeout, because a join or leave may take long; a command
+// that handles interrupts must therefore call interrupt_by(). Error strings match those of Serf's
+// client. If the agent closes the connection, the error is "client closed".
 #pragma once
 
 #include <cstdint>
@@ -23,19 +23,20 @@ namespace starling::agent::cli {
 
 class RpcClient {
  public:
-  // Dials, shakes hands and, with a token, authenticates. `address` is that of RpcListenSocket.
+  // Dials, performs the handshake and, if `token` is set, authenticates. `address` has the format
+  // of RpcListenSocket.
   static std::expected<RpcClient, std::string> connect(std::string_view address,
                                                        std::string_view token);
   ~RpcClient();
   RpcClient(RpcClient&& other) noexcept;
   RpcClient& operator=(RpcClient&& other) noexcept;
 
-  // From now on every waiting ends when this descriptor becomes readable, with the error
-  // "interrupted"; the connection is good for nothing then.
+  // Makes every later wait fail with the error "interrupted" once this descriptor is readable. The
+  // connection is unusable after that.
   void interrupt_by(int descriptor) { interrupt_ = descriptor; }
 
-  // A list is read while it arrives: on_member is called once a member, in the order sent. After an
-  // error some may have come already.
+  // Member lists are decoded incrementally: `on_member` is called once per member, in the order
+  // sent. A call that fails may already have delivered some members.
   using OnMember = std::function<void(MemberInfo&&)>;
   std::expected<void, std::string> members_filtered(const MembersFilteredRequest& filter,
                                                     const OnMember& on_member);
@@ -52,35 +53,35 @@ class RpcClient {
   std::expected<void, std::string> host_member(const HostMemberRequest& request);
   std::expected<void, std::string> unhost_member(const UnhostMemberRequest& request);
   std::expected<Stats, std::string> stats();
-  // Sections of keys and texts, see agent/members/explain.h.
+  // Returns sections of key-value pairs; see agent/members/explain.h.
   std::expected<Stats, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
   std::expected<KvAnswer, std::string> kv(const KvRequest& request);
-  // nullopt: the agent has no coordinate of this member.
+  // Returns nullopt if the agent has no coordinate for the member.
   std::expected<std::optional<Coordinate>, std::string> coordinate(
       const CoordinateRequest& request);
-  // The outcome tells what single members said, also when the whole failed: `error` then.
+  // `outcome` holds the results per member, even if the operation as a whole failed with `error`.
   struct KeysAnswer {
     KeyOutcome outcome;
     std::string error;
   };
   std::expected<KeysAnswer, std::string> change_keys(KeyChange change, const std::string& key);
   std::expected<KeysAnswer, std::string> list_keys();
-  // The subscription's sequence number; its records come from next_record().
+  // Returns the subscription's sequence number. Read its records with next_record().
   std::expected<std::uint64_t, std::string> stream(const StreamRequest& request);
-  // Its records are OrderedEventRecords and GapRecords.
+  // The subscription delivers OrderedEventRecords and GapRecords.
   std::expected<std::uint64_t, std::string> follow(const FollowRequest& request);
   std::expected<std::uint64_t, std::string> monitor(const MonitorRequest& request);
-  // Its records are QueryRecords, the last one of type "done".
+  // The subscription delivers QueryRecords; the last has the type "done".
   std::expected<std::uint64_t, std::string> query(const QueryRequest& request);
   std::expected<void, std::string> stop(std::uint64_t subscription);
 
   struct Record {
     std::uint64_t subscription = 0;
-    std::string body;  // one encoded value
+    std::string body;  // one msgpack value
   };
-  // Waits for a record of any subscription, or until `interrupt` (a file descriptor, or -1) becomes
-  // readable: nullopt then.
+  // Waits for a record of any subscription. Returns nullopt if `interrupt` (a file descriptor, or
+  // -1) becomes readable first.
   std::expected<std::optional<Record>, std::string> next_record(int interrupt);
 
  private:
@@ -97,7 +98,8 @@ class RpcClient {
   template <class Request>
   std::expected<void, std::string> call_plain(std::string_view command, const Request& request);
   template <class Message, class Request>
-  std::expected<Message, std::string> ask(std::string_view command, const Request& request);
+  std::expected<Message, std::string> call_decoded(std::string_view command,
+                                                   const Request& request);
   template <class Request>
   std::expected<KeysAnswer, std::string> call_keys(std::string_view command,
                                                    const Request& request);
@@ -108,10 +110,10 @@ class RpcClient {
   std::expected<std::uint64_t, std::string> subscribe(std::string_view command,
                                                       const Request& request);
   std::expected<void, std::string> send(std::string_view bytes);
-  // One whole msgpack value; nullopt when interrupted.
+  // Reads one complete msgpack value. Returns nullopt if interrupted.
   std::expected<std::optional<std::string>, std::string> receive(int interrupt);
   std::expected<std::optional<ResponseHeader>, std::string> receive_header(int interrupt);
-  // Waits for more bytes from the agent; false when interrupted by the argument.
+  // Waits for more bytes from the agent. Returns false if `interrupt` becomes readable first.
   std::expected<bool, std::string> receive_more(int interrupt);
   std::string_view received() const { return std::string_view(received_).substr(taken_); }
 
@@ -119,7 +121,7 @@ class RpcClient {
   int interrupt_ = -1;
   std::uint64_t sequence_ = 0;
   std::string received_;
-  std::size_t taken_ = 0;  // of received_
+  std::size_t taken_ = 0;  // bytes of received_ already consumed
   std::set<std::uint64_t> subscriptions_;
   std::deque<Record> records_;
 };

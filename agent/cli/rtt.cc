@@ -13,8 +13,8 @@ namespace {
 Help rtt_help() {
   AnswerFlags options;
   return help_text("rtt [options] node1 [node2]",
-                   "  Estimates the round trip between two members from their network\n"
-                   "  coordinates. Without a second one: to the agent's own member.\n",
+                   "  Estimates the round-trip time between two members from their network\n"
+                   "  coordinates. node2 defaults to the agent's own member.\n",
                    options.flags());
 }
 
@@ -27,7 +27,7 @@ int print(const Pair& nodes, Duration round_trip, const FormatFlag& format, Cons
   if (format.json()) {
     const nlohmann::ordered_json shown{
         {"node1", nodes.from}, {"node2", nodes.to}, {"rtt_ns", round_trip.count()}};
-    // Names may be any bytes.
+    // Names may contain invalid UTF-8.
     console.out << shown.dump(2, ' ', true, nlohmann::json::error_handler_t::replace) << "\n";
     return 0;
   }
@@ -43,7 +43,7 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
   if (positional->empty() || positional->size() > 2) {
     return refuse("One or two node names must be specified", rtt_help(), console);
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   Pair nodes{.from = positional->front(), .to = positional->back()};
@@ -54,7 +54,7 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
     }
     const auto agent = stats->find("agent");
     if (agent == stats->end() || !agent->second.contains("name")) {
-      return console.fail("Error querying agent: it does not say its name");
+      return console.fail("Error querying agent: response contains no agent name");
     }
     nodes.to = agent->second.at("name");
   }
@@ -76,7 +76,7 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command rtt_command() {
-  return {"rtt", "Estimate the round trip between two members", rtt_help(), run_rtt};
+  return {"rtt", "Estimate the round-trip time between two members", rtt_help(), run_rtt};
 }
 
 }  // namespace starling::agent::cli

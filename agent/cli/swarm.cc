@@ -12,18 +12,18 @@ namespace {
 Help swarm_help() {
   return experiment_help<swarm::SwarmFlags>(
       "swarm",
-      "  Runs a whole cluster inside this process: engines that each host a share\n"
-      "  of the members and know all of them, and that speak the real protocol to\n"
-      "  each other. Builds it up until everybody knows everybody, then does what\n"
-      "  it is told to it, and measures how long the engines take to notice.\n"
-      "  Exits with 0 only when all happened within the protocol's bounds. As JSON\n"
-      "  the results come at the end, see docs/reference/swarm-json.md.\n");
+      "  Runs a whole cluster in this process. Each engine hosts a share of the\n"
+      "  members, keeps the full member table and speaks the production protocol. The\n"
+      "  command bootstraps the cluster, runs the steps of -scenario, and measures\n"
+      "  how long the engines take to report each change. It exits with 0 only if\n"
+      "  every step meets its time bound. With -format json, it prints the results at\n"
+      "  the end; see docs/reference/swarm-json.md.\n");
 }
 
 int run_swarm(std::span<const std::string> arguments, Console& console) {
   return run_experiment<swarm::SwarmFlags>(
       "swarm", swarm_help(), arguments, console, [&](const swarm::SwarmOptions& options) {
-        // Before any thread, so that all of them leave signals to this one.
+        // Created before any thread starts, so that all threads inherit the signal mask.
         Signals signals;
         bool ended = false;
         swarm::SwarmConsole swarm_console{

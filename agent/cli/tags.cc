@@ -11,9 +11,12 @@ struct TagsFlags {
   std::string member;
   FlagSet flags() {
     FlagSet set;
-    set.list({"set", "key=value", "Set a tag; may be given several times."}, set_pairs);
-    set.list({"delete", "key", "Remove a tag; may be given several times."}, delete_keys);
-    set.text({"member", "name", "Of this hosted member, not of the agent itself."}, member);
+    set.list({"set", "key=value", "Set a tag. May be repeated."}, set_pairs);
+    set.list({"delete", "key", "Delete a tag. May be repeated."}, delete_keys);
+    set.text({"member", "name",
+              "Change the tags of this hosted member instead of the\n"
+              "agent's own."},
+             member);
     format.define(set);
     rpc.define(set);
     return set;
@@ -31,11 +34,11 @@ int run_tags(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, tags_help(), console);
   if (!positional) return positional.error();
   if (options.set_pairs.empty() && options.delete_keys.empty()) {
-    if (console.json) return console.fail("One of -set and -delete must be given");
+    if (console.json) return console.fail("At least one of -set or -delete must be specified");
     console.errors() << tags_help() << "\n";
     return 1;
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   const auto tags = parse_tags(options.set_pairs);
   if (!tags) return console.fail("Error: " + tags.error());
   std::optional<RpcClient> client = connect(options.rpc, console);

@@ -23,9 +23,10 @@ struct TopFlags {
   std::optional<int> count;
   FlagSet flags() {
     FlagSet set;
-    set.text({"format", "text|json", "text: a page, or lines; json: an object on a line."},
+    set.text({"format", "text|json",
+              "Output format. 'text' prints a screen or lines; 'json' prints one object per line."},
              format.format);
-    set.custom({"interval", "1s", "How long from one look to the next; at least 50ms."},
+    set.custom({"interval", "1s", "Time between samples, at least 50ms."},
                [this](std::string_view text) -> std::optional<std::string> {
                  const auto parsed = parse_duration(text);
                  if (!parsed) return "parse error";
@@ -33,7 +34,7 @@ struct TopFlags {
                  interval = *parsed;
                  return std::nullopt;
                });
-    set.integer({"count", "N", "End after so many looks. Default: when interrupted."}, count);
+    set.integer({"count", "N", "Exit after N samples. By default, run until interrupted."}, count);
     rpc.define(set);
     return set;
   }
@@ -41,15 +42,17 @@ struct TopFlags {
 
 Help top_help() {
   TopFlags options;
-  return help_text("top [options]",
-                   "  Watches a cluster through one agent: members by state, probes, packets\n"
-                   "  and traffic, queues, digests, and who suspects whom. On a terminal it is\n"
-                   "  a page that is drawn again in place, elsewhere a line each time. Rates\n"
-                   "  are since the look before, and zero in the first.\n",
-                   options.flags());
+  return help_text(
+      "top [options]",
+      "  Shows live cluster statistics from one agent: members by status, probes,\n"
+      "  packets, traffic, queues, digest syncs and current suspicions. On a terminal\n"
+      "  the screen is refreshed in place; otherwise each sample prints one line.\n"
+      "  Rates cover the time since the previous sample and are zero in the first\n"
+      "  sample.\n",
+      options.flags());
 }
 
-// The terminal's other page, without a cursor; as it was when this goes.
+// Switches to the terminal's alternate screen and hides the cursor. The destructor restores both.
 class Page {
  public:
   Page(std::ostream& out, bool coloured) : out_(out), coloured_(coloured) {
@@ -71,7 +74,7 @@ class Page {
       page += lines[i] + "\x1b[K";
       if (i + 1 < lines.size()) page += "\r\n";
     }
-    // One write, so that nobody sees half a page.
+    // A single write, so that the terminal never shows a partial frame.
     out_ << page << "\x1b[J" << std::flush;
   }
 
@@ -86,7 +89,7 @@ int run_top(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, top_help(), console);
   if (!positional) return positional.error();
   if (!positional->empty()) return refuse("top takes no arguments", top_help(), console);
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
   if (options.count && *options.count < 1) {
     return console.fail("-count must be at least 1");
   }
@@ -130,7 +133,7 @@ int run_top(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command top_command() {
-  return {"top", "Watch a cluster and an agent's engine", top_help(), run_top};
+  return {"top", "Show live cluster and engine statistics", top_help(), run_top};
 }
 
 }  // namespace starling::agent::cli

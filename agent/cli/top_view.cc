@@ -19,13 +19,13 @@ std::string rate(double value) {
                     : grouped(static_cast<std::uint64_t>(value)) + "/s";
 }
 
-// Red where there is something to worry about.
+// Formats a count, in red if it is not zero.
 std::string alarm(std::uint64_t count, std::string_view what, bool coloured) {
   const std::string text = fmt::format("{} {}", grouped(count), what);
   return coloured && count > 0 ? paint(text, Colour::red) : text;
 }
 
-// How many wait, and the oldest for how long.
+// Formats a queue's length and the age of its oldest message.
 std::string queue(std::uint64_t waiting, std::string_view what, std::uint64_t age_ms) {
   std::string text = fmt::format("{} {}", grouped(waiting), what);
   if (waiting > 0) text += fmt::format(" ({:.1f} s)", static_cast<double>(age_ms) / 1000);
@@ -45,16 +45,16 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
       row("members",
           fmt::format("{} alive, {} leaving, {}, {} left", grouped(top.alive), grouped(top.leaving),
                       alarm(top.failed, "failed", coloured), grouped(top.left))));
-  lines.push_back(row("hosted", grouped(top.hosted) + " by this agent"));
-  lines.push_back(row("health", top.health == 0 ? "0, as it should be"
+  lines.push_back(row("hosted", grouped(top.hosted) + " on this agent"));
+  lines.push_back(row("health", top.health == 0 ? "0 (healthy)"
                                                 : alarm(static_cast<std::uint64_t>(top.health),
-                                                        "of 7 at worst", coloured)));
+                                                        "(worst is 7)", coloured)));
   lines.emplace_back();
-  lines.push_back(row("probes", fmt::format("{}, acks {}, {} unanswered so far", rate(top.probes),
+  lines.push_back(row("probes", fmt::format("{}, acks {}, {} failed in total", rate(top.probes),
                                             rate(top.acks), grouped(top.probes_failed))));
   lines.push_back(
       row("packets", fmt::format("{} in, {} out, {}", rate(top.packets_in), rate(top.packets_out),
-                                 alarm(top.packets_dropped, "refused", coloured))));
+                                 alarm(top.packets_dropped, "dropped", coloured))));
   lines.push_back(row("traffic", fmt::format("{}/s in, {}/s out", bytes_text(top.bytes_in),
                                              bytes_text(top.bytes_out))));
   lines.push_back(row("streams", fmt::format("{} open, {} RPC clients", grouped(top.streams),
@@ -66,7 +66,7 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
                                 queue(top.intent_queue, "intents", top.intent_age_ms),
                                 queue(top.event_queue, "events", top.event_age_ms),
                                 queue(top.query_queue, "queries", top.query_age_ms))));
-  lines.push_back(row("digests", fmt::format("{} equal, {} made equal, {}, {} broken off",
+  lines.push_back(row("digests", fmt::format("{} equal, {} converged, {}, {} failed",
                                              grouped(top.syncs_equal), grouped(top.syncs_converged),
                                              alarm(top.syncs_differing, "differing", coloured),
                                              grouped(top.syncs_failed))));
@@ -76,19 +76,19 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   };
   lines.push_back(row(
       "events",
-      fmt::format("{} came, {:.2f} copies and {:.1f} ids of each, {} repaired, {} lists",
+      fmt::format("{} delivered, {:.2f} copies and {:.1f} ids each, {} repaired, {} lists",
                   grouped(top.user_events), each_event(top.event_copies), each_event(top.event_ids),
                   grouped(top.user_events_repaired), grouped(top.event_lists))));
-  lines.push_back(row("suspicions", fmt::format("{}, {} refuted here so far",
-                                                alarm(top.suspicions, "running", coloured),
+  lines.push_back(row("suspicions", fmt::format("{}, {} refuted by this agent",
+                                                alarm(top.suspicions, "active", coloured),
                                                 grouped(top.refutations))));
   for (const auto& [name, by] : top.suspected) {
     lines.push_back(fmt::format("   {} {}", fitted(name, 24), by));
   }
-  if (!top.silences.empty()) {
-    lines.push_back(row("silences", "the longest of the last day, of members that we watch"));
+  if (!top.missed_heartbeats.empty()) {
+    lines.push_back(row("heartbeats", "longest gaps in the last 24 hours, by observed member"));
   }
-  for (const auto& [name, length] : top.silences) {
+  for (const auto& [name, length] : top.missed_heartbeats) {
     lines.push_back(fmt::format("   {} {}", fitted(name, 24), length));
   }
   if (lines.size() > size.rows) lines.resize(size.rows);

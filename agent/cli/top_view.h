@@ -1,4 +1,4 @@
-// How `top` shows its figures on a terminal and on a line. Pure functions.
+// Formats the statistics of `top` as a terminal frame or as a single line. Pure functions.
 #pragma once
 
 #include <cstddef>
@@ -9,12 +9,12 @@
 
 namespace starling::agent::cli {
 
-// At most `rows` lines of at most `columns` columns.
+// The maximum size of a frame.
 struct TopSize {
   std::size_t columns = 80, rows = 24;
 };
 std::vector<std::string> top_frame(const TopStats& figures, const TopSize& size, bool coloured);
-// The most important on one line.
+// Returns a one-line summary.
 std::string top_line(const TopStats& figures);
 
 }  // namespace starling::agent::cli

@@ -11,8 +11,8 @@ struct TopicsFlags {
   FlagSet flags() {
     FlagSet set;
     set.text({"skip", "topic",
-              "Let a topic in total order go on without what it waits\n"
-              "for, with a gap."},
+              "Skip the missing events that block this total order topic.\n"
+              "Subscribers receive a gap."},
              skip);
     format.define(set);
     rpc.define(set);
@@ -23,8 +23,8 @@ struct TopicsFlags {
 Help topics_help() {
   TopicsFlags options;
   return help_text("topics [options]",
-                   "  Lists the topics of ordered events that this agent knows: the last id, how\n"
-                   "  many events and gaps it has told of, and what waits for what.\n",
+                   "  Lists the topics of ordered events that this agent knows, with the last id,\n"
+                   "  the number of delivered events and gaps, and any held-back events.\n",
                    options.flags());
 }
 
@@ -39,7 +39,7 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, topics_help(), console);
   if (!positional) return positional.error();
   if (!positional->empty()) return refuse("topics takes no arguments", topics_help(), console);
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const auto topics = client->topics({.skip = options.skip});
@@ -54,9 +54,9 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
                        {"last", number("last")},
                        {"events", number("events")},
                        {"gaps", number("gaps")},
-                       {"held", number("held")},
+                       {"held_back", number("held_back")},
                        {"sequencer", of(topic, "sequencer")},
-                       {"waits_for", of(topic, "waits_for")}});
+                       {"waiting_for", of(topic, "waiting_for")}});
     }
     print_json(console.out, shown);
     return 0;
@@ -64,10 +64,10 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
   if (topics->empty()) console.out << "No ordered events yet.\n";
   Columns rows;
   for (const auto& [name, topic] : *topics) {
-    const std::string held = of(topic, "held");
-    const std::string waits = of(topic, "waits_for");
+    const std::string held = of(topic, "held_back");
+    const std::string waits = of(topic, "waiting_for");
     std::string state =
-        held == "0" ? "" : held + " held" + (waits.empty() ? "" : ", waiting for " + waits);
+        held == "0" ? "" : held + " held back" + (waits.empty() ? "" : ", waiting for " + waits);
     if (const std::string sequencer = of(topic, "sequencer"); !sequencer.empty()) {
       state += (state.empty() ? "ordered by " : "; ordered by ") + sequencer;
     }

@@ -14,8 +14,8 @@
 namespace starling::agent::cli {
 namespace {
 
-constexpr int asked_max = 250;                // the engine asks no more
-constexpr std::size_t unaware_shown_max = 8;  // members that are named
+constexpr int asked_max = 250;                // the engine's limit
+constexpr std::size_t unaware_shown_max = 8;  // members listed by name
 
 struct TraceFlags {
   RpcFlags rpc;
@@ -23,7 +23,7 @@ struct TraceFlags {
   int sample = 200;
   FlagSet flags() {
     FlagSet set;
-    set.integer({"sample", "200", "Ask so many members, drawn at random; at most 250."}, sample);
+    set.integer({"sample", "200", "Number of random members to query, at most 250."}, sample);
     format.define(set);
     rpc.define(set);
     return set;
@@ -32,21 +32,20 @@ struct TraceFlags {
 
 Help trace_help() {
   TraceFlags options;
-  return help_text(
-      "trace [options] [event]",
-      "  Asks members how the newest event of this name has reached them: how soon,\n"
-      "  by which way, and what it has cost. Serf's agents cannot tell. Members that\n"
-      "  do not know it have joined later, were restarted, or have forgotten it: each\n"
-      "  remembers its newest events only. Without a name it lists the recent events,\n"
-      "  as this agent has seen them.\n",
-      options.flags());
+  return help_text("trace [options] [event]",
+                   "  Queries a sample of members for how the newest event with this name reached\n"
+                   "  them: the latency, the path and the number of messages. Serf agents cannot\n"
+                   "  be traced. A member has no record of the event if it joined or restarted\n"
+                   "  later, or if newer events have displaced the record. Without a name, lists\n"
+                   "  the recent events that this agent has seen.\n",
+                   options.flags());
 }
 
 std::chrono::microseconds age_of(const MemberDelivery& delivery_report) {
   return std::chrono::microseconds(delivery_report.age_us);
 }
 
-// One number of all members that were not the sender.
+// Sum and maximum of one counter over the sampled members.
 struct Count {
   std::uint64_t sum = 0, most = 0;
   void add(std::uint64_t number) {
@@ -56,11 +55,11 @@ struct Count {
   std::string text(std::size_t members) const {
     const double mean =
         static_cast<double>(sum) / static_cast<double>(std::max<std::size_t>(members, 1));
-    return fmt::format("{:.{}f}, at most {}", mean, mean < 9.95 ? 2 : 1, most);
+    return fmt::format("mean {:.{}f}, max {}", mean, mean < 9.95 ? 2 : 1, most);
   }
 };
 
-// What all tales of an event add up to.
+// Aggregates the delivery reports of one event.
 class Summary {
  public:
   explicit Summary(const EventTrace& trace) : trace_(trace), event_(trace.events.front()) {
@@ -79,30 +78,29 @@ class Summary {
     }
     const std::size_t silent =
         trace_.asked - std::min<std::size_t>(trace_.asked, trace_.reports.size());
-    out << fmt::format("asked {} of {} members: {} have it", grouped(trace_.asked + 1),
+    out << fmt::format("queried {} of {} members: {} received it", grouped(trace_.asked + 1),
                        grouped(trace_.members), grouped(having_));
-    if (!unaware_.empty()) out << ", " << grouped(unaware_.size()) << " do not know it";
-    if (silent > 0) out << ", " << grouped(silent) << " did not answer";
+    if (!unaware_.empty()) out << ", " << grouped(unaware_.size()) << " with no record";
+    if (silent > 0) out << ", " << grouped(silent) << " did not respond";
     out << "\n";
     if (!unaware_.empty()) {
       const std::size_t shown = std::min(unaware_.size(), unaware_shown_max);
       out << fmt::format(
-          "do not know it   {}{} (joined later, or forgotten)\n",
+          "no record        {}{} (joined later, or record expired)\n",
           fmt::join(unaware_.begin(), unaware_.begin() + static_cast<std::ptrdiff_t>(shown), ", "),
           shown < unaware_.size() ? ", ..." : "");
     }
     if (ages_.empty()) return;
-    out << fmt::format(
-        "\nit came after    50 %  {}   90 %  {}   99 %  {}   last  {}   (within {})\n", after(0.5),
-        after(0.9), after(0.99), after(1), time_text(within_));
+    out << fmt::format("\nlatency          p50 {}   p90 {}   p99 {}   max {}   (uncertainty {})\n",
+                       after(0.5), after(0.9), after(0.99), after(1), time_text(within_));
     std::vector<std::string> ways;
     for (const auto& [way, count] : ways_)
-      ways.push_back(fmt::format("{} {}", way, grouped(count)));
-    out << fmt::format("it came by       {}\n", fmt::join(ways, ", "));
+      ways.push_back(fmt::format("{}: {}", way, grouped(count)));
+    out << fmt::format("received via     {}\n", fmt::join(ways, ", "));
     out << "copies received  " << copies_.text(ages_.size()) << "\n";
     out << "ids received     " << ids_.text(ages_.size()) << "\n";
-    out << "told unasked     " << sent_.text(having_) << "\n";
-    out << "sent when asked  " << answers_.text(having_) << "\n";
+    out << "pushed           " << sent_.text(having_) << "\n";
+    out << "sent on request  " << answers_.text(having_) << "\n";
   }
 
  private:
@@ -124,7 +122,8 @@ class Summary {
   static std::string named(const MemberDelivery& delivery_report) {
     return delivery_report.member.empty() ? "?" : printable(delivery_report.member);
   }
-  // Until when this share of the members had it, since it was sent or first seen.
+  // Time until this share of the members had received the event, measured from when it was sent or
+  // first seen.
   std::string after(double share) const {
     const auto rank =
         static_cast<std::size_t>(std::ceil(share * static_cast<double>(ages_.size())));
@@ -135,8 +134,8 @@ class Summary {
 
   const EventTrace& trace_;
   const TracedEvent& event_;
-  const MemberDelivery* sender_ = nullptr;       // if it is among them
-  std::vector<std::chrono::microseconds> ages_;  // of the others, the first that had it first
+  const MemberDelivery* sender_ = nullptr;       // null if the sender was not sampled
+  std::vector<std::chrono::microseconds> ages_;  // of receivers, oldest first
   std::vector<std::string> unaware_;
   std::map<std::string, std::size_t> ways_;
   Count copies_, ids_, sent_, answers_;
@@ -165,16 +164,17 @@ void print_recent(const EventTrace& trace, const Console& console) {
 }
 
 nlohmann::ordered_json report_json(const MemberDelivery& delivery_report) {
-  nlohmann::ordered_json shown{{"member", delivery_report.member}, {"has", delivery_report.has}};
+  nlohmann::ordered_json shown{{"member", delivery_report.member},
+                               {"received", delivery_report.has}};
   if (!delivery_report.has) return shown;
   shown.update({{"age_us", delivery_report.age_us},
-                {"within_us", delivery_report.within_us},
+                {"uncertainty_us", delivery_report.within_us},
                 {"source", delivery_report.source},
                 {"hops", delivery_report.hops},
                 {"copies", delivery_report.copies},
                 {"ids", delivery_report.ids},
                 {"sent", delivery_report.sent},
-                {"answers", delivery_report.answers}});
+                {"served", delivery_report.answers}});
   return shown;
 }
 
@@ -182,16 +182,16 @@ nlohmann::ordered_json trace_json(const EventTrace& trace) {
   nlohmann::ordered_json shown{{"events", nlohmann::ordered_json::array()},
                                {"members", trace.members},
                                {"asked", trace.asked},
-                               {"tales", nlohmann::ordered_json::array()}};
+                               {"reports", nlohmann::ordered_json::array()}};
   for (const TracedEvent& event : trace.events) {
     shown["events"].push_back({{"name", event.name},
                                {"time", event.time},
                                {"bytes", event.payload_bytes},
                                {"gossip", event.gossip},
-                               {"own", report_json(event.own)}});
+                               {"local", report_json(event.own)}});
   }
   for (const MemberDelivery& delivery_report : trace.reports)
-    shown["tales"].push_back(report_json(delivery_report));
+    shown["reports"].push_back(report_json(delivery_report));
   return shown;
 }
 
@@ -204,7 +204,7 @@ int run_trace(std::span<const std::string> arguments, Console& console) {
   if (options.sample < 1 || options.sample > asked_max) {
     return refuse("-sample must be between 1 and 250.", trace_help(), console);
   }
-  if (const auto problem = options.format.problem()) return console.fail(*problem);
+  if (const auto problem = options.format.validate()) return console.fail(*problem);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const std::string name = positional->empty() ? "" : positional->front();
@@ -224,7 +224,7 @@ int run_trace(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command trace_command() {
-  return {"trace", "Show how an event has reached the members", trace_help(), run_trace};
+  return {"trace", "Show how an event reached the members", trace_help(), run_trace};
 }
 
 }  // namespace starling::agent::cli

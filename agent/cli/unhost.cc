@@ -10,8 +10,8 @@ Help unhost_help() {
   format.define(flags);
   rpc.define(flags);
   return help_text("unhost name [options]",
-                   "  Makes a member that an agent hosts leave the cluster, and waits until it\n"
-                   "  has left. The others stay.\n",
+                   "  Removes a hosted member gracefully and waits until it has left the cluster.\n"
+                   "  The agent and its other hosted members keep running.\n",
                    flags);
 }
 
@@ -24,11 +24,11 @@ int run_unhost(std::span<const std::string> arguments, Console& console) {
   const auto name = parse_flags_and_name(flags, arguments, unhost_help(), console);
   if (!name) return name.error();
   if (name->empty()) return refuse("A name must be specified to unhost.", unhost_help(), console);
-  if (const auto problem = format.problem()) return console.fail(*problem);
+  if (const auto error = format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(rpc, console);
   if (!client) return 1;
   if (const auto done = client->unhost_member({.name = *name}); !done) {
-    return console.fail("Error letting " + *name + " go: " + done.error());
+    return console.fail("Error unhosting " + *name + ": " + done.error());
   }
   if (format.json()) {
     print_json(console.out, {{"unhosted", *name}});
@@ -41,7 +41,7 @@ int run_unhost(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command unhost_command() {
-  return {"unhost", "Make a hosted member leave", unhost_help(), run_unhost};
+  return {"unhost", "Remove a hosted member from the agent", unhost_help(), run_unhost};
 }
 
 }  // namespace starling::agent::cli

@@ -9,7 +9,9 @@ Help version_help() {
   FormatFlag format;
   FlagSet flags;
   format.define(flags);
-  return help_text("version [options]", "  Prints the version of this program.\n", flags);
+  return help_text("version [options]",
+                   "  Prints the starling version and the supported Serf protocol versions.\n",
+                   flags);
 }
 
 int run_version(std::span<const std::string> arguments, Console& console) {
@@ -18,7 +20,7 @@ int run_version(std::span<const std::string> arguments, Console& console) {
   format.define(flags);
   const auto positional = parse_flags(flags, arguments, version_help(), console);
   if (!positional) return positional.error();
-  if (const auto problem = format.problem()) return console.fail(*problem);
+  if (const auto error = format.validate()) return console.fail(*error);
   if (format.json()) {
     print_json(console.out, {{"version", program_version},
                              {"protocol", serf_protocol_max},

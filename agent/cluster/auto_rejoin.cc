@@ -10,8 +10,8 @@
 namespace starling::agent {
 namespace {
 
-// Of each kind of place, and of the addresses of one name, in one try of an agent that is alone: so
-// many that a room whose agents all begin at once comes together in the first round.
+// Per attempt of an isolated agent: how many targets of each kind, and addresses of one name, are
+// tried. Enough for a group of agents that start simultaneously to converge in the first round.
 constexpr std::size_t tries_alone = 3;
 constexpr Duration partition_check_interval_max = std::chrono::minutes(5);
 constexpr Duration pause_a_member = std::chrono::seconds(1);
@@ -52,7 +52,7 @@ Duration AutoRejoin::pause_max(std::size_t others, std::size_t missing) const {
   return std::max(usual, pause_a_member * static_cast<std::int64_t>(others));
 }
 
-void AutoRejoin::look(Instant now, std::size_t others) {
+void AutoRejoin::tick(Instant now, std::size_t others) {
   if (stopped_) return;
   if (!std::exchange(began_, true)) {
     take_earlier(now);
@@ -61,7 +61,7 @@ void AutoRejoin::look(Instant now, std::size_t others) {
   const bool alone = others == 0;
   if (alone != std::exchange(alone_, alone)) set_pause(now, options_.pause_min);
   if (!alone && std::exchange(looked_alone_, false)) {
-    log_.told("reunion").info("agent: Others are alive again: {}", others);
+    log_.told("auto-rejoin").info("agent: No longer isolated: {} live peers", others);
     found_();
   }
   met_ = met_ || !alone;
@@ -82,20 +82,20 @@ void AutoRejoin::take_earlier(Instant now) {
   shuffle_places(remembered_, rng_);
 }
 
-// Somewhere in its second half, so that those who lost each other at once do not ask at once.
+// Waits between 50% and 100% of `pause`, so that agents isolated together do not retry together.
 void AutoRejoin::set_pause(Instant now, Duration pause) {
   pause_ = pause;
   next_ = now + pause / 2 + Duration(rng_.below(pause.count() / 2 + 1));
 }
 
-// A member that lives is the engine's matter; if it is lost for good, we hear of it by remember().
+// The engine tracks live members. If one fails and is reaped, remember() adds it again.
 void AutoRejoin::forget_found(Instant now) {
   std::vector<Endpoint> places;
-  for (const Remembered& each : remembered_) places.push_back(each.place);
+  for (const Remembered& each : remembered_) places.push_back(each.target);
   const std::vector<Endpoint> missing = without_living(std::move(places));
   std::erase_if(remembered_, [&](const Remembered& each) {
     const bool outdated = !alone_ && each.until < now;
-    return outdated || !std::ranges::binary_search(missing, unmapped_endpoint(each.place));
+    return outdated || !std::ranges::binary_search(missing, unmapped_endpoint(each.target));
   });
 }
 
@@ -105,8 +105,9 @@ void AutoRejoin::begin(std::size_t others) {
   if (configured + remembered == 0) return;
   if (others == 0) {
     if (!std::exchange(looked_alone_, true)) {
-      log_.told("reunion").info("agent: No other member is alive: looking at {} known places",
-                                configured_.size() + remembered_.size());
+      log_.told("auto-rejoin")
+          .info("agent: No live peers, trying to rejoin: addresses={}",
+                configured_.size() + remembered_.size());
     }
   } else {
     turn_of_remembered_ = !turn_of_remembered_;
@@ -118,18 +119,19 @@ void AutoRejoin::begin(std::size_t others) {
     look_at(configured_[next_configured_++ % configured_.size()], others == 0 ? tries_alone : 1);
   }
   for (; remembered > 0; --remembered) {
-    dial(remembered_[next_remembered_++ % remembered_.size()].place);
+    dial(remembered_[next_remembered_++ % remembered_.size()].target);
   }
 }
 
-void AutoRejoin::look_at(const std::string& place, std::size_t dials_max) {
-  if (!look_ups_.insert(place).second) return;
+void AutoRejoin::look_at(const std::string& target, std::size_t dials_max) {
+  if (!look_ups_.insert(target).second) return;
   resolver_.resolve(
-      place, options_.default_port, [this, place, dials_max](const Resolver::Answer& answer) {
-        look_ups_.erase(place);
+      target, options_.default_port, [this, target, dials_max](const Resolver::Answer& answer) {
+        look_ups_.erase(target);
         if (stopped_) return;
         if (!answer) {
-          return log_.told("reunion").debug("agent: Nobody found at {}: {}", place, answer.error());
+          return log_.told("auto-rejoin")
+              .debug("agent: Failed to rejoin through {}: {}", target, answer.error());
         }
         std::vector<Endpoint> endpoints = without_living(answer->endpoints);
         shuffle_places(endpoints, rng_);
@@ -141,17 +143,18 @@ void AutoRejoin::look_at(const std::string& place, std::size_t dials_max) {
 void AutoRejoin::dial(const Endpoint& endpoint) {
   if (options_.is_own(endpoint)) return;
   ++dials_;
-  // As for a first join: who never was in the cluster is not told what happened before.
+  // As in a first join, an agent that was never in the cluster ignores older events.
   const commands::Join join{.at = endpoint, .ignore_old = !met_ && !options_.replay};
   engine_.send(join, [this, endpoint](const events::Done& answer) {
     --dials_;
-    log_.told("reunion").debug("agent: Looked at {}, where no living member is known: {}",
-                               format_endpoint(endpoint), to_text(answer.result));
+    log_.told("auto-rejoin")
+        .debug("agent: Partition check of {}: {}", format_endpoint(endpoint),
+               to_text(answer.result));
   });
 }
 
-// Sorted and unmapped. One walk over all members: some milliseconds where there are a million, and
-// then it is rare.
+// The result is sorted, with IPv4-mapped addresses converted to IPv4. This scans all members, which
+// takes a few milliseconds for a million; at that size it is rarely called.
 std::vector<Endpoint> AutoRejoin::without_living(std::vector<Endpoint> endpoints) const {
   for (Endpoint& endpoint : endpoints) endpoint = unmapped_endpoint(endpoint);
   std::ranges::sort(endpoints);
@@ -160,9 +163,9 @@ std::vector<Endpoint> AutoRejoin::without_living(std::vector<Endpoint> endpoints
   static_cast<void>(
       members_.visit_more(walk, std::numeric_limits<std::size_t>::max(), [&](const MemberView& m) {
         if (m.status != MemberStatus::alive && m.status != MemberStatus::leaving) return;
-        const Endpoint place = unmapped_endpoint(m.endpoint);
-        const auto at = std::ranges::lower_bound(endpoints, place);
-        if (at == endpoints.end() || *at != place) return;
+        const Endpoint target = unmapped_endpoint(m.endpoint);
+        const auto at = std::ranges::lower_bound(endpoints, target);
+        if (at == endpoints.end() || *at != target) return;
         living[static_cast<std::size_t>(at - endpoints.begin())] = true;
       }));
   std::vector<Endpoint> others;

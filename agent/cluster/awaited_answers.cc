@@ -12,15 +12,15 @@ void AwaitedAnswers::Kind::excuse(NameHash name) {
   if (ignored_.insert(to_key(name)).second && missing_ > 0) --missing_;
 }
 
-void AwaitedAnswers::came(std::string_view name) {
+void AwaitedAnswers::member_joined(std::string_view name) {
   const NameHash hash = hash_name(name);
   acks.ignore(hash);
   responses.ignore(hash);
 }
 
-void AwaitedAnswers::went(std::string_view name) {
+void AwaitedAnswers::member_gone(std::string_view name) {
   const NameHash hash = hash_name(name);
-  if (!asked.empty() && !asked.contains(static_cast<std::uint64_t>(hash))) return;
+  if (!targets.empty() && !targets.contains(static_cast<std::uint64_t>(hash))) return;
   acks.excuse(hash);
   responses.excuse(hash);
 }

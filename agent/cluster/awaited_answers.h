@@ -1,10 +1,12 @@
-// Knows when everybody who can answer a query has.
+// Detects when every member that can respond to a query has done so.
 //
-// Serf lets a query run until its time-out, whoever has answered. It can end sooner when each
-// member that was there when it was asked has answered, or is gone. A member that came later is not
-// waited for. Only the members themselves know which of them a filter by tags means, so a query
-// with one has its time-out alone. One for each open query, owned by the QueryManager; control
-// thread. Bound: a hash for each answer and for each member that came or went meanwhile.
+// Serf always runs a query until its timeout. A query can end earlier once every member that was
+// alive when it was sent has responded or is gone. Members that join later are not awaited. Only
+// the members themselves can evaluate a tag filter, so a query with one always runs until its
+// timeout.
+//
+// The QueryManager owns one instance per open query; control thread only. Memory: one hash per
+// response, and per member that joined or went away during the query.
 #pragma once
 
 #include <cstdint>
@@ -17,16 +19,16 @@ namespace starling::agent {
 
 class AwaitedAnswers {
  public:
-  // Answers of one kind: acks or responses.
+  // Tracks one kind of reply: acks or responses.
   class Kind {
    public:
-    Kind() = default;  // none is awaited
+    Kind() = default;  // awaits nothing
     explicit Kind(std::size_t members) : awaited_(true), missing_(members) {}
-    // A member that answers is alive, and answers once.
+    // Records a reply. The caller ensures that the member is alive. Duplicates are ignored.
     void answered(NameHash name);
-    // This member need not answer, or cannot.
+    // Stops waiting for a member that need not or cannot reply.
     void excuse(NameHash name);
-    // It came after the question, perhaps back.
+    // Ignores a member that joined or rejoined after the query was sent.
     void ignore(NameHash name) { ignored_.insert(to_key(name)); }
     bool complete() const { return missing_ == 0; }
     bool awaited() const { return awaited_; }
@@ -39,11 +41,11 @@ class AwaitedAnswers {
   };
 
   Kind acks, responses;
-  // Without any, everybody is asked.
-  std::unordered_set<std::uint64_t> asked;
+  // Name hashes of the targeted members. Empty means all members.
+  std::unordered_set<std::uint64_t> targets;
 
-  void came(std::string_view name);
-  void went(std::string_view name);
+  void member_joined(std::string_view name);
+  void member_gone(std::string_view name);
   bool complete() const {
     return (acks.awaited() || responses.awaited()) && acks.complete() && responses.complete();
   }

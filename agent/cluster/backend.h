@@ -1,9 +1,10 @@
-// Backend: what an agent does for its clients, whatever they speak.
+// Backend: the protocol-independent interface to the agent's client operations.
 //
-// Every door stands above it: RPC and HTTP ask it, and know nothing of the engine. The agent's is
-// Service. Doors hear of events elsewhere: see EventRouter::listen. Control thread only.
+// The RPC and HTTP servers call it and know nothing about the engine. AgentBackend implements it.
+// Servers receive events separately, through EventRouter::listen. Control thread only.
 //
-// Whoever passes a `done` is answered exactly once, at once or later; an empty error is success.
+// Every `done` callback is called exactly once, during the call or later. An empty error means
+// success.
 #pragma once
 
 #include <cstdint>
@@ -33,50 +34,50 @@ class Backend {
   using PublishDone = std::function<void(const Published&, const std::string& error)>;
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
   using KvDone = std::function<void(const KvAnswer&, const std::string& error)>;
-  // What happened to the cluster's keys, beside an error as well.
+  // The outcome is valid even when there is an error.
   using KeysDone = std::function<void(const KeyOutcome&, const std::string& error)>;
 
   virtual ~Backend() = default;
 
-  // What is there without asking the engine.
+  // Local state, available without a request to the engine.
   virtual MembersMirror& members() = 0;
-  virtual bool hosts(std::string_view name) const = 0;  // besides the agent's own member
+  virtual bool hosts(std::string_view name) const = 0;  // false for the local member
   virtual Log& log() = 0;
-  virtual void count(std::string_view metric) = 0;  // one more
+  virtual void count(std::string_view metric) = 0;  // increments a counter
 
-  // The cluster.
+  // Cluster operations.
   virtual void join(const JoinRequest& request, JoinDone done) = 0;
-  virtual void leave(Done done) = 0;  // the agent ends when `done` has returned
+  virtual void leave(Done done) = 0;  // the agent exits after `done` returns
   virtual void force_leave(const ForceLeaveRequest& request, Done done) = 0;
   virtual void send_event(const EventRequest& request, Done done) = 0;
   virtual void publish(const PublishRequest& request, PublishDone done) = 0;
-  // Ordered events that were told lately, oldest first.
+  // Returns recently delivered ordered events, oldest first.
   virtual std::vector<HandlerEvent> published_lately(const FollowRequest& request) = 0;
   virtual void topics(const TopicsRequest& request, ExplainDone done) = 0;
   virtual void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) = 0;
   virtual void list_keys(KeysDone done) = 0;
 
-  // Queries. The callbacks come after `done` without an error.
+  // Queries. `callbacks` are called only after `done` has reported success.
   virtual QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) = 0;
-  virtual void forget_query(QueryTicket ticket) = 0;  // nobody waits for its answers any longer
+  virtual void forget_query(QueryTicket ticket) = 0;  // cancels the query's callbacks
   // `query` is HandlerEvent::query.
   virtual void answer_query(std::uint64_t query, std::string payload, Done done) = 0;
 
-  // The agent's own member, and those that it hosts besides.
+  // The local member and hosted members.
   virtual void change_tags(const TagsRequest& request, Done done) = 0;
   virtual void host_member(const HostMemberRequest& request, Done done) = 0;
   virtual void unhost_member(const UnhostMemberRequest& request, Done done) = 0;
   virtual void change_member_tags(const MemberTagsRequest& request, Done done) = 0;
 
-  // What is known.
+  // Introspection.
   virtual void stats(StatsDone done) = 0;
   virtual void coordinate(const CoordinateRequest& request, CoordinateDone done) = 0;
-  // Why a member is in its state; an error for a name that nobody knows.
+  // Explains why a member is in its current state. Fails for an unknown name.
   virtual void explain(const ExplainRequest& request, ExplainDone done) = 0;
-  // How an event has reached the members; an error for one that is not remembered.
+  // Reports how an event reached the members. Fails if the event is no longer recorded.
   virtual void trace_event(const TraceEventRequest& request, TraceEventDone done) = 0;
 
-  // The map that all members share.
+  // The KV store.
   virtual void kv(const KvRequest& request, KvDone done) = 0;
 };
 

@@ -1,4 +1,4 @@
-// How a command to the engine ended, as a sentence for whoever asked.
+// Converts the result of an engine command into an error message for the client.
 #pragma once
 
 #include <string>
@@ -8,10 +8,11 @@
 
 namespace starling::agent {
 
-// Empty when it ended well; else the words of protocol/serf sections 8, 9 and 17. `on_timeout` is
-// said when a broadcast did not get out in time.
+// Returns an empty string on success, otherwise the message from protocol/serf sections 8, 9 and
+// 17. Returns `on_timeout` if a broadcast was not sent in time.
 std::string command_error(const events::Done& answer, std::string_view on_timeout);
-// Whether an error says that: the command was carried out here, and others may not know yet.
+// Returns true for a broadcast timeout: the command took effect locally, but peers may not know
+// yet.
 bool is_broadcast_timeout(std::string_view error);
 
 }  // namespace starling::agent

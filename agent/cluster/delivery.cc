@@ -15,7 +15,7 @@ std::size_t bytes_of(const HandlerEvent& event) {
          event.place->sender.size();
 }
 
-// How long order by time waits for gossip and its repair: 1.4 s in a LAN.
+// How long timestamp order waits for gossip and anti-entropy: 1.4 s on a LAN.
 Duration gossip_time(const Config& config) {
   return 7 * SwimOptions::of(*profile_from(config.profile)).gossip_interval;
 }
@@ -42,13 +42,13 @@ Ordering::~Ordering() {
 }
 
 void Ordering::joined() {
-  holdback_.turn(EventLoop::now(), wall_clock());  // so that it notices when the clock is set
+  holdback_.turn(EventLoop::now(), wall_clock());  // lets the queue detect later clock steps
   holdback_.joined(wall_clock());
 }
 
 std::string Ordering::too_large(const PublishRequest& request) const {
   const auto limit = static_cast<std::size_t>(parts_.config.user_event_size_limit);
-  // Whoever gossips it gives it a time, which may be as long as any.
+  // The Lamport time is assigned later, so assume its longest encoding.
   const auto problem = check_size({.name_bytes = request.name.size(),
                                    .payload_bytes = request.payload.value_or("").size(),
                                    .time = LamportTime{UINT64_MAX}},
@@ -61,14 +61,14 @@ std::string Ordering::too_large(const PublishRequest& request) const {
 void Ordering::publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done) {
   const auto order = parse_order(request.order);
   if (!order || *order == Order::none) {
-    return done({}, "unknown order " + go_quote(request.order) +
-                        ": there are fifo, causal, time and total");
+    return done(
+        {}, "unknown order " + go_quote(request.order) + ": must be fifo, causal, time or total");
   }
   CHECK(*order != Order::total);
   if (std::string problem = too_large(request); !problem.empty()) return done({}, problem);
   if (only_verified(request.topic)) {
-    return done({}, "in topic " + go_quote(request.topic) +
-                        " only events count that a sequencer has ordered: send it in total order");
+    return done({}, "topic " + go_quote(request.topic) +
+                        " accepts only sequenced events (order_verified): send it in total order");
   }
   const auto stamp = stamper_.stamp(*order, request.topic, wall_clock(), holdback_);
   if (!stamp) return done({}, stamp.error());
@@ -84,8 +84,8 @@ void Ordering::warn_of_clocks(const Stamp& stamp) const {
   if (ahead == stamp.mark) return;
   parts_.log.refused("order-clocks")
       .warn(
-          "agent: event {} of topic {} is {} s ahead of this machine's clock, so others may be "
-          "told {} before it: causal order needs clocks that differ by less than {} s",
+          "agent: Clock skew may violate causal order: ahead_id={} topic={} skew={}s sent_id={}; "
+          "keep clocks within {} s of each other",
           to_number(ahead), go_quote(stamp.topic),
           (to_number(ahead) - to_number(stamp.mark)) / 1'000'000, to_number(stamp.mark),
           order::hlc_lead_max / 1'000'000);
@@ -108,7 +108,7 @@ void Ordering::send(const Stamp& stamp, Order chain, const PublishRequest& reque
                             .order = std::string(to_text(stamp.order))};
   parts_.engine.send(command, [this, published, topic = request.topic, chain,
                                done = std::move(done)](const events::Done& answer) {
-    // Nobody must wait for an event that was never sent.
+    // Roll back the stamp, so that no member waits for an event that was never sent.
     if (answer.result != CommandResult::ok) stamper_.take_back(chain, topic, Hlc{published.id});
     done(published, command_error(answer, "timed out broadcasting event"));
   });
@@ -129,16 +129,16 @@ bool Ordering::only_verified(std::string_view topic) const {
          parts_.config.order_verified.end();
 }
 
-// Whoever has a gossip key can make a token, and nobody else. An event without one is asked for
-// again: it may have the token of a key that is gone.
+// Only holders of a gossip key can create a token. A total order event with an invalid token is
+// fetched again, because the token may stem from a key that has been removed.
 bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
   const bool total = stamp.order == Order::total;
   const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);
   if (proven || (!total && !only_verified(stamp.topic))) return true;
   if (total) holdback_.heard_of(stamp.topic, stamp.mark);
   parts_.log.refused("order-token")
-      .warn("agent: event {} of topic {} was dropped: {}", go_quote(event.name),
-            go_quote(stamp.topic), total ? "its token is wrong" : "no sequencer has ordered it");
+      .warn("agent: Dropped ordered event: name={} topic={} reason={}", go_quote(event.name),
+            go_quote(stamp.topic), total ? "invalid token" : "not sequenced");
   return false;
 }
 
@@ -153,7 +153,7 @@ bool Ordering::take(const events::User& event) {
                     .time = event.time,
                     .name = event.name,
                     .payload = event.payload,
-                    .told = event.repeated});
+                    .already_delivered = event.repeated});
   arm();
   if (total_.on_missing && !holdback_.missing().empty()) total_.on_missing();
   return true;
@@ -174,38 +174,39 @@ void Ordering::arm() {
 
 void Ordering::on_event(const order::OrderedEvent& event) {
   const bool was_early = total_.settle && total_.settle(event.stamp);
-  HandlerEvent told;
-  told.kind = HandlerEvent::Kind::user;
-  told.name = event.name;
-  told.time = event.time;
-  told.payload = as_text(event.payload);
-  told.place = EventPosition{.topic = std::string(event.stamp.topic),
-                             .order = std::string(to_text(event.stamp.order)),
-                             .sender = std::string(event.stamp.sender),
-                             .id = to_number(event.stamp.mark),
-                             .early = was_early ? to_number(order::submitted_mark(event.stamp)) : 0,
-                             .late = event.late,
-                             .told = event.told,
-                             .verified = event.stamp.order == Order::total};
-  tell(std::move(told));
+  HandlerEvent delivery;
+  delivery.kind = HandlerEvent::Kind::user;
+  delivery.name = event.name;
+  delivery.time = event.time;
+  delivery.payload = as_text(event.payload);
+  delivery.place =
+      EventPosition{.topic = std::string(event.stamp.topic),
+                    .order = std::string(to_text(event.stamp.order)),
+                    .sender = std::string(event.stamp.sender),
+                    .id = to_number(event.stamp.mark),
+                    .early = was_early ? to_number(order::submitted_mark(event.stamp)) : 0,
+                    .late = event.late,
+                    .already_delivered = event.already_delivered,
+                    .verified = event.stamp.order == Order::total};
+  deliver(std::move(delivery));
 }
 
 void Ordering::on_gap(const order::Gap& gap) {
   parts_.log.refused("order-gap")
-      .warn("agent: ordered events of topic '{}' are lost: {} after {} and before {}", gap.topic,
-            gap.sender.empty() ? "some" : "some of " + std::string(gap.sender),
+      .warn("agent: Ordered events lost: topic={} sender={} after={} before={}",
+            go_quote(gap.topic), gap.sender.empty() ? std::string("any") : std::string(gap.sender),
             to_number(gap.after), to_number(gap.before));
-  HandlerEvent told;
-  told.kind = HandlerEvent::Kind::gap;
-  told.place = EventPosition{.topic = std::string(gap.topic),
-                             .order = std::string(to_text(gap.order)),
-                             .sender = std::string(gap.sender),
-                             .id = to_number(gap.before),
-                             .after = to_number(gap.after)};
-  tell(std::move(told));
+  HandlerEvent delivery;
+  delivery.kind = HandlerEvent::Kind::gap;
+  delivery.place = EventPosition{.topic = std::string(gap.topic),
+                                 .order = std::string(to_text(gap.order)),
+                                 .sender = std::string(gap.sender),
+                                 .id = to_number(gap.before),
+                                 .after = to_number(gap.after)};
+  deliver(std::move(delivery));
 }
 
-void Ordering::tell(HandlerEvent event) {
+void Ordering::deliver(HandlerEvent event) {
   told_bytes_ += bytes_of(event);
   told_.push_back(event);
   while (told_bytes_ > log_bytes_max) {
@@ -217,8 +218,8 @@ void Ordering::tell(HandlerEvent event) {
   parts_.sink(std::move(event));
 }
 
-// Behind the event with this id, wherever that stood; when it is forgotten, all with greater ids,
-// after a gap for those that are forgotten, too.
+// Returns the events delivered after the one with id `request.after`. If that event is not in the
+// log, returns all events with greater ids, preceded by a gap if some may have been evicted.
 std::vector<HandlerEvent> Ordering::lately(const FollowRequest& request) const {
   if (request.after == 0) return {};
   const auto last = std::ranges::find_if(told_.rbegin(), told_.rend(), [&](const auto& event) {
@@ -249,7 +250,7 @@ void Ordering::topics(const TopicsRequest& request, Backend::ExplainDone done) {
     const auto missing = holdback_.missing();
     if (std::ranges::find(missing, *request.skip, &order::HoldbackQueue::Missing::topic) ==
         missing.end()) {
-      return done({}, "nothing waits for a sequencer in topic " + go_quote(*request.skip));
+      return done({}, "no events are missing in total order topic " + go_quote(*request.skip));
     }
     holdback_.skip(*request.skip);
     arm();
@@ -260,10 +261,10 @@ void Ordering::topics(const TopicsRequest& request, Backend::ExplainDone done) {
         {"last", std::to_string(to_number(topic.last))},
         {"events", std::to_string(topic.delivered)},
         {"gaps", std::to_string(topic.gaps)},
-        {"held", std::to_string(topic.held)},
+        {"held_back", std::to_string(topic.held)},
         {"sequencer",
          total_.sequencer_of ? std::string(total_.sequencer_of(topic.topic)) : std::string()},
-        {"waits_for", topic.waits_for}};
+        {"waiting_for", topic.waits_for}};
   }
   done(topics, "");
 }

@@ -1,9 +1,8 @@
-// Ordering: ordered events, as this agent publishes and tells them. docs/guides/ordered-events.md
-// is for users.
+// Publishes and delivers ordered events. See docs/guides/ordered-events.md.
 //
-// Between the engine, which carries events with their stamps, and the machines that put them into
-// their places (order/holdback_queue.h, order/stamper.h). Owned by the agent, control thread only.
-// What was told lately is kept for clients that were away: at most `log_bytes_max` of it.
+// Connects the engine, which carries stamped events, to the state machines that order them
+// (order/holdback_queue.h, order/stamper.h). Up to `log_bytes_max` of recently delivered events are
+// retained for clients that reconnect. Owned by the agent; control thread only.
 #pragma once
 
 #include <deque>
@@ -20,14 +19,14 @@
 
 namespace starling::agent {
 
-// Microseconds since 1970, as marks are.
+// The current time in microseconds since 1970, the unit of HLC timestamps.
 Hlc wall_clock();
 
 class Ordering : private order::HoldbackQueue::Reader {
  public:
   static constexpr std::size_t log_bytes_max = 4u << 20;
 
-  // All outlive it. `sink`: user events and gaps, each in its place.
+  // All references must outlive this object. `sink` receives user events and gaps in order.
   struct Parts {
     const Config& config;
     EngineRunner& engine;
@@ -38,21 +37,22 @@ class Ordering : private order::HoldbackQueue::Reader {
   Ordering(Parts parts, std::uint16_t salt);
   ~Ordering() override;
 
-  // The agent has company for the first time: what was sent before is not expected.
+  // Call when the agent sees its first peer. Events sent earlier are not expected.
   void joined();
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
-  // A user event with a stamp. False: nobody can read that, so it is an ordinary event.
+  // Handles a stamped user event. Returns false if the stamp cannot be decoded; the event is then a
+  // plain user event.
   bool take(const events::User& event);
 
-  // What somebody else sees to, in total order.
+  // Hooks into TotalOrder.
   struct TotalSide {
-    // Whether a stamp's token is right.
+    // Returns whether the stamp's token is valid.
     std::function<bool(const Stamp& stamp, std::string_view name, Bytes payload)> check;
-    // Something is missing.
+    // Called when events are missing.
     std::function<void()> on_missing;
-    // It is told now. Whether it was told early.
+    // Called on delivery. Returns whether the event was delivered as tentative before.
     std::function<bool(const Stamp& stamp)> settle;
-    // The member that orders a topic; empty: nobody does.
+    // Returns the name of the topic's sequencer, or empty if there is none.
     std::function<std::string_view(std::string_view topic)> sequencer_of;
   };
   void set_total_side(TotalSide side) { total_ = std::move(side); }
@@ -64,43 +64,43 @@ class Ordering : private order::HoldbackQueue::Reader {
   bool delivered(std::string_view topic, std::string_view sender, Hlc submitted) const {
     return holdback_.delivered(topic, sender, submitted);
   }
-  // Events of this topic need a sequencer's token here.
+  // Whether this agent accepts only events with a sequencer's token in this topic.
   bool only_verified(std::string_view topic) const;
-  // What is tentative or void.
+  // Delivers a tentative or void event.
   void deliver_optimistic(const HandlerEvent& event) { parts_.sink(event); }
-  // What the sequencer says of a topic: all that it keeps up to `until` has come, and `last` is the
-  // newest one.
+  // Applies a fetch response: every event that the sequencer retains up to `until` has been
+  // received, and `last` is the topic's newest event.
   void caught_up(std::string_view topic, Hlc until, Hlc last);
-  // Why an event cannot be sent; empty: it can.
+  // Returns an error if the event exceeds the size limit, otherwise an empty string.
   std::string too_large(const PublishRequest& request) const;
   void resume(std::string_view topic, Hlc last) {
     holdback_.resume(topic, last);
     resumed_[std::string(topic)] = to_number(last);
   }
-  // Something of the topic may have passed us by: its sequencer is to be asked.
+  // Schedules a fetch from the topic's sequencer, because events may have been missed.
   void doubt(std::string_view topic) { holdback_.doubt(topic); }
-  // See order::Inbox.
+  // See order::HoldbackQueue.
   void heard_of(std::string_view topic, Hlc mark) { holdback_.heard_of(topic, mark); }
   void begins(std::string_view topic, Hlc there, Hlc last);
-  // In order of its sender, because no sequencer has answered.
+  // Fallback for when no sequencer has responded: publishes in FIFO order.
   void publish_unordered(Hlc mark, const PublishRequest& request, StopRule gossip,
                          Backend::PublishDone done);
 
   std::vector<HandlerEvent> lately(const FollowRequest& request) const;
-  // A section for each topic. The error names a topic that nothing waits in.
+  // Returns one section per topic. Fails if the topic to skip is not blocked.
   void topics(const TopicsRequest& request, Backend::ExplainDone done);
 
  private:
-  // `chain`: the order under which the outbox keeps its chain.
+  // `chain` is the order under which the stamper tracks this event's chain.
   void send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
             Backend::PublishDone done);
-  // Logs it if this causal stamp could not name all that was seen.
+  // Logs a warning if clock skew kept this causal stamp from naming all its dependencies.
   void warn_of_clocks(const Stamp& stamp) const;
   bool acceptable(const Stamp& stamp, const events::User& event);
 
   void on_event(const order::OrderedEvent& event) override;
   void on_gap(const order::Gap& gap) override;
-  void tell(HandlerEvent event);
+  void deliver(HandlerEvent event);
   void arm();
 
   const Parts parts_;
@@ -110,8 +110,8 @@ class Ordering : private order::HoldbackQueue::Reader {
   EventLoop::TimerId timer_ = 0;
   std::deque<HandlerEvent> told_;
   std::size_t told_bytes_ = 0;
-  // What was told up to here is no longer in the log; and what was told before the agent started,
-  // but for topics in total order that went on where they were.
+  // Events up to this id have been evicted from the log. Events from before `started_` are not in
+  // the log either, except in the total order topics of `resumed_`.
   std::uint64_t forgotten_ = 0;
   const std::uint64_t started_ = to_number(wall_clock());
   std::map<std::string, std::uint64_t, std::less<>> resumed_;

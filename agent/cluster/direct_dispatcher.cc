@@ -7,7 +7,7 @@ void DirectDispatcher::read(std::initializer_list<DirectMessageKind> kinds, cons
 }
 
 void DirectDispatcher::take(const events::DirectMessage& note) const {
-  // Whoever answers reckons with the length of what came.
+  // Readers use the request's length to bound their response.
   if (note.content.empty() || note.content.size() > direct_message_bytes_max) return;
   const auto reader =
       readers_.find(DirectMessageKind{std::to_integer<std::uint8_t>(note.content[0])});
@@ -16,16 +16,16 @@ void DirectDispatcher::take(const events::DirectMessage& note) const {
 }
 
 void DirectDispatcher::send(std::string_view member, Bytes note) {
-  if (member.empty()) return;  // which would mean anybody
-  engine_.tell(commands::DirectMessage{.to = member, .at = {}, .content = note});
+  if (member.empty()) return;  // an empty name would select a random peer
+  engine_.send_best_effort(commands::DirectMessage{.to = member, .at = {}, .content = note});
 }
 
 void DirectDispatcher::send_to_anybody(Bytes note) {
-  engine_.tell(commands::DirectMessage{.to = {}, .at = {}, .content = note});
+  engine_.send_best_effort(commands::DirectMessage{.to = {}, .at = {}, .content = note});
 }
 
 void DirectDispatcher::answer(const order::ReplyTo& asker, Bytes note) {
-  engine_.tell(
+  engine_.send_best_effort(
       commands::DirectMessage{.to = {}, .at = asker.at, .shown = asker.cookie, .content = note});
 }
 

@@ -1,8 +1,8 @@
-// What parts of this agent say to the same parts of others, as notes (wire/direct_message.h).
+// Sends and dispatches direct messages (wire/direct_message.h) between agents.
 //
-// The engine carries notes; here each kind goes to the part that reads it, and all of them write
-// through the same Post. A note may be lost on its way, and here too, while the engine has too much
-// to do. Owned by the agent, control thread only.
+// Each received message goes to the reader registered for its kind. Delivery is best effort: a
+// message can be lost in the network, or dropped locally while the engine is overloaded. Owned by
+// the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -16,16 +16,16 @@ namespace starling::agent {
 
 class DirectDispatcher final : public order::DirectSender {
  public:
-  // `note` begins with its kind, and is gone when the call returns.
+  // `message` begins with its kind and is valid only during the call.
   using Reader = std::function<void(const order::ReplyTo& from, Bytes note)>;
 
-  // The engine outlives the desk.
+  // The engine must outlive the dispatcher.
   explicit DirectDispatcher(EngineRunner& engine) : engine_(engine) {}
 
-  // These kinds go to `reader` from now on.
+  // Registers `reader` for these kinds.
   void read(std::initializer_list<DirectMessageKind> kinds, const Reader& reader);
-  // From the engine. Of a kind that nobody reads: a newer member's. One that is longer than members
-  // make them is dropped.
+  // Dispatches a message from the engine. Drops oversized messages and unregistered kinds, which
+  // newer versions may send.
   void take(const events::DirectMessage& note) const;
 
   void send(std::string_view member, Bytes note) override;

@@ -4,8 +4,8 @@ namespace starling::agent {
 
 namespace {
 
-// What a client sends may be longer than the ring. A field as long as this is beyond every bound of
-// the engine, which refuses it in Serf's words, however long the rest of it was.
+// A client's field can be larger than the command ring, so it is truncated to this length. That
+// still exceeds every engine limit, so the engine rejects the command with Serf's error message.
 constexpr std::size_t field_bytes_max = 64 << 10;
 
 void cut_fields(commands::Any& command) {
@@ -29,7 +29,8 @@ std::expected<std::unique_ptr<EngineRunner>, std::string> EngineRunner::start(
   auto engine = Engine::create(options, host->memory_.bytes(), EventLoop::now());
   if (!engine) return std::unexpected(engine.error());
   host->engine_ = std::make_unique<Engine>(std::move(*engine));
-  if (!host->bell_.open()) return std::unexpected("no descriptor for the engine's bell");
+  if (!host->bell_.open())
+    return std::unexpected("failed to create the engine's wakeup descriptor");
   loop.watch(host->bell_.descriptor(), POLLIN, [self = host.get()](short) { self->drain(); });
   std::vector<io::Transport*> by_shard;
   for (const auto& each : host->transport_) by_shard.push_back(each.get());
@@ -58,7 +59,7 @@ std::uint64_t EngineRunner::send(commands::Any command, OnDone on_done, OnReport
   return request_id;
 }
 
-void EngineRunner::tell(const commands::Any& command) {
+void EngineRunner::send_best_effort(const commands::Any& command) {
   if (waiting_.empty() && engine_->commands().send({.request_id = 0, .what = command})) {
     transport_.front()->wake();
   }
@@ -117,7 +118,7 @@ void EngineRunner::drain() {
     }
     on_event_(event);
   });
-  if (drained == events_max) bell_.ring();  // there may be more
+  if (drained == events_max) bell_.ring();  // more events may be pending
   send_waiting();
 }
 

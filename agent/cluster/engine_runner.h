@@ -1,8 +1,8 @@
-// The engine with its memory, its ports and the threads that drive it, seen from the control
-// thread.
+// Owns the engine, its memory, its transports and its threads, and is the control thread's
+// interface to them.
 //
-// Commands go in with a function that gets the answer; every other event goes to `on_event`. Both
-// are called on the control thread, from the loop. Owned by the agent.
+// Each command is sent with a completion callback. All other events go to `on_event`. The event
+// loop runs both callbacks on the control thread. Owned by the agent.
 #pragma once
 
 #include <deque>
@@ -27,7 +27,7 @@ class EngineRunner {
   using OnEvent = std::function<void(const Event&)>;
   using OnDone = std::function<void(const events::Done& answer)>;
   using OnReport = std::function<void(const events::DeliveryReport& delivery_report)>;
-  using OnStats = std::function<void(const starling::Stats* stats)>;  // nullptr: too many ask
+  using OnStats = std::function<void(const starling::Stats* stats)>;  // nullptr: too many requests
 
   static std::expected<std::unique_ptr<EngineRunner>, std::string> start(
       const EngineOptions& options, std::vector<std::unique_ptr<io::Transport>> transport,
@@ -36,19 +36,20 @@ class EngineRunner {
   EngineRunner(const EngineRunner&) = delete;
   EngineRunner& operator=(const EngineRunner&) = delete;
 
-  // What the command names need not outlive the call. It waits in a queue of ours while the ring is
-  // full. Returns its token, which events about what it has started carry. Tales come before the
-  // answer.
+  // Sends a command. The data that it refers to is copied, and is queued here while the command
+  // ring is full. Returns the request id, which related events carry. Delivery reports arrive
+  // before `on_done` is called.
   std::uint64_t send(commands::Any command, OnDone on_done, OnReport on_report = {});
-  // The same where nobody waits for an answer. It is lost while others wait for room in the ring.
-  void tell(const commands::Any& command);
+  // Sends a command without a completion callback. The command is dropped if the ring is full or
+  // other commands are queued.
+  void send_best_effort(const commands::Any& command);
   void ask_stats(OnStats on_stats);
-  // Why a shard is not bound to its core; empty when nothing is wrong.
+  // Returns why a shard could not be pinned to its core, or an empty string.
   std::string bind_problem() const { return threads_->bind_problem(); }
   EventLoop& loop() { return loop_; }
-  // Of the first shard.
+  // Returns the transport of shard 0.
   io::Transport& transport() { return *transport_.front(); }
-  // Ends the threads; sockets are closed when the host goes. Idempotent.
+  // Stops the threads. Idempotent. The sockets stay open until the runner is destroyed.
   void stop();
 
  private:
@@ -72,7 +73,7 @@ class EngineRunner {
   std::map<std::uint64_t, OnDone> waiting_for_done_;
   std::map<std::uint64_t, OnReport> waiting_for_reports_;
   std::map<std::uint64_t, OnStats> waiting_for_stats_;
-  std::deque<std::vector<std::byte>> waiting_;  // commands, see record_of
+  std::deque<std::vector<std::byte>> waiting_;  // serialized commands, see record_of
 };
 
 }  // namespace starling::agent

@@ -11,32 +11,32 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::size_t rows_at_once = 4'096;  // of members: a fraction of a millisecond
+constexpr std::size_t rows_at_once = 4'096;  // takes a fraction of a millisecond
 
 std::string_view word_for(EventSource source) {
   switch (source) {
     case EventSource::gossip:
-      return "told";
-    case EventSource::here:
+      return "push";
+    case EventSource::local:
       return "sent";
-    case EventSource::asked:
+    case EventSource::requested:
       return "asked";
     case EventSource::push_pull:
       return "push/pull";
     case EventSource::repaired:
       return "repair";
   }
-  return "otherwise";  // a newer member says so
+  return "otherwise";  // a value from a newer version
 }
 
 std::int64_t whole_microseconds(Duration time) {
   return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
 }
 
-// What has been told so far.
+// The delivery reports received so far.
 struct Gathered {
   EventTrace trace;
-  std::map<Endpoint, std::size_t> delivery_report_of;  // by address: the place in trace.tales
+  std::map<Endpoint, std::size_t> delivery_report_of;  // index into trace.reports
   Instant asked = EventLoop::now();
 
   void add(const events::DeliveryReport& delivery_report, const std::string& own_name) {
@@ -65,7 +65,7 @@ struct Gathered {
                             .own = std::move(told)});
   }
 
-  // Of several members that one agent hosts any will do.
+  // If an agent hosts several members, any of their names will do.
   void name_member(const MemberView& member) {
     const auto at = delivery_report_of.find(member.endpoint);
     if (at == delivery_report_of.end() || !lives(member.status)) return;
@@ -76,7 +76,7 @@ struct Gathered {
 
 using TraceDone = std::function<void(const EventTrace& trace, const std::string& error)>;
 
-// Finds out who lives at the addresses, a portion of all members in each turn of the loop.
+// Resolves the addresses to member names, scanning one batch of members per loop iteration.
 void name_members(EventLoop& loop, const MembersMirror& members,
                   const std::shared_ptr<Gathered>& gathered, MembersMirror::Walk walk,
                   const TraceDone& done) {
@@ -93,7 +93,7 @@ void name_members(EventLoop& loop, const MembersMirror& members,
 void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest& request,
                  std::function<void(const EventTrace& trace, const std::string& error)> done) {
   const std::string unknown = "no recent event has the name " + go_quote(request.name);
-  // No event's name is longer, so the ring need not carry it.
+  // No event has a longer name, so it need not go through the command ring.
   if (request.name.size() > user_event_bytes_sane) return done({}, unknown);
   const auto gathered = std::make_shared<Gathered>();
   const auto sample = static_cast<std::uint32_t>(
@@ -102,7 +102,7 @@ void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest
       commands::TraceEvent{.name = request.name, .sample = sample},
       [gathered, &loop = engine.loop(), &members = parts.members, named = !request.name.empty(),
        unknown, done = std::move(done)](const events::Done& answer) {
-        const std::string error = command_error(answer, "the engine did not answer");
+        const std::string error = command_error(answer, "the engine did not respond");
         if (!error.empty()) return done({}, error);
         if (named && gathered->trace.events.empty()) return done({}, unknown);
         gathered->trace.asked = answer.number;

@@ -1,7 +1,7 @@
-// How an event has reached the members: the answer to the RPC command `trace-event`.
+// Implements the RPC command `trace-event`, which reports how an event reached the members.
 //
-// The engine asks them (core/exchange/event_trace.h); here their addresses become names, and
-// instants become ages, as of the moment of the request. Control thread only.
+// The engine collects the delivery reports (core/exchange/event_trace.h). This code resolves
+// addresses to names and converts instants to ages as of the request. Control thread only.
 #pragma once
 
 #include <functional>
@@ -17,7 +17,7 @@ struct TraceParts {
   MembersMirror& members;  // outlives the request
   std::string own_name;
 };
-// `done` is called once, with an error when no event of that name is remembered.
+// Calls `done` once, with an error if no recent event has that name.
 void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest& request,
                  std::function<void(const EventTrace& trace, const std::string& error)> done);
 

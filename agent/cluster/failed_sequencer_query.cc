@@ -6,7 +6,7 @@ namespace starling::agent {
 
 namespace {
 
-// One in twenty may have joined as late as the asker, or may not hear the question.
+// One peer in twenty may have joined just as late, or may not receive the request.
 constexpr int asked = 5;
 
 }  // namespace
@@ -16,7 +16,7 @@ void FailedSequencerQuery::ask(Instant now) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   order::put_failed_wanted({.topics = topics_}, out);
-  order::pad_to(direct_message_bytes_max, out);  // as long as an answer
+  order::pad_to(direct_message_bytes_max, out);  // allows a full-size response
   for (int i = 0; i < asked; ++i) notes_.send_to_anybody(out.written());
 }
 

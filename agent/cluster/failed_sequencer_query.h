@@ -1,9 +1,9 @@
-// Hearsay: which sequencers have failed, as other members know it.
+// Asks peers which sequencers have failed.
 //
-// The problem: one that has failed keeps its topics, since it may only be cut off; but a member
-// that has never seen it cannot know of it, because newcomers are told of nobody who is gone. So
-// whoever is about to order topics with a journal of its own asks some members first. Owned by
-// TotalOrder, control thread only.
+// A failed sequencer keeps its topics, because it may only be partitioned. A member that joined
+// later does not know of it, because gossip does not introduce failed members. A sequencer with a
+// local journal therefore queries some peers before it starts. Owned by TotalOrder; control thread
+// only.
 #pragma once
 
 #include <string>
@@ -16,17 +16,18 @@ namespace starling::agent {
 
 class FailedSequencerQuery {
  public:
-  // Both outlive it. `topics`: as the tag of this agent says them.
+  // Both references must outlive this object. `topics` is the value of this agent's `sequencer`
+  // tag.
   FailedSequencerQuery(std::string topics, order::DirectSender& notes, Sequencers& sequencers)
       : topics_(std::move(topics)), notes_(notes), sequencers_(sequencers) {}
 
-  // How long an answer may take.
+  // How long to wait for responses.
   static constexpr Duration answer_time = std::chrono::milliseconds(500);
-  // Asks some members, whose answers go to take(); those that nobody waits for are ignored.
+  // Queries some random peers. Pass responses to take(), which ignores unsolicited ones.
   void ask(Instant now);
   void take(const order::Failed& failed, Instant now);
 
-  // Another member asks, with a note of `came` bytes.
+  // Responds to a peer's request of `request_bytes` bytes.
   void answer(const order::ReplyTo& from, const order::FailedWanted& wanted, std::size_t came,
               Instant now) const;
 

@@ -11,10 +11,10 @@
 namespace starling::agent {
 namespace {
 
-// Longer names the engine refuses, too; they need not go through its ring.
+// The engine would also reject longer names, so they need not go through the command ring.
 constexpr std::size_t name_bytes_max = CapacityOptions{}.name_bytes_max;
 
-constexpr std::string_view no_place_hint = "; -hosted-max sets how many there are";
+constexpr std::string_view no_place_hint = "; raise -hosted-max";
 
 std::string not_hosted(std::string_view name) {
   return "no member " + go_quote(name) + " is hosted here";
@@ -30,7 +30,7 @@ std::expected<std::vector<HostedMember>, std::string> hosted_options(
     const auto wrong = [&](const std::string& why) {
       return std::unexpected("hosted member " + go_quote(spec.name) + ": " + why);
     };
-    if (spec.name == options.own_name) return wrong("this is the name of the agent itself");
+    if (spec.name == options.own_name) return wrong("name is already used by the agent");
     const auto endpoint = hosted_endpoint(spec.advertise, options.own_advertise);
     if (!endpoint) return wrong(endpoint.error());
     auto meta = metadata_of(spec.tags, options.protocol);
@@ -62,10 +62,10 @@ void Hosting::host(const HostMemberRequest& request, Done done) {
   log_.told("hosting").info("agent: hosting member: {}", request.name);
   if (request.name.size() > name_bytes_max) return done("name is too long");
   if (request.name == options_.own_name) {
-    return done(go_quote(request.name) + " is the agent's own member");
+    return done(go_quote(request.name) + " is the local member");
   }
   if (const auto at = applications_.find(request.name); at != applications_.end()) {
-    return done("this member comes with the process of " + at->second.pid_file);
+    return done("this member is managed through the pid file " + at->second.pid_file);
   }
   if (request.pid == 0) return take_in(request, std::move(done));
   auto found = processes_.find(request.pid);
@@ -73,7 +73,7 @@ void Hosting::host(const HostMemberRequest& request, Done done) {
   const auto process = std::make_shared<io::File>(std::move(*found));
   take_in(request,
           [this, process, name = request.name, done = std::move(done)](const std::string& error) {
-            // If it has ended meanwhile, the next turn of the loop finds out.
+            // If the process has exited meanwhile, the next loop iteration detects it.
             if (error.empty()) processes_.watch(name, std::move(*process));
             done(error);
           });
@@ -97,16 +97,16 @@ void Hosting::take_in(const HostMemberRequest& request, Done done) {
 }
 
 void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
-  log_.told("hosting").info("agent: letting hosted member go: {}", request.name);
+  log_.told("hosting").info("agent: Removing hosted member: {}", request.name);
   if (request.name == options_.own_name) {
-    return done(go_quote(request.name) + " is the agent's own member; it leaves with `leave`");
+    return done(go_quote(request.name) + " is the local member; use `leave` instead");
   }
   const auto member = members_.find(request.name);
   processes_.forget(request.name);
   const bool application = applications_.erase(request.name) > 0;
   if (member == members_.end()) {
     if (!application) return done(not_hosted(request.name));
-    // It does not run now: others know it as failed, if they do.
+    // The process is not running, so peers list the member as failed, if at all.
     engine_.send(commands::ForceLeave{.name = request.name},
                  [done = std::move(done)](const events::Done& answer) {
                    done(command_error(answer, "timed out broadcasting node removal"));
@@ -120,7 +120,8 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
                [this, name = request.name, done = std::move(done)](const events::Done& answer) {
                  const std::string error =
                      command_error(answer, "timeout while waiting for graceful leave");
-                 // Refused only while the whole engine leaves: it goes with the others.
+                 // Unhost is rejected only while the whole engine leaves, which includes this
+                 // member.
                  if (error.empty()) members_.erase(name);
                  done(error);
                });
@@ -128,22 +129,23 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
 
 void Hosting::started(const std::string& name) {
   const HostedSpec& application = applications_.at(name);
-  log_.told("hosting").info("agent: hosting member: {}, whose process runs", name);
+  log_.told("hosting").info("agent: Process started, hosting member: {}", name);
   take_in({.name = name, .tags = application.tags, .advertise = application.advertise},
           [this, name](const std::string& error) {
             if (error.empty()) {
-              // Perhaps nobody wants it any more.
+              // The member may have been removed in the meantime.
               if (!applications_.contains(name)) unhost({.name = name}, [](const std::string&) {});
               return;
             }
             log_.refused("hosting-application")
-                .warn("agent: member {} is not hosted, though its process runs: {}", name, error);
+                .warn("agent: Failed to host member for running process: member={} error={}", name,
+                      error);
             processes_.start_again(name);
           });
 }
 
 void Hosting::ended(const std::string& name) {
-  log_.told("hosting").warn("agent: hosted member {} has failed: its process has ended", name);
+  log_.told("hosting").warn("agent: Process exited, marking hosted member as failed: {}", name);
   fail(name);
 }
 
@@ -152,7 +154,7 @@ void Hosting::fail(const std::string& name) {
     const auto member = members_.find(name);
     if (member == members_.end()) return;
     if (answer.result != CommandResult::ok && answer.result != CommandResult::not_hosted) {
-      // The engine had no room to say it: a process that has ended must not stay a member.
+      // The engine had no capacity for the update. Retry, so that the member does not stay alive.
       engine_.loop().after(std::chrono::milliseconds(10), [this, name] { fail(name); });
       return;
     }
@@ -165,7 +167,7 @@ void Hosting::fail(const std::string& name) {
 void Hosting::abandon(const std::string& name) {
   const auto member = members_.find(name);
   if (member == members_.end() || member->second.leaving) return;
-  log_.told("hosting").warn("agent: hosted member {} has lost its name and is let go", name);
+  log_.told("hosting").warn("agent: Removing hosted member {}: lost name conflict", name);
   processes_.forget(name);
   applications_.erase(name);
   member->second.leaving = true;

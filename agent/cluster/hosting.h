@@ -1,9 +1,9 @@
-// The members that this agent hosts besides its own: taken in, changed and let go at run time.
+// Adds, changes and removes hosted members at run time.
 //
-// The engine holds their rows; this knows their tags, which `tags` changes one by one, and turns
-// the engine's answers into sentences. A member may stand for an application: it fails when its
-// process ends, and one with a pid file comes back with the next. Owned by the agent; control
-// thread only. Bounded by the engine's hosted_max.
+// The engine holds their rows. This class keeps their tags, so that single keys can be changed, and
+// converts engine results into error messages. A hosted member can represent a process: it fails
+// when the process exits and, if it has a pid file, rejoins with the next process. Owned by the
+// agent; control thread only. Bounded by the engine's hosted_max.
 #pragma once
 
 #include <functional>
@@ -22,28 +22,29 @@ namespace starling::agent {
 
 class Hosting {
  public:
-  // Called exactly once, at once or later; an empty error is success.
+  // Called exactly once, during the call or later. An empty error means success.
   using Done = std::function<void(const std::string& error)>;
   struct Options {
-    std::string own_name;    // of the member that is the agent itself
-    Endpoint own_advertise;  // where hosted members are, unless told otherwise
+    std::string own_name;    // name of the local member
+    Endpoint own_advertise;  // default endpoint of hosted members
     std::uint8_t protocol = 5;
   };
-  // `from_start` are in the engine's options, but for those with a pid file.
+  // `from_start` must already be in the engine's options, except for members with a pid file.
   Hosting(EngineRunner& engine, Log& log, Options options, std::vector<HostedSpec> from_start);
 
-  // Done when the member is alive in this engine.
+  // Completes when the member is alive in the local engine.
   void host(const HostMemberRequest& request, Done done);
-  // Done when it has left the cluster; its name is free then.
+  // Completes when the member has left the cluster. Its name can then be reused.
   void unhost(const UnhostMemberRequest& request, Done done);
-  // Lets a member go that has lost its name to another node. It leaves without a word, which would
-  // be taken for the other's.
+  // Removes a member that lost a name conflict. No leave is broadcast, because peers would apply it
+  // to the winner.
   void abandon(const std::string& name);
   void change_tags(const MemberTagsRequest& request, Done done);
 
-  // Also while it leaves.
+  // Returns true for a hosted member, including one that is leaving.
   bool hosts(std::string_view name) const { return members_.contains(name); }
-  // Also while it is taken in: the engine tells of the member before it answers the command.
+  // Like hosts(), but includes members being added: the engine reports the join before the command
+  // completes.
   bool is_hosted_member(std::string_view name) const {
     return hosts(name) || arriving_.contains(name);
   }
@@ -56,7 +57,7 @@ class Hosting {
     bool leaving = false;
   };
   void take_in(const HostMemberRequest& request, Done done);
-  // Of applications.
+  // Lifecycle of members that represent a process.
   void started(const std::string& name);
   void ended(const std::string& name);
   void fail(const std::string& name);
@@ -66,12 +67,12 @@ class Hosting {
   Options options_;
   std::map<std::string, Member, std::less<>> members_;
   std::multiset<std::string, std::less<>> arriving_;
-  std::map<std::string, HostedSpec> applications_;  // with a pid file, whether they run or not
+  std::map<std::string, HostedSpec> applications_;  // members with a pid file, running or not
   ProcessWatch processes_;
 };
 
-// The options of the engine for `members`, without those that come with their process. An error
-// names the member at fault.
+// Converts `members` to engine options, skipping those with a pid file, which join when their
+// process starts. An error names the invalid member.
 std::expected<std::vector<HostedMember>, std::string> hosted_options(
     const std::vector<HostedSpec>& members, const Hosting::Options& options);
 

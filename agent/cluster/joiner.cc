@@ -8,7 +8,7 @@
 namespace starling::agent {
 namespace {
 
-// Why an answer could not be read, as memberlist says it where it has words for it.
+// Describes an undecodable response, using memberlist's message where one exists.
 std::string bad_answer_text(const std::string& place, const WireError& error) {
   if (const std::string_view known = encryption_error_text(error); !known.empty()) {
     return std::string(known);
@@ -16,8 +16,7 @@ std::string bad_answer_text(const std::string& place, const WireError& error) {
   const bool ended =
       std::string_view(error.layer) == "stream" && error.fault == WireFault::truncated;
   if (ended) return "EOF";
-  return fmt::format("{} answered with something that cannot be read: {}, {}", place, error.layer,
-                     to_text(error.fault));
+  return fmt::format("invalid response from {}: {}, {}", place, error.layer, to_text(error.fault));
 }
 
 std::string failure_text(const Endpoint& endpoint, const events::Done& answer) {
@@ -65,7 +64,7 @@ void Joiner::join(std::vector<std::string> targets, bool replay, Done done) {
   attempts_.add(std::move(attempt));
 }
 
-// The next step of the current attempt: its next endpoint, its next target, or its end.
+// Advances the current attempt: tries the next endpoint, resolves the next target, or finishes.
 void Joiner::advance() {
   Attempt& attempt = attempts_.current();
   if (attempt.next_endpoint < attempt.endpoints.size()) return try_endpoint();
@@ -106,8 +105,8 @@ void Joiner::try_endpoint() {
       if (current.errors.back().ends_with(": EOF")) {
         log_.told("join-failed")
             .warn(
-                "memberlist: {} ended the stream without an answer: it has another cluster label, "
-                "or is no member",
+                "memberlist: Stream closed without a response: {} has a different cluster label or "
+                "is not a cluster member",
                 format_endpoint(endpoint));
       }
     }

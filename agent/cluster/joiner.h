@@ -1,8 +1,8 @@
-// Joins: one after another, each through its targets in order. protocol/serf section 8.
+// Runs joins one at a time, trying the targets of each in order. See protocol/serf section 8.
 //
-// A target may resolve to several addresses; each is tried and counts by itself. At least one
-// success makes the join a success and is announced by a join intent. Joins wait for each other, as
-// in Serf. Owned by the agent, control thread only.
+// A target can resolve to several addresses; each is tried and counted separately. A join succeeds
+// if at least one address is reached, and is then announced with a join intent. Joins are
+// serialized, as in Serf. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,8 @@ namespace starling::agent {
 
 class Joiner {
  public:
-  // How many addresses were reached; the error is empty if at least one was or none was given.
+  // `count` is the number of addresses reached. `error` is empty if any was reached or none was
+  // given.
   using Done = std::function<void(std::size_t count, const std::string& error)>;
 
   Joiner(EngineRunner& engine, Resolver& resolver, Log& log, std::uint16_t default_port)
@@ -26,7 +27,7 @@ class Joiner {
   Joiner(const Joiner&) = delete;
   Joiner& operator=(const Joiner&) = delete;
 
-  // `done` is called later, never from within this call, except for an empty list. It may join.
+  // `done` is called asynchronously, unless `targets` is empty. It may call join() again.
   void join(std::vector<std::string> targets, bool replay, Done done);
 
  private:
@@ -40,7 +41,7 @@ class Joiner {
     std::size_t next_endpoint = 0;
     std::size_t reached = 0;
     std::vector<std::string> errors;
-    bool refused = false;  // we may not join at all
+    bool refused = false;  // the agent has left, so it cannot join
   };
   void advance();
   void try_endpoint();
@@ -53,7 +54,7 @@ class Joiner {
   SerialQueue<Attempt> attempts_{[this](Attempt&) { advance(); }};
 };
 
-// Go's multierror: "1 error occurred:\n\t* ...\n\n".
+// Formats errors like Go's multierror: "1 error occurred:\n\t* ...\n\n".
 std::string join_errors(const std::vector<std::string>& errors);
 
 }  // namespace starling::agent

@@ -1,4 +1,4 @@
-// The three ways to change the keys of a cluster, and what they are called.
+// The three keyring operations and their names.
 #pragma once
 
 #include <array>
@@ -13,7 +13,7 @@ enum class KeyChange : std::uint8_t { install, use, remove };
 inline constexpr std::array<KeyChange, 3> key_changes{KeyChange::install, KeyChange::use,
                                                       KeyChange::remove};
 
-// As RPC command and, after "_serf_", as query: "install-key".
+// Returns the RPC command name, such as "install-key". The query name adds the prefix "_serf_".
 constexpr std::string_view to_text(KeyChange change) {
   constexpr std::array<std::string_view, 3> texts{"install-key", "use-key", "remove-key"};
   return texts[static_cast<std::size_t>(change)];

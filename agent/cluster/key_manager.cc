@@ -17,7 +17,7 @@ std::string query_name(std::string_view what) {
   return std::string(internal_query_prefix) + std::string(what);
 }
 
-// The type byte is dropped unseen, as Serf does; nullopt: no key of any kind can be read.
+// As in Serf, the type byte is skipped unchecked. Returns nullopt if the request cannot be decoded.
 std::optional<std::string> key_in(std::string_view query) {
   if (query.empty()) return std::nullopt;
   Scratch scratch;
@@ -27,7 +27,7 @@ std::optional<std::string> key_in(std::string_view query) {
 }
 
 std::string encoded(const KeyResponse& response, std::span<const std::string_view> keys = {}) {
-  // A key of 32 bytes takes 46; names and message add less than 256.
+  // A 32-byte key encodes to 46 bytes. Field names and the message add less than 256.
   std::vector<std::byte> buffer(512 + response.message.size() + keys.size() * 64);
   Writer out{MutableBytes(buffer)};
   encode(response, keys, out);
@@ -35,7 +35,7 @@ std::string encoded(const KeyResponse& response, std::span<const std::string_vie
   return std::string(as_text(out.written()));
 }
 
-// "[8 132 ...]", as Go prints bytes.
+// Formats bytes as Go prints them: "[8 132 ...]".
 std::string go_bytes(std::string_view bytes) {
   std::string text = "[";
   for (const char c : bytes) {
@@ -85,7 +85,7 @@ KeyManager::KeyManager(QueryManager& desk, MembersMirror& members, Log& log, App
     desk_.on_internal(query_name(to_text(change)), [this, change](const SeenQuery& query,
                                                                   QueryManager::Responder respond) {
       if (changes_.size() == changes_max) {
-        return respond.for_everybody(encoded({.message = "too many keys are being changed"}));
+        return respond.for_everybody(encoded({.message = "too many key changes in progress"}));
       }
       changes_.add({change, query.payload, respond});
     });
@@ -100,7 +100,7 @@ void KeyManager::begin_change() {
   const std::optional<std::string> raw = key_in(own.query);
   if (!raw) {
     log_.refused("key-request").err("serf: Failed to decode key request");
-    return end_change("");  // Serf's answer has no words either
+    return end_change("");  // Serf's response has no message either
   }
   log_.told("key-query").info("serf: Received {} query", to_text(own.change));
   const std::optional<AesKey> key = AesKey::from(as_bytes(*raw));
@@ -120,7 +120,7 @@ void KeyManager::begin_change() {
     changes_.end(
         [](const OwnChange& ended) { ended.respond.for_everybody(encoded({.result = true})); });
   };
-  if (!key) return succeed();  // what is not there is removed
+  if (!key) return succeed();  // removing a key that cannot exist succeeds
   apply_(own.change, *key, [this, succeed, key = *key](const std::string& error) {
     if (!error.empty()) {
       log_.refused("key-request")
@@ -156,7 +156,8 @@ void KeyManager::answer_list(const QueryManager::Responder& respond) const {
   const std::vector<std::string_view> keys(texts.begin(), texts.end());
   KeyResponse response{.primary_key = keys.front(), .result = true};
   std::string answer = encoded(response, keys);
-  // As Serf cuts it: from what may fit at most downwards; the same for all members hosted here.
+  // Truncate as Serf does: start at the most keys that could fit and count down. All hosted members
+  // send the same list.
   std::size_t count = std::min(keys.size(), options_.response_bytes_max / 25);
   while (!respond.fits(answer.size()) && count > 0) {
     const std::string message =
@@ -212,7 +213,7 @@ void KeyManager::ask(const Question& question) {
            }},
       [this](const std::string& error) {
         if (!error.empty()) return end_question(error);
-        // memberlist's living members; whoever leaves is one still.
+        // Count live members as memberlist does, including those that are leaving.
         outcome_.num_nodes = members_
                                  .list([](const MemberView& member) {
                                    return member.status == MemberStatus::alive ||
@@ -220,7 +221,7 @@ void KeyManager::ask(const Question& question) {
                                  })
                                  .size();
       });
-  if (questions_.busy()) ticket_ = ticket;  // else it was refused at once
+  if (questions_.busy()) ticket_ = ticket;  // otherwise the query was rejected synchronously
 }
 
 void KeyManager::on_response(std::string_view from, std::string_view payload) {
@@ -238,7 +239,7 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
     if (!response->result) wrong(std::string(response->message));
     if (response->result && !response->message.empty()) {
       outcome_.messages[member] = response->message;
-      log_.refused("key-answer").warn("serf: {}", response->message);
+      log_.refused("key-response").warn("serf: {}", response->message);
     }
     if (outcome_.keys) {
       response->keys.for_each([&](Bytes key) { ++(*outcome_.keys)[std::string(as_text(key))]; });

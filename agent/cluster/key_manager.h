@@ -1,11 +1,12 @@
-// The keys of a cluster while it runs: changes this node's keyring when a query says so, and asks
-// all members to change theirs when a client says so.
+// Manages the cluster's encryption keys at run time. Applies key queries to the local keyring, and
+// sends key queries to all members on behalf of clients.
 //
-// protocol/serf sections 11 and 16.3. Changes of the own keyring happen one after another, as do
-// the questions of clients: two at a time could leave members with different keyrings. The keyring
-// file is written after each change. The copy of the keyring here is what the engine has confirmed.
-// Owned by the agent, control thread only. Bounds: changes_max of other members' changes wait,
-// further ones are refused; clients wait for as long as their connection does.
+// See protocol/serf sections 11 and 16.3. Local changes are serialized, as are client requests: two
+// concurrent ones could leave members with different keyrings. The keyring file is written after
+// each change. The keyring held here contains only changes that the engine has confirmed.
+//
+// Owned by the agent; control thread only. At most changes_max incoming changes are queued; further
+// ones are rejected. A client request waits as long as its connection does.
 #pragma once
 
 #include <functional>
@@ -29,34 +30,34 @@ class KeyManager {
   static constexpr std::size_t changes_max = 64;
   struct Options {
     std::string own_name;
-    Keyring keyring;                        // what the engine was started with
-    std::string keyring_file;               // empty: nothing is written
-    std::size_t response_bytes_max = 1024;  // of a query's response
+    Keyring keyring;                        // the engine's initial keyring
+    std::string keyring_file;               // empty: do not persist the keyring
+    std::size_t response_bytes_max = 1024;  // size limit of a query response
   };
-  // What the engine does with a change: `key` is raw, `done` gets Serf's error or none.
+  // Applies a change to the engine. `key` is the raw key. `done` receives Serf's error, or "".
   using Applied = std::function<void(const std::string& error)>;
   using Apply = std::function<void(KeyChange, const AesKey& key, Applied done)>;
   using Done = std::function<void(const KeyOutcome&, const std::string& error)>;
 
-  // Registers with the desk for the cluster's queries about keys.
+  // Registers handlers for the key queries with the QueryManager.
   KeyManager(QueryManager& desk, MembersMirror& members, Log& log, Apply apply, Options options);
   KeyManager(const KeyManager&) = delete;
   KeyManager& operator=(const KeyManager&) = delete;
 
-  // What clients ask for: every member is to change its keyring, or to say what is in it.
+  // Client operations: change or list the keys of every member.
   void change(KeyChange change, const std::string& base64_key, Done done);
   void list(Done done);
 
   const Keyring& keyring() const { return options_.keyring; }
 
  private:
-  // A change of our own keyring.
+  // A pending change to the local keyring.
   struct OwnChange {
     KeyChange change{};
-    std::string query;  // the payload
+    std::string query;  // the query payload
     QueryManager::Responder respond;
   };
-  // A question to the cluster.
+  // A pending key query to the cluster.
   struct Question {
     std::string name;
     std::string payload;
@@ -79,11 +80,11 @@ class KeyManager {
   Options options_;
   SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
   SerialQueue<Question> questions_{[this](const Question& question) { ask(question); }};
-  KeyOutcome outcome_;      // of the current question
-  QueryTicket ticket_ = 0;  // 0: the current question has come to its end by itself
+  KeyOutcome outcome_;      // outcome of the current request
+  QueryTicket ticket_ = 0;  // 0 if the current request has no open query
 };
 
-// KeyManager::Apply for an engine: it changes its keyring.
+// Implements KeyManager::Apply by changing the engine's keyring.
 void change_own_keys(EngineRunner& engine, KeyChange change, const AesKey& key,
                      KeyManager::Applied done);
 

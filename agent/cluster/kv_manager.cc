@@ -50,7 +50,7 @@ KvManager::KvManager(Parts parts, std::optional<order::MapFile> file)
       saved_at_(EventLoop::now()),
       old_file_(std::move(file)),
       started_(EventLoop::now()) {
-  changed_ = has_file_ && !old_file_;  // so that a wrong path shows at once
+  changed_ = has_file_ && !old_file_;  // so that a wrong path is reported immediately
   if (old_file_ && !old_file_->is_old(map_time().clock)) use_old_file();
   if (has_file_) save_timer_ = parts_.loop.after(save_interval, [this] { save(); });
   wait();
@@ -66,7 +66,7 @@ void KvManager::take(const order::ReplyTo& from, Bytes note) {
   sync_.take(from, note, map_time());
   if (sync_.counters().entries_refused > refused) {
     parts_.log.refused("kv-full").warn(
-        "agent: kv: no room for what others have written, see kv_keys_max and kv_bytes_max");
+        "agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
   }
   wait();
 }
@@ -136,14 +136,14 @@ void KvManager::add_numbers(Tags& numbers) const {
   numbers["kv_messages_sent"] = std::to_string(counters.direct_messages_sent);
 }
 
-// ---- the file -----------------------------------------------------------------------------------
+// ---- persistence --------------------------------------------------------------------------------
 
 void KvManager::use_old_file() {
   old_file_->merge_into(map_, map_time().clock, [this](const order::MapEntry& entry) {
     parts_.on_change(change_of(entry));
   });
   old_file_.reset();
-  changed_ = true;  // at least its age
+  changed_ = true;  // at least the file's timestamp must be updated
 }
 
 void KvManager::judge_old_file() {
@@ -153,7 +153,8 @@ void KvManager::judge_old_file() {
     const std::string aside = parts_.config.kv_file + ".unused";
     std::rename(parts_.config.kv_file.c_str(), aside.c_str());
     parts_.log.warn(
-        "agent: kv: {} is older than a day and others have a map, so it is not used; it is {} now",
+        "agent: kv: Ignoring file that is older than a day, because peers have entries: file={} "
+        "moved_to={}",
         parts_.config.kv_file, aside);
     old_file_.reset();
   } else if (others.answers >= order::KvReplica::answers_wanted ||
@@ -179,7 +180,7 @@ void KvManager::save() {
 void KvManager::stop() {
   parts_.loop.cancel(std::exchange(turn_timer_, 0));
   if (save_timer_ == 0) return;
-  // A client was told that what it wrote is here, so that is kept, and then the old file as well.
+  // Acknowledged writes must be saved. That overwrites the stale file, so merge it first.
   if (old_file_ && changed_) use_old_file();
   saver_.finish();
   save();

@@ -1,12 +1,12 @@
-// The map of keys and values that all members share, as this agent holds it.
+// The agent's replica of the KV store.
 //
-// Small settings for a whole cluster: reads are local, writes reach everybody by gossip
-// (order/kv_replica.h). Here the map gets its clock, its timer, its file and its clients' words.
+// The store holds small cluster-wide settings. Reads are local, and writes spread by gossip
+// (order/kv_replica.h). This class adds the clock, timers, persistence and client requests.
 //
-// The file is written whole, some seconds after a change, on a thread of its own; and once an hour,
-// so that its age says how long the map has been away. After a day members may have forgotten what
-// was deleted, so an old file waits: it is merged when all who answer have empty maps, or nobody
-// does, and otherwise not at all. Owned by the agent, control thread only.
+// A separate thread rewrites the whole file a few seconds after a change, and once an hour, so that
+// its age shows how long the replica was offline. Peers drop tombstones after a day, so an older
+// file could resurrect deleted keys. Such a file is merged only if all responding peers have empty
+// stores, or if no peer responds. Owned by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -26,18 +26,18 @@ namespace starling::agent {
 
 class KvManager {
  public:
-  // How soon after a change the file is written, and how long an old one waits for others.
+  // The delay before a change is saved, and how long a stale file waits for responses from peers.
   static constexpr Duration save_interval = std::chrono::seconds(2);
   static constexpr Duration isolated_start_delay = std::chrono::seconds(10);
 
   using OnChange = std::function<void(const KvChange& change)>;
-  // All outlive the host. `config` is read at the start.
+  // All references must outlive the manager. `config` is read at construction.
   struct Parts {
     const Config& config;
     EventLoop& loop;
     Log& log;
     order::DirectSender& post;
-    OnChange on_change;  // an entry is new or gone
+    OnChange on_change;  // called when a key is set or deleted
     std::uint64_t seed = 0;
   };
   KvManager(Parts parts, std::optional<order::MapFile> file);
@@ -45,20 +45,20 @@ class KvManager {
   KvManager(const KvManager&) = delete;
   KvManager& operator=(const KvManager&) = delete;
 
-  void set_members(std::size_t living);  // this one included
+  void set_members(std::size_t living);  // including the local member
   void take(const order::ReplyTo& from, Bytes note);
-  // The error is a sentence for the client.
+  // Executes a client request. The error is meant for the client.
   std::expected<KvAnswer, std::string> answer(const KvRequest& request);
-  // What it holds and has done, for `starling info`.
+  // Adds statistics for `starling info`.
   void add_numbers(Tags& numbers) const;
 
-  // Writes what is not in the file yet. Idempotent.
+  // Saves pending changes. Idempotent.
   void stop();
 
  private:
   std::expected<KvAnswer, std::string> write(const KvRequest& request);
   void turn();
-  void wait();  // until something is due
+  void wait();  // arms the timer for the next deadline
   void judge_old_file();
   void use_old_file();
   void save();
@@ -74,8 +74,8 @@ class KvManager {
   FileSaver saver_;
   EventLoop::TimerId save_timer_ = 0;
   Instant saved_at_;
-  bool changed_ = false;                    // since it was saved
-  std::optional<order::MapFile> old_file_;  // that waits
+  bool changed_ = false;                    // since the last save
+  std::optional<order::MapFile> old_file_;  // a stale file, not yet merged
   const Instant started_;
 };
 

@@ -16,7 +16,7 @@ constexpr std::string_view vote_name = "_serf_conflict";
 }  // namespace
 
 std::string conflict_answer(const MembersMirror& members, std::string_view name) {
-  // A row is at most a name, the metadata and small numbers.
+  // Large enough for a name, the metadata and a few integers.
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
   const std::optional<MemberView> member = members.find(name);
@@ -66,7 +66,7 @@ NameConflictResolver::NameConflictResolver(QueryManager& desk, const MembersMirr
       on_lost_(std::move(on_lost)) {
   desk_.on_internal(std::string(vote_name),
                     [this](const SeenQuery& query, const QueryManager::Responder& respond) {
-                      answer(query, respond);
+                      cast_vote(query, respond);
                     });
 }
 
@@ -79,7 +79,7 @@ void NameConflictResolver::on_conflict(const events::Conflict& event) {
   if (running_.size() == votes_max || running_.contains(event.name)) return;
   const std::string name(event.name);
   const std::optional<MemberView> row = members_.find(name);
-  if (name != options_.own_name && !row) return;  // on its way out
+  if (name != options_.own_name && !row) return;  // the member is being removed
   running_.insert(name);
   const auto votes =
       std::make_shared<VoteCount>(name == options_.own_name ? options_.own : row->endpoint);
@@ -89,7 +89,7 @@ void NameConflictResolver::on_conflict(const events::Conflict& event) {
   QueryCallbacks callbacks;
   callbacks.on_response = [this, votes](std::string_view, std::string_view payload) {
     if (const auto added = votes->add(payload); !added)
-      log_.refused("vote-answer").err("serf: {}", added.error());
+      log_.refused("vote-response").err("serf: {}", added.error());
   };
   callbacks.on_done = [this, name, votes] { count(name, *votes); };
   desk_.ask(std::move(params), std::move(callbacks), [this, name](const std::string& error) {
@@ -119,8 +119,9 @@ void NameConflictResolver::count(const std::string& name, const VoteCount& votes
   on_lost_(name);
 }
 
-void NameConflictResolver::answer(const SeenQuery& query, const QueryManager::Responder& respond) {
-  // Every member hosted here has a vote but the one whose name it is about.
+void NameConflictResolver::cast_vote(const SeenQuery& query,
+                                     const QueryManager::Responder& respond) {
+  // Every member on this node votes, except the one whose name is contested.
   const std::string vote = conflict_answer(members_, query.payload);
   respond.for_hosted(vote, query.payload);
   if (query.payload == options_.own_name) return;

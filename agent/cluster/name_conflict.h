@@ -1,14 +1,15 @@
-// The cluster's vote on which of two nodes keeps a name that both claim.
+// Resolves name conflicts by a cluster-wide vote. See protocol/serf section 12.
 //
-// protocol/serf section 12. When another node claims our name, we ask everybody `_serf_conflict`
-// with the name; each answers with the member as it knows it. Fewer answers with our address than
-// the majority of all, or none at all: we have lost, and the agent ends. The vote of others is
-// answered from the members mirror; about its own name a member keeps silent.
+// When another node claims the local member's name, the agent sends a `_serf_conflict` query with
+// that name. Each member responds with its own record of the name. Unless a majority of the
+// responses contain this node's address, the agent has lost and exits; no responses also means a
+// loss. The agent responds to such queries from the members mirror. A member does not vote on its
+// own name.
 //
-// The members that the agent hosts besides its own vote and are voted on in the same way; one that
-// has lost its name is let go and the agent stays. One vote on a name runs at a time, and votes_max
-// together: a claim that finds no place is made again. Owned by the agent, control thread only; the
-// desk and the mirror must outlive it.
+// Hosted members vote and are voted on in the same way. A hosted member that loses is removed, and
+// the agent keeps running. At most one vote per name and votes_max in total run at a time. A
+// conflict beyond that is ignored until the claim is repeated. Owned by the agent; control thread
+// only. The QueryManager and the mirror must outlive the resolver.
 #pragma once
 
 #include <functional>
@@ -22,14 +23,14 @@
 
 namespace starling::agent {
 
-// The answer to a vote about `name`: the row as the mirror has it, or that there is none.
+// Encodes the response to a vote on `name`: the mirror's row, or nil if there is none.
 std::string conflict_answer(const MembersMirror& members, std::string_view name);
 
-// Counts the answers of one vote.
+// Tallies the responses to one vote.
 class VoteCount {
  public:
   explicit VoteCount(const Endpoint& own) : own_(own) {}
-  // The error says why the answer does not count.
+  // Counts a response. Returns an error, without counting, if it is malformed.
   std::expected<void, std::string> add(std::string_view payload);
   std::size_t responses() const { return responses_; }
   std::size_t matching() const { return matching_; }
@@ -45,32 +46,32 @@ class NameConflictResolver {
  public:
   struct Options {
     std::string own_name;
-    Endpoint own;         // as advertised
-    bool enabled = true;  // vote when our name is claimed; answering is never off
-    // Whether a further member of this name is hosted here.
+    Endpoint own;         // the advertised endpoint
+    bool enabled = true;  // start votes; the agent always responds to votes
+    // Returns true if `name` is a hosted member.
     std::function<bool(std::string_view name)> hosts = [](std::string_view) { return false; };
   };
   static constexpr std::size_t votes_max = 16;
-  // Registers itself with the desk. `on_lost` is called when the vote on a name was lost.
+  // Registers with the QueryManager. `on_lost` is called when the vote on a name is lost.
   NameConflictResolver(QueryManager& desk, const MembersMirror& members, Log& log, Options options,
                        std::function<void(const std::string& name)> on_lost);
   NameConflictResolver(const NameConflictResolver&) = delete;
   NameConflictResolver& operator=(const NameConflictResolver&) = delete;
 
-  // An event of kind conflict.
+  // Starts a vote if the conflict concerns the local member or a hosted member.
   void on_conflict(const events::Conflict& event);
 
  private:
   bool ours(std::string_view name) const;
   void count(const std::string& name, const VoteCount& votes);
-  void answer(const SeenQuery& query, const QueryManager::Responder& respond);
+  void cast_vote(const SeenQuery& query, const QueryManager::Responder& respond);
 
   QueryManager& desk_;
   const MembersMirror& members_;
   Log& log_;
   Options options_;
   std::function<void(const std::string& name)> on_lost_;
-  std::set<std::string, std::less<>> running_;  // names that are voted on
+  std::set<std::string, std::less<>> running_;  // names with a vote in progress
 };
 
 }  // namespace starling::agent

@@ -22,16 +22,16 @@
 namespace starling::agent {
 namespace {
 
-// Somebody's child that has ended and is not waited for can still be opened.
+// A zombie process can still be opened, so check for exit separately.
 bool has_ended(const io::File& process) {
   pollfd entry{.fd = process.descriptor(), .events = POLLIN, .revents = 0};
   return ::poll(&entry, 1, 0) > 0;
 }
 
-// An errno when there is none.
+// Returns a pidfd for a running process, or an errno.
 std::expected<io::File, int> open_process(std::uint64_t pid) {
   if (pid == 0 || pid > std::numeric_limits<pid_t>::max()) return std::unexpected(ESRCH);
-  // The library's wrapper has no C linkage in the headers of Debian 12.
+  // The glibc wrapper lacks C linkage in the Debian 12 headers.
   io::File process(static_cast<int>(::syscall(SYS_pidfd_open, static_cast<pid_t>(pid), 0)));
   if (!process.open()) return std::unexpected(errno);
   if (has_ended(process)) return std::unexpected(ESRCH);
@@ -55,12 +55,12 @@ std::expected<io::File, std::string> ProcessWatch::find(std::uint64_t pid) const
   }
   auto process = open_process(pid);
   if (process) return std::move(*process);
-  // A thread's number is none of a process.
+  // These errors also cover a thread id, which does not identify a process.
   if (process.error() == ESRCH || process.error() == EINVAL || process.error() == ENOENT) {
-    return std::unexpected(fmt::format("there is no process {}", pid));
+    return std::unexpected(fmt::format("no such process: {}", pid));
   }
   return std::unexpected(
-      fmt::format("process {} cannot be watched: {}", pid, io::errno_text(process.error())));
+      fmt::format("failed to watch process {}: {}", pid, io::errno_text(process.error())));
 }
 
 void ProcessWatch::watch(const std::string& member, io::File process) {
@@ -89,7 +89,7 @@ void ProcessWatch::forget(const std::string& member) {
 }
 
 std::optional<ProcessWatch::PidFile> ProcessWatch::read(const std::string& path) {
-  // Whatever lies there, it must not hold us up.
+  // O_NONBLOCK: the path could be a FIFO or a device, and must not block the control thread.
   const io::File file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   struct stat status {};
   if (!file.open() || ::fstat(file.descriptor(), &status) != 0 || !S_ISREG(status.st_mode)) {
@@ -123,7 +123,7 @@ bool ProcessWatch::find_next(const std::string& member, Watched& watched) {
   if (!file || *file == watched.ended) return false;
   auto process = open_process(file->pid);
   if (!process) {
-    // Left over from a crash. Whoever gets this number later is somebody else.
+    // The file is stale after a crash. A later process that reuses the pid is unrelated.
     if (process.error() == ESRCH) watched.ended = *file;
     return false;
   }
@@ -141,7 +141,7 @@ void ProcessWatch::ended(const std::string& member) {
     return callbacks_.on_end(member);
   }
   watched.ended = watched.named;
-  // Some programs replace themselves while they run: then the member was never gone.
+  // Some programs start their successor before they exit. The member then stays alive.
   if (find_next(member, watched)) return;
   look_later(look_interval_);
   callbacks_.on_end(member);

@@ -1,11 +1,11 @@
-// The processes that hosted members stand for: when they end, and which one a pid file names next.
+// Watches the processes that hosted members represent. Detects exits, and follows pid files to the
+// next process.
 //
-// The kernel gives a descriptor of a process that becomes readable when it ends (pidfd_open(2)).
-// That needs no rights, and is never mistaken for a later process with the same number. While the
-// process of a pid file does not run, the file is looked at again and again; until somebody writes
-// it, it names the one that has ended.
+// Uses pidfd_open(2), whose descriptor becomes readable when the process exits. It needs no
+// privileges and is immune to pid reuse. While a pid file's process is not running, the file is
+// polled. Until it is rewritten, the file is taken to refer to the process that exited.
 //
-// Owned by Hosting; control thread only. Bound: hosted_processes_max.
+// Owned by Hosting; control thread only. Bounded by hosted_processes_max.
 #pragma once
 
 #include <sys/types.h>
@@ -25,10 +25,10 @@ namespace starling::agent {
 class ProcessWatch {
  public:
   using OnChange = std::function<void(const std::string& member)>;
-  // Called by the loop, never within a call of ours.
+  // Called from the event loop, never from within a method of this class.
   struct Callbacks {
-    OnChange on_start;  // the member's pid file names a process that runs
-    OnChange on_end;    // no process of this member runs any more
+    OnChange on_start;  // the member's pid file names a running process
+    OnChange on_end;    // the member no longer has a running process
   };
   ProcessWatch(EventLoop& loop, Callbacks callbacks,
                Duration look_interval = std::chrono::seconds(1));
@@ -36,19 +36,19 @@ class ProcessWatch {
   ProcessWatch(const ProcessWatch&) = delete;
   ProcessWatch& operator=(const ProcessWatch&) = delete;
 
-  // A process that runs, for watch(). The error is a sentence.
+  // Opens a running process for watch(). The error is a message for the user.
   std::expected<io::File, std::string> find(std::uint64_t pid) const;
 
-  // Until it ends, which is told once.
+  // Watches `process` and calls on_end once when it exits.
   void watch(const std::string& member, io::File process);
-  // One process after the other, as the file names them.
+  // Watches each successive process that `pid_file` names.
   void follow(const std::string& member, std::string pid_file);
-  // The member has not made use of the start that it was told of: it is told again a little later.
+  // Call if an on_start could not be acted on. on_start is then repeated after the poll interval.
   void start_again(const std::string& member);
   void forget(const std::string& member);
 
  private:
-  // What a pid file says, and which writing of it that was.
+  // The pid in a pid file, with the inode and mtime that identify this version of the file.
   struct PidFile {
     std::uint64_t pid = 0;
     ino_t inode = 0;
@@ -56,9 +56,9 @@ class ProcessWatch {
     friend bool operator==(const PidFile&, const PidFile&) = default;
   };
   struct Watched {
-    io::File process;      // not open: none runs
-    std::string path;      // of the pid file; empty: there is none
-    PidFile named, ended;  // where `process` was found, and where the one before it
+    io::File process;      // closed if no process is running
+    std::string path;      // the pid file, or empty
+    PidFile named, ended;  // the file versions that named the current and the previous process
   };
   static std::optional<PidFile> read(const std::string& path);
 

@@ -8,7 +8,7 @@ namespace starling::agent {
 
 namespace {
 
-// Of an expression, and of what is wrong with it, in the log.
+// Maximum length in the log of an expression, and of its error.
 constexpr std::size_t shown_expression_bytes = 200;
 
 }  // namespace
@@ -18,7 +18,7 @@ QueryFilters::QueryFilters(const BytesList& filters)
   const bool readable = for_each_tag_filter(filters, [&](const TagFilter& filter) {
     if (problem_.empty()) add(filter.tag, filter.expression);
   });
-  if (!readable && problem_.empty()) problem_ = "failed to decode the filters of a query";
+  if (!readable && problem_.empty()) problem_ = "failed to decode query filters";
 }
 
 void QueryFilters::add(std::string_view tag, std::string_view expression) {
@@ -32,7 +32,7 @@ void QueryFilters::add(std::string_view tag, std::string_view expression) {
   by_tag_.push_back({std::string(tag), std::move(*compiled)});
 }
 
-bool QueryFilters::let(std::string_view member, const Tags& tags) const {
+bool QueryFilters::accepts(std::string_view member, const Tags& tags) const {
   if (!problem_.empty()) return false;
   switch (judge_filters(BytesList(as_bytes(raw_), count_), member)) {
     case FilterMatch::no:

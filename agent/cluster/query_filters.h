@@ -1,9 +1,10 @@
-// The filters of a query, read and compiled once for all members that an agent hosts.
+// The filters of a query, decoded and compiled once for all members on this node.
 //
-// protocol/serf section 4: an expression is not anchored, and a tag that a member lacks counts as
-// empty. What does not compile matches nobody. Bounds, since any member may ask: the expressions of
-// a query have instructions_max together, and one member is judged in steps_max, some milliseconds;
-// a query that wants more matches nobody either. Any thread, one at a time.
+// As in protocol/serf section 4, expressions are not anchored and a missing tag counts as empty. An
+// expression that fails to compile matches no member. Any member can send a query, so the work is
+// bounded: all expressions together get instructions_max, and evaluating one member gets steps_max
+// (a few milliseconds). Exceeding either limit means no match. Usable from any thread, but not
+// concurrently.
 #pragma once
 
 #include <string>
@@ -23,9 +24,10 @@ class QueryFilters {
 
   explicit QueryFilters(const BytesList& filters);
 
-  bool let(std::string_view member, const Tags& tags) const;
-  // Why nobody is let, in Serf's words; empty when that is not so.
-  const std::string& problem() const { return problem_; }
+  bool accepts(std::string_view member, const Tags& tags) const;
+  // Returns why the filters are invalid and match no member, in Serf's wording. Empty if they are
+  // valid.
+  const std::string& error() const { return problem_; }
 
  private:
   struct ByTag {
@@ -34,7 +36,7 @@ class QueryFilters {
   };
   void add(std::string_view tag, std::string_view expression);
 
-  std::string raw_;  // of the list, for the filters by name
+  std::string raw_;  // the encoded list, for the name filters
   std::size_t count_;
   std::vector<ByTag> by_tag_;
   ExpressionBudget budget_{instructions_max};

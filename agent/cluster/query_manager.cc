@@ -12,16 +12,17 @@ namespace {
 
 constexpr int query_protocol_min = 4;
 constexpr std::string_view ping_query = "_serf_ping";
-// Whatever the limits say, no query is longer than this; the ring need not carry what is refused.
+// Hard limit on query size, regardless of configuration. Larger queries never enter the command
+// ring.
 constexpr std::size_t parts_bytes_max = 32'768;
-// Of each turn of the loop.
+// Time budget for filter evaluation per loop iteration.
 constexpr Duration judging_time_max = std::chrono::milliseconds(2);
 
 std::string with_prefix(const std::string& error) {
   return error.empty() ? error : "failed to respond to key query: " + error;
 }
 
-// The elements of Query::filters; nullopt when they are longer than any query may be.
+// Encodes the elements of Query::filters. Returns nullopt if they exceed the hard size limit.
 std::optional<std::pair<std::string, std::uint32_t>> encode_filters(const QueryParams& params) {
   const std::vector<std::string_view> names(params.nodes.begin(), params.nodes.end());
   std::vector<TagFilter> tags;
@@ -114,26 +115,26 @@ QueryTicket QueryManager::ask(QueryParams params, QueryCallbacks callbacks, Done
 
 AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
   AwaitedAnswers awaited;
-  // What tags the others have now they know better.
+  // Only the members themselves know their current tags, so wait for the timeout.
   if (!params.tags.empty()) return awaited;
   for (const std::string& name : params.nodes) {
     const std::optional<MemberView> member = members_.find(name);
-    // Others may know one that we do not.
+    // The member may be alive without this node knowing it, so wait for the timeout.
     if (!member || !lives(member->status)) return awaited;
-    awaited.asked.insert(static_cast<std::uint64_t>(hash_name(name)));
+    awaited.targets.insert(static_cast<std::uint64_t>(hash_name(name)));
   }
-  const std::size_t members = params.nodes.empty() ? members_.living() : awaited.asked.size();
+  const std::size_t members = params.nodes.empty() ? members_.living() : awaited.targets.size();
   const bool internal = params.name.starts_with(internal_query_prefix);
   if (params.want_acks) awaited.acks = AwaitedAnswers::Kind(members);
   if (params.name == ping_query) return awaited;
   awaited.responses = AwaitedAnswers::Kind(members);
-  // Of the members hosted here the agent's own alone answers what is not internal. One that has
-  // just left is hosted still, but not among those who are awaited.
+  // Hosted members respond only to internal queries. One that has just left is still hosted, but
+  // was not counted above.
   for (const std::string& name : internal ? std::vector<std::string>{} : hosted()) {
     const NameHash hash = hash_name(name);
     const std::optional<MemberView> member = members_.find(name);
     const bool asked =
-        params.nodes.empty() || awaited.asked.contains(static_cast<std::uint64_t>(hash));
+        params.nodes.empty() || awaited.targets.contains(static_cast<std::uint64_t>(hash));
     if (asked && member && lives(member->status)) awaited.responses.excuse(hash);
   }
   return awaited;
@@ -149,7 +150,7 @@ void QueryManager::note_answer(QueryTicket ticket, Open& query, AwaitedAnswers::
 
 void QueryManager::end_if_complete(QueryTicket ticket, Open& query) {
   if (!query.awaited.complete()) return;
-  query.awaited = {};  // said once
+  query.awaited = {};  // send EndQuery only once
   engine_.send(commands::EndQuery{.asked_by = ticket}, [](const events::Done&) {});
 }
 
@@ -160,9 +161,9 @@ void QueryManager::on_member(std::string_view name, bool lived) {
   if (alive == lived) return;
   for (auto& [ticket, query] : open_) {
     if (alive) {
-      query.awaited.came(name);
+      query.awaited.member_joined(name);
     } else {
-      query.awaited.went(name);
+      query.awaited.member_gone(name);
       end_if_complete(ticket, query);
     }
   }
@@ -199,7 +200,7 @@ void QueryManager::on_internal(std::string name, InternalResponder responder) {
   internal_[std::move(name)] = std::move(responder);
 }
 
-// Call-backs are copied or moved before they are called: each may forget the query.
+// Callbacks are copied or moved before the call, because any of them may call forget().
 void QueryManager::on_event(const events::QueryAck& event) {
   const auto at = open_.find(event.request_id);
   if (at == open_.end()) return;
@@ -226,7 +227,7 @@ void QueryManager::on_event(const events::QueryDone& event) {
 
 bool QueryManager::judge(const Judging& judging, const std::string& member) {
   const std::optional<MemberView> row = members_.find(member);
-  if (!judging.filters->let(member, row ? decode_tags(row->tags) : Tags{})) return false;
+  if (!judging.filters->accepts(member, row ? decode_tags(row->tags) : Tags{})) return false;
   if ((judging.query.flags & Query::flag_ack) == 0) return true;
   engine_.send(commands::Acknowledge{.query = judging.query.number, .name = member},
                [](const events::Done&) {});
@@ -248,13 +249,13 @@ void QueryManager::judge_some() {
   });
 }
 
-// The next member of the first query.
+// Evaluates the filters of the oldest pending query for its next member.
 void QueryManager::judge_one() {
   Judging& first = judging_.front();
   if (!first.filters) {
     first.filters.emplace(BytesList(as_bytes(first.raw_filters), first.filter_count));
-    if (const std::string& problem = first.filters->problem(); !problem.empty()) {
-      log_.refused("query-filter").warn("serf: {}", problem);
+    if (const std::string& error = first.filters->error(); !error.empty()) {
+      log_.refused("query-filter").warn("serf: {}", error);
       judging_.pop_front();
       return;
     }
@@ -278,7 +279,8 @@ void QueryManager::on_event(const events::Query& event) {
                   .flags = event.flags};
   if (event.filter_count == 0) return hand_over(std::move(query));
   if (judging_.size() == judging_max) {
-    return log_.refused("query-filter").warn("serf: Too many queries with filters, one is dropped");
+    return log_.refused("query-filter")
+        .warn("serf: Dropping query: too many queries await filter evaluation");
   }
   std::vector<std::string> members = hosted();
   members.push_back(options_.own_name);
@@ -292,7 +294,7 @@ void QueryManager::on_event(const events::Query& event) {
 
 void QueryManager::hand_over(SeenQuery query) {
   if (!query.name.starts_with(internal_query_prefix)) return on_query_(std::move(query));
-  if (query.name == ping_query) return;  // the ack is the answer
+  if (query.name == ping_query) return;  // a ping needs only the ack
   const auto responder = internal_.find(query.name);
   if (responder == internal_.end()) {
     log_.refused("query-unhandled")

@@ -1,15 +1,16 @@
-// Where queries are asked and answered: by RPC clients, by handlers, by the agent itself.
+// Sends queries and responses for RPC clients, event handlers and the agent itself.
 //
-// protocol/serf sections 10 and 11. The engine sends queries, collects acks and responses and
-// reports the queries that are for this node; the desk brings each report to whoever waits for it.
-// Tag filters are judged here, where RE2 is: the engine asks, and acks go out from here then. That
-// takes time where many members are hosted, so it is done in portions between which the loop turns.
+// See protocol/serf sections 10 and 11. The engine sends queries, collects acks and responses, and
+// reports incoming queries. This class dispatches each of those events to its callback. It also
+// evaluates tag filters, because the engine has no RE2, and then sends the acks. With many hosted
+// members that is slow, so it runs in batches and yields to the event loop between them.
 //
-// Names that start with `_serf_` are the cluster's own: they go to the responder registered for
-// them, and never to handlers or clients. Owned by the agent; everything is called on the control
-// thread, callbacks included. Bounds: the engine's (CapacityOptions::open_queries_max,
-// answerable_queries_max); the desk holds one entry for each open query, and of seen ones only
-// judging_max whose filters are being judged: more are not answered.
+// Names that start with `_serf_` are internal. Such queries go to the registered responder, never
+// to handlers or clients. Owned by the agent; all methods and callbacks run on the control thread.
+//
+// Bounded by the engine's CapacityOptions::open_queries_max and answerable_queries_max. This class
+// holds one entry per open query, and at most judging_max incoming queries that await filter
+// evaluation. Further ones are dropped.
 #pragma once
 
 #include <cstdint>
@@ -33,31 +34,32 @@ namespace starling::agent {
 
 inline constexpr std::string_view internal_query_prefix = "_serf_";
 
-// A question to the cluster.
+// Parameters of an outgoing query.
 struct QueryParams {
   std::string name;
   std::string payload;
-  std::vector<std::string> nodes;  // only these; empty: everybody
+  std::vector<std::string> nodes;  // target members; empty means all
   Tags tags;                       // only members whose tags match these expressions
-  Duration timeout{};              // zero: by Serf's formula, see core/shard/queries.h
+  Duration timeout{};              // zero: use Serf's formula, see core/shard/queries.h
   bool want_acks = false;
   std::uint8_t relay_factor = 0;
 };
 
-// What comes back. Any may be empty. on_done is called once, when everybody who can answer has or
-// the deadline has passed, and is the last call; unless the query was refused: then none is called.
+// Callbacks for the results of a query; each may be empty. on_done is called once and last, when
+// all members that can respond have done so or the deadline has passed. If the query is rejected,
+// no callback is called.
 struct QueryCallbacks {
   std::function<void(std::string_view from)> on_ack;
   std::function<void(std::string_view from, std::string_view payload)> on_response;
   std::function<void()> on_done;
 };
 
-// Names an open query. Zero is none.
+// Identifies an open query. Zero means none.
 using QueryTicket = std::uint64_t;
 
-// A query that has reached this node and is for it.
+// An incoming query that targets this node.
 struct SeenQuery {
-  std::uint64_t number = 0;  // what the engine knows it by
+  std::uint64_t number = 0;  // the engine's handle for the query
   LamportTime time{};
   std::uint32_t id = 0;
   Instant deadline{};
@@ -71,21 +73,21 @@ class QueryManager {
   using Done = std::function<void(const std::string& error)>;  // empty: success
   static constexpr std::size_t judging_max = 64;
 
-  // Answers one seen query. A copyable value; must not be used after the desk has gone.
+  // Responds to one incoming query. Copyable; must not be used after the QueryManager is destroyed.
   class Responder {
    public:
     Responder(QueryManager& desk, const SeenQuery& query)
         : desk_(&desk), number_(query.number), time_(query.time), id_(query.id) {}
-    // At most one answer for each query, before its deadline. `done` may be empty; its error is
-    // Serf's, e.g. "failed to respond to key query: response already sent".
+    // Sends the response; at most once per query, and before its deadline. `done` may be empty. It
+    // receives Serf's error, e.g. "failed to respond to key query: response already sent".
     void operator()(std::string payload, Done done = {}) const;
-    // The same answer from every member hosted here, each in its own name: for queries in which
-    // the asker counts members. What goes wrong is not told.
+    // Sends `payload` from the local member and from each hosted member, for queries whose sender
+    // counts members. Errors are not reported.
     void for_everybody(const std::string& payload) const;
-    // The same without the agent's own member, and without the one called `but`.
+    // Sends `payload` from each hosted member except `but`. Errors are not reported.
     void for_hosted(const std::string& payload, std::string_view but = {}) const;
-    // True when an answer with so many bytes is within the response size limit, whoever of the
-    // members hosted here gives it.
+    // Returns true if a response with this payload size is within the size limit for every member
+    // on this node.
     bool fits(std::size_t payload_bytes) const;
 
    private:
@@ -98,43 +100,45 @@ class QueryManager {
 
   struct Options {
     std::string own_name;
-    int protocol = 5;  // Serf's; queries need 4
-    // The engine's own limits, for Responder::fits and for what is longer than any command.
+    int protocol = 5;  // Serf protocol version; queries need at least 4
+    // The engine's limits, used by Responder::fits and to reject input too large for any command.
     std::size_t query_bytes_max = 1024;
     std::size_t response_bytes_max = 1024;
-    // Names of the members that the engine hosts besides the agent's own. May be empty.
+    // Returns the names of the hosted members, without the local member. May be empty.
     std::function<std::vector<std::string>()> hosted;
   };
-  // `on_query` gets every query that is for this node, but for the internal ones. Tags are looked
-  // up in `members`.
+  // `on_query` receives every non-internal query that matches the local member. Tags are looked up
+  // in `members`.
   QueryManager(EngineRunner& engine, const MembersMirror& members, Log& log, Options options,
                std::function<void(SeenQuery)> on_query);
   ~QueryManager();
   QueryManager(const QueryManager&) = delete;
   QueryManager& operator=(const QueryManager&) = delete;
 
-  // Asks. `asked` is called first, once, with Serf's error or none, perhaps within this call.
-  // Internal names are allowed here; clients go through problem_with_name first.
+  // Sends a query. `asked` is called once, before any callback and possibly during this call, with
+  // Serf's error or "". Internal names are allowed, so check a client's query with
+  // problem_with_name first.
   QueryTicket ask(QueryParams params, QueryCallbacks callbacks, Done asked = {});
-  // Nobody waits any longer: no callback of the query is called again. Unknown tickets are ignored.
+  // Cancels all further callbacks of the query. Unknown tickets are ignored.
   void forget(QueryTicket ticket);
-  // How many queries are open.
+  // Returns the number of open queries.
   std::size_t open() const { return open_.size(); }
 
-  // Answers the seen query `number`; what a Responder does. `member`: in whose name; empty: the
-  // agent's own.
+  // Responds to the incoming query `number` on behalf of `member`, or of the local member if
+  // `member` is empty.
   void respond(std::uint64_t number, std::string payload, Done done, std::string member = {});
 
-  // Sets what answers the queries of an internal name, e.g. "_serf_list-keys". The responder may
-  // keep the Responder and use it later.
+  // Registers the responder for an internal query name, e.g. "_serf_list-keys". It may keep the
+  // Responder and use it later.
   void on_internal(std::string name, InternalResponder responder);
 
-  // What the engine says of queries: one that was seen, and what comes back to ours.
+  // Engine events: an incoming query, and the results of outgoing queries.
   void on_event(const events::Query& event);
   void on_event(const events::QueryAck& event);
   void on_event(const events::QueryResponse& event);
   void on_event(const events::QueryDone& event);
-  // After `members` has taken an event of this member, which lived before it or not.
+  // Call after the mirror has applied a member event. `lived` is true if the member was live before
+  // it.
   void on_member(std::string_view name, bool lived);
 
  private:
@@ -147,19 +151,19 @@ class QueryManager {
                    std::string_view from);
   void end_if_complete(QueryTicket ticket, Open& query);
   std::vector<std::string> hosted() const;
-  // A query whose filters are judged for one member after the other.
+  // An incoming query whose filters are being evaluated, one member at a time.
   struct Judging {
     SeenQuery query;
     std::string raw_filters;
     std::size_t filter_count;
-    std::optional<QueryFilters> filters;  // compiled when it is its turn
-    std::vector<std::string> members;     // still to be judged, from the back: our own is first
+    std::optional<QueryFilters> filters;  // compiled on reaching the front of the queue
+    std::vector<std::string> members;  // left to evaluate, from the back; the local member is first
   };
   void judge_some();
   void judge_one();
-  // Sends the ack that depends on tags; true when the filters let the member answer.
+  // Returns true if the filters match `member`, and then sends its ack if one was requested.
   bool judge(const Judging& judging, const std::string& member);
-  // To whom it is for.
+  // Passes the query to on_query or to its internal responder.
   void hand_over(SeenQuery query);
 
   EngineRunner& engine_;
@@ -169,8 +173,8 @@ class QueryManager {
   std::function<void(SeenQuery)> on_query_;
   std::map<QueryTicket, Open> open_;
   std::deque<Judging> judging_;
-  Duration judged_for_{};                 // in this turn of the loop
-  EventLoop::TimerId judging_timer_ = 0;  // begins the next turn
+  Duration judged_for_{};                 // time spent in this loop iteration
+  EventLoop::TimerId judging_timer_ = 0;  // resumes in the next loop iteration
   std::map<std::string, InternalResponder, std::less<>> internal_;
 };
 

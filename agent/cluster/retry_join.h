@@ -1,8 +1,8 @@
-// Joins that are tried again until one works. protocol/serf section 16.1.
+// Retries a join until it succeeds. See protocol/serf section 16.1.
 //
-// A maximum of N allows N+1 tries, as in Serf; zero is for ever. Names are resolved anew in each
-// try. A tenth of the interval is added by chance, so that members that lost the same target do not
-// come back to it together. Owned by the agent, control thread only.
+// As in Serf, a maximum of N allows N+1 attempts, and zero means unlimited. Names are resolved
+// again for each attempt. A jitter of up to 10% is added to the interval, so that members that lost
+// the same target do not retry together. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -22,13 +22,13 @@ class RetryJoin {
     std::vector<std::string> targets;
     bool replay = false;
     Duration interval = std::chrono::seconds(30);
-    int tries_max = 0;  // further tries after the first; 0: no end
+    int tries_max = 0;  // retries after the first attempt; 0: unlimited
     std::uint64_t seed = 0;
   };
   using Done = std::function<void(std::size_t count, const std::string& error)>;
   using Join = std::function<void(std::vector<std::string>, bool replay, Done)>;
 
-  // `exhausted` is called when the last try has failed.
+  // `exhausted` is called when the last attempt has failed.
   RetryJoin(EventLoop& loop, Log& log, Join join, Options options, std::function<void()> exhausted)
       : loop_(loop),
         log_(log),

@@ -42,7 +42,7 @@ std::vector<std::string> topics_of_sequencer(std::string_view text) {
   return topics;
 }
 
-// A slash would divide the journal's keys.
+// Escapes slashes, which separate the components of journal keys.
 std::string journal_group(const std::vector<std::string>& topics) {
   if (topics.empty()) return "all";
   std::string group;
@@ -76,7 +76,7 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
   const auto known = all_.find(member.name);
   const bool was = known != all_.end() && known->second.alive;
   const bool gone = member.status == MemberStatus::left || member.change == MemberEventKind::reap;
-  // Most members have no such tag, and there may be a million.
+  // Fast path: most members lack the tag, and there may be a million of them.
   if (!gone && as_text(member.meta).find(sequencer_tag) != std::string_view::npos) {
     const Tags tags = member_of(member).tags;
     if (const auto tag = tags.find(sequencer_tag); tag != tags.end()) {
@@ -95,8 +95,8 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
   Topics topics = known->second.topics;
   if (!here) {
     all_.erase(known);
-  } else if (known->second.forget == Instant::max() || known->second.told) {
-    known->second.alive = known->second.told = false;
+  } else if (known->second.forget == Instant::max() || known->second.reported) {
+    known->second.alive = known->second.reported = false;
     known->second.forget = now + tag_time;
   } else {
     return {};
@@ -104,7 +104,7 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
   return {.went = true, .topics = std::move(topics)};
 }
 
-// One of those that have the topic, or had it when they were last seen.
+// A sequencer that owns the topic, or owned it when last seen.
 const Sequencers::Able* Sequencers::first_for(std::string_view topic, Instant now) const {
   const Able* first = nullptr;
   std::optional<std::size_t> most;
@@ -132,11 +132,11 @@ std::string_view Sequencers::find(std::string_view topic, std::uint32_t attempt,
                                   Instant now) const {
   const Able* const first = first_for(topic, now);
   if (first == nullptr) return {};
-  std::vector<std::string_view> able;
+  std::vector<std::string_view> names;
   for (const auto& [name, sequencer] : all_) {
-    if (sequencer.alive && sequencer.topics == first->topics) able.push_back(name);
+    if (sequencer.alive && sequencer.topics == first->topics) names.push_back(name);
   }
-  return able.empty() ? std::string_view() : able[attempt % able.size()];
+  return names.empty() ? std::string_view() : names[attempt % names.size()];
 }
 
 bool Sequencers::has(std::string_view name, std::string_view topic, Instant now) const {
@@ -148,7 +148,7 @@ bool Sequencers::has(std::string_view name, std::string_view topic, Instant now)
 
 std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& candidate,
                                                              Instant now) const {
-  std::optional<std::uint64_t> inherited;  // since when the last one had the journal
+  std::optional<std::uint64_t> inherited;  // start time of the newest failed predecessor
   for (const std::string& name : candidate.predecessors) {
     const auto before = all_.find(name);
     if (name == candidate.name || before == all_.end() || !before->second.failed()) continue;
@@ -159,13 +159,13 @@ std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& ca
     if (name == candidate.name || able.forget <= now) continue;
     if (!share_topics(candidate.topics, able.topics)) continue;
     if (inherited && able.failed() && able.since != 0 && able.since <= *inherited) continue;
-    // One that is back has not begun anew yet.
+    // A restarted sequencer without its tag is not active again yet.
     if (candidate.since != 0 && !able.alive && !able.failed()) continue;
     const bool later = std::tuple(candidate.since, candidate.name) <
                        std::tuple(able.since, std::string_view(name));
     if (candidate.since != 0 && later) continue;
     const Competitor competitor{
-        .since = able.since, .name = name, .alive = able.alive, .told = able.told};
+        .since = able.since, .name = name, .alive = able.alive, .reported = able.reported};
     if (!first ||
         std::tuple(!competitor.alive, competitor.since) < std::tuple(!first->alive, first->since)) {
       first = competitor;
@@ -177,7 +177,7 @@ std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& ca
 std::vector<Sequencers::Failed> Sequencers::failed(const Topics& topics, Instant now) const {
   std::vector<Failed> failed;
   for (const auto& [name, able] : all_) {
-    if (able.alive || able.told || able.forget <= now) continue;
+    if (able.alive || able.reported || able.forget <= now) continue;
     if (!share_topics(topics, able.topics)) continue;
     failed.push_back({.name = name, .topics = list_of_topics(able.topics), .since = able.since});
   }
@@ -185,18 +185,19 @@ std::vector<Sequencers::Failed> Sequencers::failed(const Topics& topics, Instant
 }
 
 void Sequencers::hear_of(const Failed& other, Instant now) {
-  // What this member has seen itself stays: that one gives no order any more is known better here.
-  std::erase_if(
-      all_, [now](const auto& known) { return known.second.told && known.second.forget <= now; });
+  // First-hand knowledge takes precedence over reports.
+  std::erase_if(all_, [now](const auto& known) {
+    return known.second.reported && known.second.forget <= now;
+  });
   const auto known = all_.find(other.name);
-  if (known != all_.end() && !known->second.told) return;
-  const auto is_told = [](const auto& one) { return one.second.told; };
+  if (known != all_.end() && !known->second.reported) return;
+  const auto is_told = [](const auto& one) { return one.second.reported; };
   if (known == all_.end() && std::ranges::count_if(all_, is_told) >= std::ptrdiff_t{told_max}) {
     return;
   }
   all_.insert_or_assign(other.name, Able{.topics = topics_of_sequencer(other.topics),
                                          .since = other.since,
-                                         .told = true,
+                                         .reported = true,
                                          .forget = now + told_time});
 }
 

@@ -1,11 +1,11 @@
-// Sequencers: the members that give total order, as far as this agent knows.
+// This agent's view of the sequencers in the cluster, and the rules for choosing among them.
 //
-// They say so by their tags: `sequencer` has how the topics begin that they order, or `all`. Of
-// those that name a part of a topic's name, the ones that name most have the topic. Only those with
-// the same list replace each other, since each list has an order of its own: where lists overlap
-// the first one counts. One that has failed keeps its topics, as it may only be cut off; one that
-// has left has given them up. Owned by TotalOrder, control thread only; a row for each member with
-// the tag.
+// A sequencer advertises a list of topic prefixes, or `all`, in its `sequencer` tag. A topic
+// belongs to the sequencers with the longest matching prefix. Only sequencers with identical lists
+// replace each other, because each list has its own order; if lists overlap, the one that sorts
+// first wins. A failed sequencer keeps its topics, because it may only be partitioned. A sequencer
+// that leaves gives them up. Holds one entry per tagged member. Owned by TotalOrder; control thread
+// only.
 #pragma once
 
 #include <map>
@@ -20,75 +20,75 @@
 namespace starling::agent {
 
 inline constexpr const char* sequencer_tag = "sequencer";
-// Since when one with a journal of its own has been one, in microseconds since 1970.
+// When a sequencer with a local journal became active, in microseconds since 1970.
 inline constexpr const char* since_tag = "sequencer_since";
 
-// A list with commas.
+// Splits a comma-separated list.
 std::vector<std::string> parts_of_list(std::string_view text);
-// How the topics begin that a tag or the option `sequencer` names, sorted. Empty: all of them.
+// Parses the `sequencer` tag or option into sorted topic prefixes. Empty means all topics.
 std::vector<std::string> topics_of_sequencer(std::string_view text);
-// What those with the same list are called in a journal that they share.
+// The name under which sequencers with this list share a journal.
 std::string journal_group(const std::vector<std::string>& topics);
-// Whether both name a topic in the same way, so that neither has it rather than the other.
+// Whether both lists contain the same prefix, so that neither is a longer match.
 bool share_topics(const std::vector<std::string>& one, const std::vector<std::string>& other);
-// How much of the topic's name a sequencer of these topics names; nothing: it does not order it.
+// The length of the longest prefix in `topics` that matches `topic`, or nullopt if none does.
 std::optional<std::size_t> named_part(const std::vector<std::string>& topics,
                                       std::string_view topic);
 
 class Sequencers {
  public:
-  // One that is back, but without its tag, may set it so much later.
+  // How long a restarted sequencer may take to set its tag again.
   static constexpr Duration tag_time = std::chrono::seconds(10);
 
   struct Change {
-    bool is_one = false;                   // it lives and has the tag
-    bool came = false;                     // and that is new
-    bool went = false;                     // it was one, and has failed, left, or lost the tag
-    std::vector<std::string> topics = {};  // of one that went
+    bool is_one = false;                   // the member is alive and has the tag
+    bool came = false;                     // the member has just become a live sequencer
+    bool went = false;                     // the sequencer failed, left or lost the tag
+    std::vector<std::string> topics = {};  // the member's topic prefixes
   };
   Change learn(const events::Member& member, Instant now);
 
-  // Whether the cluster has none, not even one that has failed.
+  // Whether no sequencer is known, not even a failed one.
   bool empty() const { return all_.empty(); }
-  // Whether nobody has the topic rather than those with this list.
+  // Whether sequencers with this list may order the topic, that is, no other list takes precedence.
   bool may_order(const std::vector<std::string>& topics, std::string_view topic, Instant now) const;
-  // One of those that have the topic and live; with each attempt another. Empty: there is none.
+  // A live sequencer of the topic, rotating with `attempt`. Empty if there is none.
   std::string_view find(std::string_view topic, std::uint32_t attempt, Instant now) const;
-  // Whether this member is one of them.
+  // Whether this member is a live sequencer of the topic.
   bool has(std::string_view name, std::string_view topic, Instant now) const;
 
-  // Who would order topics with a journal of its own.
+  // A member that intends to sequence topics with a local journal.
   struct Candidate {
     std::vector<std::string> topics;
     std::string_view name;
-    std::uint64_t since = 0;  // 0: it has not begun
-    // Who had its journal before. Should one of them have failed, it minds neither that nor those
-    // that had failed before.
+    std::uint64_t since = 0;  // 0: not active yet
+    // Previous writers of the journal. A failed predecessor is not a competitor, nor is any failed
+    // sequencer that started before that predecessor.
     std::vector<std::string> predecessors = {};
   };
   struct Competitor {
-    std::uint64_t since = 0;  // 0: its journal is shared by several
+    std::uint64_t since = 0;  // 0: uses a shared journal
     std::string_view name;
     bool alive = false;
-    bool told = false;  // only others have seen it
+    bool reported = false;  // known only from peers' reports
   };
-  // Of the others that name one of these topics in the same way, and have begun before this one,
-  // the first; those that have failed come after those that live.
+  // The oldest other sequencer that shares a prefix with the candidate and started before it. Live
+  // sequencers take precedence over failed ones.
   std::optional<Competitor> competitor(const Candidate& candidate, Instant now) const;
 
-  // One that has failed, or is back and has not said yet that it goes on. What others tell of it
-  // counts for so long.
+  // How long a peer's report of a failed sequencer stays valid. Reports also cover sequencers that
+  // have restarted but not yet set their tag.
   static constexpr Duration told_time = std::chrono::seconds(60);
   static constexpr std::size_t told_max = 64;
   struct Failed {
     std::string name;
-    std::string topics;  // as its tag says
+    std::string topics;  // the value of its tag
     std::uint64_t since = 0;
   };
-  // Of those that this member has seen itself, and that name one of these topics in the same way.
+  // Failed sequencers that this member has observed itself and that share a prefix with `topics`.
   std::vector<Failed> failed(const std::vector<std::string>& topics, Instant now) const;
   void hear_of(const Failed& other, Instant now);
-  // Whether this member lives and has another list that names one of these topics in the same way.
+  // Whether this member is alive and has a different list that shares a prefix with `topics`.
   bool overlaps(std::string_view name, const std::vector<std::string>& topics) const;
 
  private:
@@ -96,9 +96,9 @@ class Sequencers {
     std::vector<std::string> topics;
     std::uint64_t since = 0;
     bool alive = false;
-    bool told = false;
+    bool reported = false;
     Instant forget = Instant::max();
-    bool failed() const { return !alive && (told || forget == Instant::max()); }
+    bool failed() const { return !alive && (reported || forget == Instant::max()); }
   };
   const Able* first_for(std::string_view topic, Instant now) const;
   std::map<std::string, Able, std::less<>> all_;

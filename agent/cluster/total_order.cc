@@ -15,14 +15,14 @@ namespace starling::agent {
 namespace {
 
 constexpr std::string_view etcd_prefix = "etcd:";
-// How long a sequencer waits for other members before it goes on without asking any.
+// How long a sequencer waits for a peer before it starts alone.
 constexpr Duration isolated_start_delay = std::chrono::seconds(2);
-// And how long after it has seen the first: then it knows all, and who orders what.
+// The delay after the first peer, by which time all members and sequencers are known.
 constexpr Duration peers_settle_time = std::chrono::milliseconds(500);
-// How long one that has left or failed may take to come back before another looks at its topics.
+// How long a sequencer that left or failed may take to return before its topics are reconsidered.
 constexpr Duration return_time = Sequencers::tag_time;
-// Who has begun alone asks so often, return_time apart, who had the topics before: whoever it meets
-// first may know nobody either.
+// How many failed-sequencer queries follow an isolated start, return_time apart. The first peers
+// may be new as well.
 constexpr int asks_alone = 6;
 constexpr Duration longest_timeout = std::chrono::hours(1);
 
@@ -32,7 +32,7 @@ std::unique_ptr<order::Store> store_for(const Config& config, std::uint64_t seed
     return std::make_unique<order::FileStore>(
         order::FileStore::Options{.directory = config.journal, .writer = config.node_name});
   }
-  // Those who mark the same topics replace each other.
+  // Sequencers with the same topic list share a group and replace each other.
   return std::make_unique<order::EtcdStore>(
       order::EtcdStore::Options{.servers = parts_of_list(journal.substr(etcd_prefix.size())),
                                 .group = journal_group(topics_of_sequencer(config.sequencer)),
@@ -40,7 +40,7 @@ std::unique_ptr<order::Store> store_for(const Config& config, std::uint64_t seed
                                 .nonce = seed});
 }
 
-// Of a configuration that was checked.
+// Decodes a key from a validated configuration.
 std::optional<std::vector<std::byte>> key_from(const std::string& base64) {
   const auto raw = base64_decode(base64);
   if (!raw || raw->size() != order::SigningKey::half_bytes) return std::nullopt;
@@ -50,15 +50,15 @@ std::optional<std::vector<std::byte>> key_from(const std::string& base64) {
 
 HandlerEvent optimistic_event(HandlerEvent::Kind kind,
                               const order::OptimisticDelivery::Event& event) {
-  HandlerEvent told;
-  told.kind = kind;
-  told.name = event.name;
-  told.payload = as_text(event.payload);
-  told.place = EventPosition{.topic = std::string(event.topic),
-                             .order = std::string(to_text(Order::total)),
-                             .sender = std::string(event.sender),
-                             .id = to_number(event.mark)};
-  return told;
+  HandlerEvent delivery;
+  delivery.kind = kind;
+  delivery.name = event.name;
+  delivery.payload = as_text(event.payload);
+  delivery.place = EventPosition{.topic = std::string(event.topic),
+                                 .order = std::string(to_text(Order::total)),
+                                 .sender = std::string(event.sender),
+                                 .id = to_number(event.mark)};
+  return delivery;
 }
 
 }  // namespace
@@ -77,8 +77,8 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
       rng_(parts_.seed + 1) {
   parts_.notes.read(
       {DirectMessageKind::submit, DirectMessageKind::accepted, DirectMessageKind::refused,
-       DirectMessageKind::after, DirectMessageKind::events, DirectMessageKind::heads_wanted,
-       DirectMessageKind::heads, DirectMessageKind::early, DirectMessageKind::withdrawn,
+       DirectMessageKind::fetch_request, DirectMessageKind::events, DirectMessageKind::heads_wanted,
+       DirectMessageKind::heads, DirectMessageKind::optimistic, DirectMessageKind::withdrawn,
        DirectMessageKind::failed_wanted, DirectMessageKind::failed},
       [this](const order::ReplyTo& from, Bytes note) { read(from, note); });
   parts_.ordering.set_total_side(
@@ -98,7 +98,7 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
   }
   keys_.trust(std::vector<Bytes>(trusted.begin(), trusted.end()));
   if (parts_.config.sequencer.empty()) return;
-  // Members are asked how far they have come. If none is known by then, there is none.
+  // Recovery queries peers for their heads, so wait for peers before starting alone.
   open_soon(isolated_start_delay);
 }
 
@@ -106,8 +106,8 @@ TotalOrder::~TotalOrder() {
   for (const EventLoop::TimerId timer : {timer_, opening_}) parts_.engine.loop().cancel(timer);
 }
 
-// Another member that orders our topics, with a journal that is not ours, and has them rather than
-// this agent. Each journal has an order of its own, and members that are told two lose events.
+// Another sequencer that has precedence for this agent's topics and uses a different journal. Each
+// journal has its own order, and members that receive two orders lose events.
 std::optional<Sequencers::Competitor> TotalOrder::competitor() const {
   if (shares_journal(parts_.config)) return std::nullopt;
   return sequencers_.competitor(candidate(since_), EventLoop::now());
@@ -128,26 +128,25 @@ void TotalOrder::step_down(const Sequencers::Competitor& other) {
   const auto log = parts_.log.told("sequencer");
   const std::pair<std::string, bool> to(other.name, other.alive);
   if (std::exchange(gave_way_to_, to) == to) {
-    // It was said before.
+    // Already logged.
   } else if (other.alive) {
     log.warn(
-        "agent: {} orders the topics of {}, so this agent does not; for several sequencers the "
-        "journal has to be in etcd",
+        "agent: Not starting sequencer: {} is active for topics {}; failover needs an etcd journal",
         other.name, parts_.config.sequencer);
   } else {
     log.warn(
-        "agent: {} orders the topics of {} and has failed. It may only be cut off, so this agent "
-        "does not take its place, unless 'starling force-leave {}' says that it is gone for good",
+        "agent: Not starting sequencer: {} owns topics {} and has failed, but may only be "
+        "partitioned; run 'starling force-leave {}' if it will not return",
         other.name, parts_.config.sequencer, other.name);
   }
   if (std::exchange(since_, 0) != 0 && claim_) claim_(0);
-  open_soon(return_time);  // to look again
+  open_soon(return_time);  // check again later
 }
 
 void TotalOrder::open_journal() {
   EventLoop& loop = parts_.engine.loop();
   opening_ = 0;
-  if (sequencer_) {  // it has begun alone, where others may know better
+  if (sequencer_) {  // started alone; peers may know of a failed sequencer
     failed_sequencer_query_.ask(EventLoop::now());
     if (--asks_left_ > 0) open_soon(return_time);
     return;
@@ -155,7 +154,7 @@ void TotalOrder::open_journal() {
   const bool begins = !shares_journal(parts_.config) && since_ == 0;
   if (begins) {
     predecessors_ = order::FileStore::writers(parts_.config.journal);
-    if (const auto other = competitor(); other && !other->told) return step_down(*other);
+    if (const auto other = competitor(); other && !other->reported) return step_down(*other);
     if (has_peers_ && !std::exchange(has_asked_, true)) {
       failed_sequencer_query_.ask(EventLoop::now());
       return open_soon(FailedSequencerQuery::answer_time);
@@ -167,7 +166,7 @@ void TotalOrder::open_journal() {
     since_ = to_number(wall_clock());
     gave_way_to_ = {};
     if (claim_) claim_(since_);
-    // Another may do the same at this moment. Only one of them must give marks.
+    // Another member may claim the topics at the same time. Wait, so that only one becomes active.
     if (has_peers_) return open_soon(spread_time());
   }
   journal_ = std::make_unique<order::JournalThread>(store_for(parts_.config, parts_.seed),
@@ -193,11 +192,11 @@ void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
   }
   if (request.early && parts_.ordering.only_verified(request.topic)) {
     return done({}, "topic " + go_quote(request.topic) +
-                        " is one of order_verified: its events are not told before their time");
+                        " is in order_verified and does not allow optimistic delivery");
   }
   const Duration timeout = std::min<Duration>(Duration(request.timeout_ns), longest_timeout);
   if (request.early && timeout > order::optimistic_time_max) {
-    return done({}, "an event that is told early waits for a minute at most");
+    return done({}, "the timeout of an optimistic event must be at most 1m");
   }
   const std::string payload = request.payload.value_or("");
   const std::uint64_t token = ++last_token_;
@@ -212,10 +211,10 @@ void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
        .timeout = timeout > Duration::zero() ? timeout : std::chrono::seconds(5)});
   if (!taken) return done({}, std::string(taken.error()));
   requests_.emplace(token, Request{request, gossip, mark, std::move(done)});
-  turn();  // the sequencer comes first
+  turn();  // submit to the sequencer first
   if (request.early) {
-    optimistic_.tell(EventLoop::now(), request.topic,
-                     {.mark = mark, .name = request.name, .payload = as_bytes(payload)});
+    optimistic_.publish(EventLoop::now(), request.topic,
+                        {.mark = mark, .name = request.name, .payload = as_bytes(payload)});
   }
 }
 
@@ -229,7 +228,7 @@ void TotalOrder::on_sequenced(std::uint64_t token, const order::StampedEvent& ev
                                     .coalesce = event.coalesce,
                                     .gossip = request.mapped().gossip,
                                     .stamp = event.stamp};
-  // Should it not leave, the sequencer gossips it.
+  // If this broadcast fails, the sequencer gossips the event.
   parts_.engine.send(command, [published, done = request.mapped().done](const events::Done&) {
     done(published, "");
   });
@@ -247,7 +246,7 @@ void TotalOrder::on_failure(std::uint64_t token, order::Publisher::Failure failu
     optimistic_.withdraw(EventLoop::now(), asked.what.topic, asked.mark);
   }
   std::string error(why);
-  if (failure == order::Publisher::Failure::unknown) error += "; the event may still come";
+  if (failure == order::Publisher::Failure::unknown) error += "; the event may still be delivered";
   asked.done({}, error);
 }
 
@@ -279,38 +278,39 @@ void TotalOrder::on_member(const events::Member& member, std::size_t living) {
         share_topics(change.topics, topics_of_sequencer(parts_.config.sequencer))) {
       sequencer_->recover_from(member.name, EventLoop::now());
     }
-    // We may have given way to it. It may take a while to come back.
+    // This agent may have stepped down for that member. Give the member time to return.
     if (change.went && since_ == 0 && !shares_journal(parts_.config) &&
         share_topics(change.topics, topics_of_sequencer(parts_.config.sequencer))) {
       open_soon(return_time);
     }
   }
-  if (change.is_one) turn();  // somebody may wait for one
+  if (change.is_one) turn();  // publishers may be waiting for a sequencer
 }
 
 void TotalOrder::warn_of_overlap(std::string_view name) {
   if (!sequencers_.overlaps(name, topics_of_sequencer(parts_.config.sequencer))) return;
   parts_.log.told("sequencer")
       .warn(
-          "agent: {} orders some of the topics of {}, by another list. Lists of sequencers have to "
-          "be equal, or name nothing in common: the two do not replace each other",
+          "agent: Sequencer topic lists overlap: peer={} local_topics={}; lists must be identical "
+          "or disjoint, and these sequencers will not replace each other",
           name, parts_.config.sequencer);
 }
 
-// There are two: the one that has begun later goes.
+// Of two active sequencers, the younger one steps down.
 void TotalOrder::check_election() {
   if (since_ == 0) return;
   if (const auto other = competitor()) step_down(*other);
 }
 
-// What the one that goes has marked counts: whoever has seen that would drop lesser marks of ours.
+// Continues after the last id of the sequencer that steps down. Members that have delivered its
+// events would drop events with lower ids.
 void TotalOrder::level_with_younger() {
   if (!sequencer_ || since_ == 0) return;
   const auto younger = sequencers_.competitor(candidate(0), EventLoop::now());
   if (younger && younger->alive) sequencer_->recover_from(younger->name, EventLoop::now());
 }
 
-// ---- early events -------------------------------------------------------------------------------
+// ---- optimistic delivery ------------------------------------------------------------------------
 
 bool TotalOrder::is_delivered(std::string_view topic, std::string_view sender, Hlc mark) {
   return parts_.ordering.delivered(topic, sender, mark);
@@ -322,19 +322,19 @@ void TotalOrder::on_void(const order::OptimisticDelivery::Event& event) {
   parts_.ordering.deliver_optimistic(optimistic_event(HandlerEvent::Kind::voided, event));
 }
 
-// ---- notes --------------------------------------------------------------------------------------
+// ---- direct messages ----------------------------------------------------------------------------
 
 void TotalOrder::read(const order::ReplyTo& from, Bytes note) {
   const Instant now = EventLoop::now();
   const auto decoded = order::decode_order_message(note);
   if (!decoded) return;
-  // Answers come from whom we have asked, and show what was sent there.
+  // Requests may come from any address. Responses must echo this node's cookie.
   const bool question = std::holds_alternative<order::Submission>(*decoded) ||
                         std::holds_alternative<order::FetchRequest>(*decoded) ||
                         std::holds_alternative<order::HeadsRequest>(*decoded) ||
                         std::holds_alternative<order::FailedWanted>(*decoded);
   if (const auto* const early = std::get_if<order::OptimisticMessage>(&*decoded)) {
-    // Nobody could prove it, and these topics want proof.
+    // Optimistic events have no token, which verified topics require.
     if (!parts_.ordering.only_verified(early->topic))
       optimistic_.take(now, wall_clock(), *early, note);
     return turn();
@@ -354,7 +354,7 @@ void TotalOrder::read(const order::ReplyTo& from, Bytes note) {
     failed_sequencer_query_.take(*failed, now);
     check_election();
   } else if (!publisher_.on_direct_message(now, note)) {
-    // Not everybody may know yet whose topic it is.
+    // The sender may have an outdated view of which sequencer owns the topic.
     const auto* const submission = std::get_if<order::Submission>(&*decoded);
     const bool ours =
         submission == nullptr ||
@@ -364,7 +364,8 @@ void TotalOrder::read(const order::ReplyTo& from, Bytes note) {
   turn();
 }
 
-// Somebody takes this agent for a sequencer. The answer is shorter than any question.
+// Rejects a submission that this agent cannot sequence. The response is never longer than the
+// request.
 void TotalOrder::refuse(const order::ReplyTo& from, Bytes note) {
   const auto decoded = order::decode_order_message(note);
   const auto* const submission = std::get_if<order::Submission>(&*decoded);
@@ -379,7 +380,7 @@ void TotalOrder::refuse(const order::ReplyTo& from, Bytes note) {
   if (out.size() <= note.size()) parts_.notes.answer(from, out.written());
 }
 
-// ---- being the sequencer ------------------------------------------------------------------------
+// ---- sequencer role -----------------------------------------------------------------------------
 
 Duration TotalOrder::spread_time() {
   return 2 * SwimOptions::of(*profile_from(parts_.config.profile)).probe_interval;
@@ -399,8 +400,8 @@ void TotalOrder::gossip(const order::StampedEvent& event) {
 
 void TotalOrder::on_state(order::Sequencer::State state, std::string_view why) {
   parts_.log.told("sequencer")
-      .info("agent: sequencer of {}: {}{}{}", parts_.config.sequencer, order::to_text(state),
-            why.empty() ? "" : ", ", why);
+      .info("agent: Sequencer state changed: topics={} state={}{}{}", parts_.config.sequencer,
+            order::to_text(state), why.empty() ? "" : " reason=", why);
 }
 
 void TotalOrder::add_numbers(Tags& numbers) const {

@@ -1,11 +1,11 @@
-// Total order, as this agent takes part in it.
+// The agent's part in total order broadcast.
 //
-// What is published here goes to the topic's sequencer, which gives it its mark, and then out by
-// gossip. What is missing here is asked for, since the sequencer keeps what it has marked. And with
-// the option `sequencer` this agent is one itself. Sequencers are found by their tag `sequencer`,
-// which says how the topics begin that they mark; `all` is every topic.
+// A published event goes to the topic's sequencer, which assigns its id, and is then gossiped.
+// Missing events are fetched from the sequencer, which retains what it has sequenced. With the
+// option `sequencer`, this agent is a sequencer itself. Sequencers advertise their topic prefixes,
+// or `all`, in the tag `sequencer`.
 //
-// Between the engine's owner and the machines of order/. Owned by the agent, control thread only.
+// Connects the agent to the state machines in order/. Owned by the agent; control thread only.
 #pragma once
 
 #include <map>
@@ -27,14 +27,14 @@
 
 namespace starling::agent {
 
-// Whether other sequencers may use the same journal. Otherwise each has an order of its own, and
-// there may be only one for a topic.
+// Whether other sequencers can use the same journal. If not, each journal has its own order, and a
+// topic must have only one sequencer.
 bool shares_journal(const Config& config);
 class TotalOrder : private order::Publisher::Delegate,
                    private order::Sequencer::Delegate,
                    private order::OptimisticDelivery::Delegate {
  public:
-  // All outlive it.
+  // All references must outlive this object.
   struct Parts {
     const Config& config;
     EngineRunner& engine;
@@ -47,12 +47,13 @@ class TotalOrder : private order::Publisher::Delegate,
   ~TotalOrder() override;
 
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
-  // The agent sees another one for the first time. Before on_member() for it.
+  // Call when the agent sees its first peer, before on_member() for that peer.
   void on_first_peer();
-  // `living`: how many members live.
+  // `living` is the number of live members.
   void on_member(const events::Member& member, std::size_t living);
-  // This agent has to say by its tags that it orders its topics, since when (microseconds since
-  // 1970), or that it no longer does: 0. With a shared journal it has them from the start.
+  // Asks the agent to advertise in its tags that it has been a sequencer since `since`
+  // (microseconds since 1970), or with 0 that it no longer is. With a shared journal, the tags are
+  // set at startup.
   using Claim = std::function<void(std::uint64_t since)>;
   void on_claim(Claim claim) { claim_ = std::move(claim); }
   void rekey(const Keyring& keyring) { keys_.rekey(keyring); }
@@ -68,21 +69,21 @@ class TotalOrder : private order::Publisher::Delegate,
   };
   struct Recheck {
     std::string topic;
-    std::string sequencer;  // that may know more
+    std::string sequencer;  // may have newer events
   };
 
-  // order::Publisher::Owner
+  // order::Publisher::Delegate
   std::string_view sequencer_of(std::string_view topic, std::uint32_t attempt) override;
   void on_sequenced(std::uint64_t token, const order::StampedEvent& event) override;
   void on_failure(std::uint64_t token, order::Publisher::Failure failure,
                   std::string_view why) override;
-  // order::Sequencer::Owner
+  // order::Sequencer::Delegate
   Duration spread_time() override;
   bool has(std::string_view topic, Hlc mark) override;
   void gossip(const order::StampedEvent& event) override;
   void on_state(order::Sequencer::State state, std::string_view why) override;
 
-  // order::Early::Owner
+  // order::OptimisticDelivery::Delegate
   bool is_delivered(std::string_view topic, std::string_view sender, Hlc mark) override;
   void on_tentative(const order::OptimisticDelivery::Event& event) override;
   void on_void(const order::OptimisticDelivery::Event& event) override;
@@ -116,20 +117,20 @@ class TotalOrder : private order::Publisher::Delegate,
   order::FetchScheduler questions_;
   order::AntiEntropy anti_entropy_;
   std::multimap<Instant, Recheck> doubts_;
-  std::map<std::string, std::string, std::less<>> asked_first_;  // who, by topic
-  std::size_t living_ = 0;                                       // members
+  std::map<std::string, std::string, std::less<>> asked_first_;  // sequencer, by topic
+  std::size_t living_ = 0;                                       // live members
   Rng rng_;
   Claim claim_;
-  std::uint64_t since_ = 0;                   // what we have claimed
-  std::vector<std::string> predecessors_;     // in our journal
-  std::pair<std::string, bool> gave_way_to_;  // and whether it lived
+  std::uint64_t since_ = 0;                   // the advertised start time
+  std::vector<std::string> predecessors_;     // previous writers of the local journal
+  std::pair<std::string, bool> gave_way_to_;  // competitor's name, and whether it was alive
   std::unique_ptr<order::Journal> journal_;
-  std::unique_ptr<order::Sequencer> sequencer_;  // before its journal goes
+  std::unique_ptr<order::Sequencer> sequencer_;  // destroyed before its journal
   EventLoop::TimerId timer_ = 0;
-  EventLoop::TimerId opening_ = 0;  // of the journal
+  EventLoop::TimerId opening_ = 0;  // timer for open_journal()
   bool has_peers_ = false;
-  bool has_asked_ = false;  // who has failed
-  int asks_left_ = 0;       // of one that has begun alone
+  bool has_asked_ = false;  // the failed-sequencer query was sent
+  int asks_left_ = 0;       // queries left after an isolated start
 };
 
 }  // namespace starling::agent

@@ -1,4 +1,4 @@
-// How an agent finds what it lacks in total order, and fetches it.
+// Detects missing total order events and fetches them from the sequencer.
 #include <algorithm>
 #include <functional>
 
@@ -7,13 +7,13 @@
 namespace starling::agent {
 namespace {
 
-// When a topic is asked about, the next doubt about it waits so long.
+// How long a recheck is postponed while a fetch for its topic is in progress.
 constexpr Duration doubt_time = std::chrono::seconds(1);
 
 }  // namespace
 
-// It is new here, or we were cut off from it, and it has ordered events meanwhile. All members ask,
-// so that it takes a while.
+// The sequencer is new or was partitioned, so it may have events that this agent missed. All
+// members recheck, so the requests are spread over time.
 void TotalOrder::doubt_topics_of(std::string_view name) {
   std::vector<std::string> topics;
   for (auto& [topic, last] : parts_.ordering.positions()) {
@@ -31,7 +31,7 @@ void TotalOrder::ask_for_missing(Instant now) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     order::put_after({.topic = lack.topic, .mark = lack.after}, out);
-    order::pad_to(direct_message_bytes_max, out);  // as long as one answer
+    order::pad_to(direct_message_bytes_max, out);  // allows one full-size response
     const auto first = asked_first_.find(lack.topic);
     parts_.notes.send(attempt == 0 && first != asked_first_.end()
                           ? std::string_view(first->second)
@@ -42,7 +42,8 @@ void TotalOrder::ask_for_missing(Instant now) {
   std::erase_if(asked_first_, [&](const auto& who) { return !questions_.is_open(who.first); });
 }
 
-// One sequencer after the other: one that was replaced, and has not noticed, knows of no events.
+// Rechecks with one sequencer at a time: a deposed sequencer that has not noticed reports no new
+// events.
 void TotalOrder::doubt(Instant now) {
   while (!doubts_.empty() && doubts_.begin()->first <= now) {
     auto next = doubts_.extract(doubts_.begin());
@@ -75,8 +76,8 @@ void TotalOrder::take_missing(const order::Events& events) {
   questions_.answered(EventLoop::now(), events);
 }
 
-// Any of the topic's sequencers is asked first: one that was replaced, and has not noticed, would
-// say each time that there is nothing.
+// Fetches first from a random sequencer of the topic: a deposed sequencer that has not noticed
+// would always report no new events.
 void TotalOrder::compare_heads(Instant now) {
   const auto heads = [this] { return parts_.ordering.heads(); };
   for (const auto& [topic, last] : anti_entropy_.turn(now, heads)) {
@@ -87,7 +88,7 @@ void TotalOrder::compare_heads(Instant now) {
   }
 }
 
-// How far this member has come in topics where it has come further.
+// Responds with the heads of the topics in which this member is ahead of the requester.
 void TotalOrder::tell_heads(const order::ReplyTo& from, const order::HeadsRequest& wanted,
                             std::size_t came) {
   std::array<std::byte, direct_message_bytes_max> buffer;

@@ -1,10 +1,10 @@
-# Apart, because bash wants the script to be called as the program is.
-foreach shell, place : {
+# A separate directory, because bash requires the script to have the same name as the program.
+foreach shell, target : {
     'bash': ['starling', 'bash-completion/completions'],
     'zsh': ['_starling', 'zsh/site-functions'],
     'fish': ['starling.fish', 'fish/vendor_completions.d'],
   }
-  custom_target('completion-' + shell, output: place[0], capture: true,
+  custom_target('completion-' + shell, output: target[0], capture: true,
     command: [starling_program, 'completion', shell],
-    install: true, install_dir: get_option('datadir') / place[1])
+    install: true, install_dir: get_option('datadir') / target[1])
 endforeach

@@ -20,7 +20,7 @@ Acceptor::Acceptor(EventLoop& loop, Log& log, RpcListenSocket listen_socket, Nam
       listen_socket_(std::move(listen_socket)),
       names_(std::move(names)),
       on_connection_(std::move(on_connection)) {
-  loop_.watch(listen_socket_.descriptor(), POLLIN, [this](short) { let_in(); });
+  loop_.watch(listen_socket_.descriptor(), POLLIN, [this](short) { accept_pending(); });
 }
 
 Acceptor::~Acceptor() {
@@ -31,34 +31,34 @@ Acceptor::~Acceptor() {
 void Acceptor::set_full(bool full) {
   if (full_ == full) return;
   full_ = full;
-  look();
+  update_interest();
 }
 
-void Acceptor::look() {
+void Acceptor::update_interest() {
   loop_.change(listen_socket_.descriptor(), full_ || rest_timer_ != 0 ? short{0} : short{POLLIN});
 }
 
-void Acceptor::let_in() {
+void Acceptor::accept_pending() {
   for (int i = 0; i < hosted_per_poll && !full_; ++i) {
     auto connection = listen_socket_.let_in();
     if (!connection) {
       const int error = connection.error();
-      if (error != EAGAIN && error != EINTR && error != ECONNABORTED) rest(error);
+      if (error != EAGAIN && error != EINTR && error != ECONNABORTED) back_off(error);
       return;
     }
     on_connection_(std::move(*connection));
   }
 }
 
-void Acceptor::rest(int error) {
+void Acceptor::back_off(int error) {
   log_.refused(names_.kind)
       .err("{}: Failed to accept client: {}", names_.server, io::errno_text(error));
   loop_.cancel(rest_timer_);
   rest_timer_ = loop_.after(rest_interval, [this] {
     rest_timer_ = 0;
-    look();
+    update_interest();
   });
-  look();
+  update_interest();
 }
 
 }  // namespace starling::agent

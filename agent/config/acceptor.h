@@ -1,7 +1,8 @@
-// Lets in whoever comes to a door, for servers on the control thread.
+// Accepts connections on a listening socket, for servers on the control thread.
 //
-// When the process has no descriptors left it rests for a moment: the listener would wake the loop
-// again at once. Owned by a server; control thread only. Bound: 64 guests a turn of the loop.
+// Backs off briefly when the process runs out of file descriptors, because the listener would
+// otherwise wake the loop again at once. Accepts at most 64 connections per loop iteration. Owned
+// by a server; control thread only.
 #pragma once
 
 #include <functional>
@@ -16,8 +17,8 @@ namespace starling::agent {
 class Acceptor {
  public:
   struct Names {
-    std::string server;  // for the log: "agent.dns"
-    std::string kind;    // of its lines: "dns-accept-failed"
+    std::string server;  // the log prefix, e.g. "agent.dns"
+    std::string kind;    // the LogLimiter kind, e.g. "dns-accept-failed"
   };
   using OnConnection = std::function<void(RpcListenSocket::Connection)>;
 
@@ -28,13 +29,13 @@ class Acceptor {
   Acceptor& operator=(const Acceptor&) = delete;
 
   const Endpoint& bound() const { return listen_socket_.bound(); }
-  // Who comes while it is full waits outside; also from within on_connection.
+  // While full, new connections wait in the listen backlog. May be called from on_connection.
   void set_full(bool full);
 
  private:
-  void let_in();
-  void rest(int error);
-  void look();  // at the door, unless there is a reason not to
+  void accept_pending();
+  void back_off(int error);
+  void update_interest();  // polls the listener unless full or backing off
 
   EventLoop& loop_;
   Log& log_;

@@ -1,7 +1,7 @@
-// A reload: what differs between two configurations, for the log, and what is taken over.
+// Configuration reload: lists the differences between two configurations and applies them.
 //
-// protocol/serf section 16.2: a reload takes over a few options, see TakesEffect; everything else
-// needs a start. Secrets are named but not shown. Pure functions.
+// protocol/serf section 16.2: a reload applies only some options (see TakesEffect); the others need
+// a restart. Secret values are hidden. Pure functions.
 #pragma once
 
 #include <string>
@@ -16,17 +16,17 @@ struct ConfigChange {
   std::string before, after;
   TakesEffect takes_effect = TakesEffect::at_start;
 };
-// "log_level: INFO -> DEBUG", or the same with what has to be done for it.
+// Returns e.g. "log_level: INFO -> DEBUG", with a remark if a reload does not apply the change.
 std::string to_text(const ConfigChange& change);
 
-// What an agent goes on with after a reload: `running`, with what takes effect now from `fresh`.
+// Returns `running` with the reloadable options taken from `fresh`.
 Config reloaded(Config running, const Config& fresh);
 
-// The tags after a reload: what differs between the configurations is taken over, and what clients
-// have set since the start stays, where Serf would forget it.
+// Returns the tags after a reload: `now` with the differences between `before` and `fresh` applied.
+// Unlike Serf, it keeps the tags that clients have set at run time.
 Tags reloaded_tags(Tags now, const Tags& before, const Tags& fresh);
 
-// In the order of keys.
+// Returns the changed options, sorted by key.
 std::vector<ConfigChange> config_changes(const Config& before, const Config& after);
 
 }  // namespace starling::agent

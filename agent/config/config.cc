@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "agent/base/deprecated_names.h"
 #include "agent/base/go_text.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
@@ -21,6 +22,41 @@
 
 namespace starling::agent {
 
+namespace {
+
+bool uses_deprecated_detect_mode(std::string_view text) {
+  const std::size_t comma = text.rfind(',');
+  return comma != std::string_view::npos &&
+         text.substr(comma + 1) == deprecated_detect_mode.old_name;
+}
+
+// `handler` is "FILTERS=COMMAND" or only a command.
+bool uses_deprecated_handler_filter(std::string_view handler) {
+  const std::size_t equals = handler.find('=');
+  if (equals == std::string_view::npos) return false;
+  for (const std::string& filter : split(handler.substr(0, equals), ',')) {
+    const std::string_view kind = std::string_view(filter).substr(0, filter.find(':'));
+    if (kind == deprecated_handler_filter.old_name) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+std::vector<std::string> deprecated_value_warnings(const Config& source) {
+  std::vector<std::string> warnings;
+  const auto tag = source.tags.find(std::string(detect_tag));
+  if (uses_deprecated_detect_mode(source.detect) ||
+      uses_deprecated_detect_mode(source.detect_others) ||
+      (tag != source.tags.end() && uses_deprecated_detect_mode(tag->second))) {
+    warnings.push_back(deprecation_warning("Detection mode", deprecated_detect_mode));
+  }
+  if (std::ranges::any_of(source.event_handlers, uses_deprecated_handler_filter)) {
+    warnings.push_back(deprecation_warning("Handler filter", deprecated_handler_filter));
+  }
+  return warnings;
+}
+
 void merge(Config& config, const PartialConfig& over) {
   for (const Option& option : all_options) merge(option, config, over.values);
 }
@@ -32,8 +68,11 @@ void define_agent_flags(FlagSet& flags, AgentFlags& target) {
       return std::optional<std::string>();
     };
   };
-  flags.custom({"config-file", "path", "JSON configuration; may be repeated."}, path(false));
-  flags.custom({"config-dir", "path", "Every *.json in this directory, by name."}, path(true));
+  flags.custom({"config-file", "path", "JSON configuration file. May be repeated."}, path(false));
+  flags.custom({"config-dir", "path",
+                "Directory whose *.json files are read as configuration,\n"
+                "in order of name. May be repeated."},
+               path(true));
   for (std::size_t i = 0; i < all_options.size(); ++i) {
     if (all_options[i].flag.name.empty()) continue;
     define_flag(all_options[i], flags, target.config.values, target.faults[i]);
@@ -44,7 +83,7 @@ Tags own_tags(const Config& config) {
   Tags tags = config.tags_file.empty() ? config.tags : Tags();
   if (!config.detect.empty()) tags.try_emplace(std::string(detect_tag), config.detect);
   tags.merge(service_tags(config.services));
-  // A check goes before a configured tag.
+  // A service with a health check starts as down, even if a configured tag has the same key.
   for (const std::string& text : config.services) {
     const auto service = read_service(text);
     if (service && service->check) tags[service_key(*service)] = service_value(*service, false);
@@ -90,11 +129,12 @@ void correct(Config& config, std::vector<std::string>& warnings) {
     warnings.push_back("Warning: -journal has no effect without -sequencer");
   }
   if (config.sequencer.contains('*')) {
-    warnings.push_back("Warning: * is no wildcard in -sequencer: say how topics begin, or all");
+    warnings.push_back(
+        "Warning: -sequencer does not support wildcards; use topic prefixes or 'all'");
   }
 }
 
-// The domain must leave room for what stands before it.
+// The length limit leaves space for the labels that precede the domain.
 std::optional<std::string> dns_problem(Config& config) {
   constexpr std::size_t domain_bytes_max = 150;
   config.dns_domain = to_lower(config.dns_domain);
@@ -103,20 +143,22 @@ std::optional<std::string> dns_problem(Config& config) {
     valid = valid && can_name_service(label);
   }
   if (!valid) return "dns_domain must be a name such as starling or cluster.example";
-  if (config.dns_ttl > std::chrono::hours(24)) return "dns_ttl must be a day at most";
+  if (config.dns_ttl > std::chrono::hours(24)) return "dns_ttl must be at most 24h";
   return std::nullopt;
 }
 
-// Members take others' times for the nearest that is possible; one's own is a mistake to be told.
+// An out-of-range time in a peer's tag is clamped, but in the local configuration it is an error.
 std::optional<std::string> detect_problem(std::string_view flag, std::string& text) {
-  if (text == "off") text.clear();  // an empty text would not override an earlier file
+  if (text == "off") text.clear();  // an empty value would not override an earlier file
   if (text.empty()) return std::nullopt;
   const std::string time = text.substr(0, text.find(','));
   const auto within = parse_duration(time);
-  const bool possible = within && *within >= DetectTime::least && *within <= DetectTime::most;
+  const bool possible =
+      within && *within >= DetectTime::within_min && *within <= DetectTime::within_max;
   if (possible && detect_time_from(text)) return std::nullopt;
-  return fmt::format("{} must be off or a time from 20ms to 1m, as 500ms, 1s or 1s,trial; not {}",
-                     flag, text);
+  return fmt::format(
+      "{} must be off or a duration from 20ms to 1m, such as 500ms, 1s or 1s,dry-run; not {}", flag,
+      text);
 }
 
 }  // namespace
@@ -134,7 +176,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto problem = detect_problem("-detect", config.detect)) return problem;
   if (auto problem = detect_problem("-detect-others", config.detect_others)) return problem;
   if (!config.sequencer.empty() && config.journal.empty()) {
-    return "A sequencer needs a journal: a directory, or etcd:http://HOST:PORT";
+    return "-sequencer requires -journal: a directory, or etcd:http://HOST:PORT";
   }
   if (config.journal.contains("://") && !config.journal.starts_with("etcd:http")) {
     return "-journal must be a directory, or etcd:http://HOST:PORT; not " + config.journal;
@@ -143,7 +185,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (!config.sequencer_key.empty()) keys.push_back(config.sequencer_key);
   for (const std::string& key : keys) {
     const auto raw = base64_decode(key);
-    if (!raw || raw->size() != 32) return "A key of a sequencer is 32 bytes in base64";
+    if (!raw || raw->size() != 32) return "A sequencer key must be 32 bytes, base64-encoded";
   }
   correct(config, warnings);
   if (!log_level_from(config.log_level) && purpose == LoadFor::start) {
@@ -172,9 +214,9 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     return "-shards must be a number from 1 to " + std::to_string(shards_max) +
            ", or auto: " + config.shards;
   }
-  if (!config.dpdk_args.empty() && config.io != "dpdk") return "-dpdk-args goes with -io=dpdk only";
+  if (!config.dpdk_args.empty() && config.io != "dpdk") return "-dpdk-args requires -io=dpdk";
   if (!socket_mode_from(config.rpc_socket_mode)) {
-    return "rpc_socket_mode must be like 0660, not " + config.rpc_socket_mode;
+    return "rpc_socket_mode must be an octal mode such as 0660, not " + config.rpc_socket_mode;
   }
   return std::nullopt;
 }
@@ -186,7 +228,10 @@ std::expected<LoadedConfig, ConfigError> load(const std::vector<ConfigPath>& pat
   const auto files = read_config_files(paths);
   if (!files) return std::unexpected(ConfigError{.text = files.error()});
   LoadedConfig loaded;
-  for (const PartialConfig& file : *files) merge(loaded.config, file);
+  for (const PartialConfig& file : *files) {
+    merge(loaded.config, file);
+    for (const std::string& warning : file.warnings) loaded.warnings.push_back(warning);
+  }
   if (flags != nullptr) merge(loaded.config, *flags);
   if (const auto fault = check(loaded.config, loaded.warnings, purpose)) {
     return std::unexpected(ConfigError{.text = *fault, .warnings = std::move(loaded.warnings)});
@@ -203,23 +248,30 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   FlagSet flags;
   define_agent_flags(flags, target);
   const auto positional = flags.parse(arguments);
+  std::vector<std::string> deprecations = flags.warnings();
+  for (const std::string& warning : deprecated_value_warnings(target.config.values)) {
+    deprecations.push_back(warning);
+  }
+  const auto fail = [&](ConfigError failure) {
+    failure.flag_warnings = deprecations;
+    return std::unexpected(std::move(failure));
+  };
   if (!positional) {
     const FlagError& error = positional.error();
-    return std::unexpected(
+    return fail(
         ConfigError{.kind = error.help_wanted ? Kind::help : Kind::flags, .text = error.text});
   }
-  const auto wrong = [](const std::string& text) {
-    return std::unexpected(ConfigError{.text = text});
-  };
 
   for (const std::string& fault : target.faults) {
-    if (!fault.empty()) return wrong("Error: " + fault);
+    if (!fault.empty()) return fail(ConfigError{.text = "Error: " + fault});
   }
   auto loaded = load(target.files, &target.config, purpose);
-  // Serf starts all the same, and says nothing. The words are not shown: one may be a key.
-  if (loaded && !positional->empty()) {
+  if (!loaded) return fail(loaded.error());
+  loaded->flag_warnings = deprecations;
+  // Serf silently ignores positional arguments. They are not printed because one may be a key.
+  if (!positional->empty()) {
     loaded->warnings.push_back(
-        fmt::format("Warning: argument {} is no flag: it is ignored, and so is all behind it",
+        fmt::format("Warning: argument {} is not a flag; ignoring it and all later arguments",
                     arguments.size() - positional->size() + 1));
   }
   return loaded;

@@ -1,8 +1,8 @@
-// The agent's configuration: what flags and files say, merged, checked and with defaults.
+// The agent's configuration: defaults, files and flags, merged and validated.
 //
-// protocol/serf section 16.1. Defaults <- files in order <- flags. Scalars that are set override,
-// booleans can only be turned on, tags merge by key, lists are appended. A plain value, owned by
-// the agent.
+// protocol/serf section 16.1. Files override defaults, in order, and flags override files. Scalars
+// that are set override, booleans can only be turned on, tags merge by key, and lists are appended.
+// A plain value, owned by the agent.
 #pragma once
 
 #include <array>
@@ -19,10 +19,14 @@
 
 namespace starling::agent {
 
-// What one source says: the values that it sets, and nothing_said() for the others.
+// The values from one source, a file or the flags. Other options are as in nothing_said().
 struct PartialConfig {
   Config values = nothing_said();
+  std::vector<std::string> warnings = {};  // about deprecated keys and values in a file
 };
+
+// Returns one warning for each kind of deprecated value that `source` uses.
+std::vector<std::string> deprecated_value_warnings(const Config& source);
 
 void merge(Config& config, const PartialConfig& over);
 
@@ -31,48 +35,51 @@ struct ConfigPath {
   bool directory = false;
 };
 
-// The command line of the agent, while it is parsed.
+// The agent's command line during parsing.
 struct AgentFlags {
   PartialConfig config;
-  // By option: what Serf complains of after the whole line has been parsed.
+  // Per option, the error that Serf reports only after parsing the whole command line.
   std::array<std::string, all_options.size()> faults;
-  std::vector<ConfigPath> files;  // -config-file and -config-dir in their order
+  std::vector<ConfigPath> files;  // -config-file and -config-dir, in command-line order
 };
 void define_agent_flags(FlagSet& flags, AgentFlags& target);
 
 struct ConfigError {
   enum class Kind : std::uint8_t {
-    flags,   // the command line: the help should follow
-    help,    // the help was asked for
-    config,  // anything else, for the console
+    flags,   // invalid command line; print the help after the error
+    help,    // help was requested
+    config,  // any other error
   };
   Kind kind = Kind::config;
   std::string text;
-  std::vector<std::string> warnings = {};  // to be told before it
+  std::vector<std::string> warnings = {};       // printed before `text`
+  std::vector<std::string> flag_warnings = {};  // see LoadedConfig
 };
 struct LoadedConfig {
   Config config;
-  std::vector<std::string> warnings;
+  std::vector<std::string> warnings;  // printed in the agent's output at start and reload
+  // About deprecated names on the command line. Printed on stderr, at start only.
+  std::vector<std::string> flag_warnings = {};
 };
 enum class LoadFor : std::uint8_t {
   start,
-  reload,  // an unknown log level passes: the old one stays, everything else is taken over
+  reload,  // an unknown log level is not an error; the agent keeps the old level
 };
-// Parses the command line, reads the files, merges and checks.
+// Parses the command line, reads the files, merges and validates.
 std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string> arguments,
                                                      LoadFor purpose = LoadFor::start);
-// The files alone, as `starling config check` reads them.
+// Loads files only, for `starling config check`.
 std::expected<LoadedConfig, std::string> load_config_files(const std::vector<ConfigPath>& paths);
 
-// What the configuration says of the tags of the agent's own member: `tags`, or nothing where a
-// file has them; and `detect`, unless `tags` has it.
+// Returns the configured tags of the local member: `tags` (unless a tags file is used), `detect`
+// (unless `tags` sets it) and the service tags.
 Tags own_tags(const Config& config);
 
-// What is wrong with a name where validate_node_names is on, in Serf's words.
+// Returns Serf's error for a name that fails validate_node_names, or nullopt.
 std::optional<std::string> node_name_problem(std::string_view name);
 
-// Sentence about a combination that cannot work, in Serf's words; raises intervals that are too
-// short and adds a warning.
+// Validates `config` and returns the first error, in Serf's wording where Serf has one. Raises
+// intervals that are too short and adds a warning for each.
 std::optional<std::string> check(Config& config, std::vector<std::string>& warnings,
                                  LoadFor purpose = LoadFor::start);
 

@@ -10,9 +10,9 @@ bool EventRule::fits(std::string_view name) const {
 std::expected<StopRule, std::string> parse_gossip(std::string_view text) {
   if (const auto rule = parse_stop_rule(text)) return *rule;
   if (parse_stop_rule(text.substr(0, text.find(':')))) {
-    return std::unexpected("Wrong number in gossip rule " + std::string(text) +
-                           ": a CHANCE is 0.01 to 0.93, others are 1 to 64, of members told at "
-                           "a time 1 to 32; auto and count have none");
+    return std::unexpected("Invalid number in gossip rule " + std::string(text) +
+                           ": CHANCE must be 0.01 to 0.93, other limits 1 to 64, and the fan-out 1 "
+                           "to 32; auto and count take no number");
   }
   return std::unexpected("Unknown gossip rule: " + std::string(text) + ". It must be " +
                          std::string(stop_rule_forms()));
@@ -21,15 +21,15 @@ std::expected<StopRule, std::string> parse_gossip(std::string_view text) {
 std::expected<EventRule, std::string> parse_event_rule(std::string_view line) {
   const std::size_t end = line.rfind('=');
   if (end == std::string_view::npos || end == 0) {
-    return std::unexpected("event_gossip wants EVENT=RULE, not " + std::string(line));
+    return std::unexpected("event_gossip must be EVENT=RULE, not " + std::string(line));
   }
   if (line.find('*') < end - 1) {
-    return std::unexpected("event_gossip of " + std::string(line.substr(0, end)) +
-                           ": a * may only stand at the end");
+    return std::unexpected("event_gossip for " + std::string(line.substr(0, end)) +
+                           ": * is only allowed at the end");
   }
   const auto rule = parse_gossip(line.substr(end + 1));
   if (!rule) {
-    return std::unexpected("event_gossip of " + std::string(line.substr(0, end)) + ": " +
+    return std::unexpected("event_gossip for " + std::string(line.substr(0, end)) + ": " +
                            rule.error());
   }
   return EventRule{.pattern = line.substr(0, end), .rule = *rule};

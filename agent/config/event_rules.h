@@ -1,7 +1,7 @@
-// By which rule an event travels, from its name: the option event_gossip.
+// Selects the stop rule for an event by its name: the option event_gossip.
 //
-// Lines of "PATTERN=RULE", of which the first that fits decides. A pattern is a name, or its
-// beginning and "*". Pure functions.
+// Each entry is "PATTERN=RULE", and the first match wins. A pattern is a name, or a prefix followed
+// by "*". Pure functions.
 #pragma once
 
 #include <expected>
@@ -18,12 +18,12 @@ struct EventRule {
   StopRule rule;
   bool fits(std::string_view name) const;
 };
-// What is wrong as a sentence.
+// Parses "PATTERN=RULE". The error is a message for the user.
 std::expected<EventRule, std::string> parse_event_rule(std::string_view line);
-// A rule as people write it, core/serf/stop_rule.h.
+// Parses a stop rule in the syntax of core/serf/stop_rule.h.
 std::expected<StopRule, std::string> parse_gossip(std::string_view text);
 
-// The usual rule where no line fits. Lines that do not parse are passed over.
+// Returns the default rule if no entry matches. Skips invalid entries.
 StopRule rule_for_event(std::span<const std::string> lines, std::string_view name);
 
 }  // namespace starling::agent

@@ -11,6 +11,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/base/deprecated_names.h"
 #include "agent/base/go_text.h"
 #include "agent/base/json_lines.h"
 #include "agent/base/text_file.h"
@@ -21,7 +22,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Keys match in any case, one key an option: of several the one that is written as we write it.
+// Indexes an object by lowercased key. If keys differ only in case, the lowercase one wins.
 std::map<std::string, Json::const_iterator> by_key(const Json& object) {
   std::map<std::string, Json::const_iterator> items;
   for (auto item = object.begin(); item != object.end(); ++item) {
@@ -39,10 +40,36 @@ std::string invalid_keys(std::string_view group, const std::vector<std::string>&
   return fmt::format("'{}' has invalid keys: {}", group, fmt::join(keys, ", "));
 }
 
-// Reads the options whose keys stand in this object: `group` is "", or "mdns" for those that begin
-// with "mdns.". Returns the keys that nobody knows.
-std::vector<std::string> read_object(const Json& object, std::string_view group, Config& into,
-                                     FileFaults& faults) {
+// Reads each deprecated key among the top-level `items` as its replacement, adds a warning, and
+// removes the key from `unknown`. A file that has both the old and the new key is invalid.
+void read_deprecated_keys(const std::map<std::string, Json::const_iterator>& items,
+                          std::set<std::string>& unknown, PartialConfig& into, FileFaults& faults) {
+  for (const DeprecatedName& renamed : deprecated_keys) {
+    const auto item = items.find(std::string(renamed.old_name));
+    if (item == items.end()) continue;
+    unknown.erase(item->second.key());
+    if (items.contains(std::string(renamed.new_name))) {
+      const std::string error =
+          fmt::format("'{}' is a deprecated name for '{}', which is also set; remove '{}'",
+                      renamed.old_name, renamed.new_name, renamed.old_name);
+      faults.errors.push_back(error);
+      faults.places.emplace_back(renamed.old_name, error);
+      continue;
+    }
+    into.warnings.push_back(deprecation_warning("Key", renamed));
+    const Json& value = *item->second;
+    if (value.is_null()) continue;
+    for (const Option& option : all_options) {
+      if (option.key != renamed.new_name) continue;
+      read_json(option, renamed.old_name, value, into.values, faults);
+    }
+  }
+}
+
+// Reads the options in `object`. `group` is "" at the top level, or "mdns" for the options whose
+// keys start with "mdns.". Returns the unknown keys.
+std::vector<std::string> read_object(const Json& object, std::string_view group,
+                                     PartialConfig& into, FileFaults& faults) {
   const auto items = by_key(object);
   std::set<std::string> unknown;
   for (const auto& [key, value] : object.items()) unknown.insert(key);
@@ -61,8 +88,9 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
     if (item == items.end()) continue;
     unknown.erase(item->second.key());
     const Json& value = *item->second;
-    if (!value.is_null()) read_json(option, place_of(key), value, into, faults);
+    if (!value.is_null()) read_json(option, place_of(key), value, into.values, faults);
   }
+  if (group.empty()) read_deprecated_keys(items, unknown, into, faults);
   for (const std::string_view name : groups) {
     const auto item = items.find(std::string(name));
     if (item == items.end()) continue;
@@ -85,7 +113,7 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
   return {unknown.begin(), unknown.end()};
 }
 
-// nlohmann's words without its own error number.
+// Returns nlohmann's message without its error id.
 std::string parse_error_text(std::string_view what) {
   const std::size_t bracket = what.find("] ");
   return std::string(bracket == std::string_view::npos ? what : what.substr(bracket + 2));
@@ -113,7 +141,7 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
   if (trim_space(json).empty()) return std::unexpected("EOF");
   Json object;
   try {
-    // A stream is read up to the end of the first value, as Go does.
+    // Like Go's decoder, stream extraction stops after the first value.
     std::istringstream in{std::string(json)};
     in >> object;
   } catch (const Json::exception& error) {
@@ -125,7 +153,7 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
   }
   PartialConfig config;
   FileFaults faults;
-  const auto unknown = read_object(object, "", config.values, faults);
+  const auto unknown = read_object(object, "", config, faults);
   if (!unknown.empty()) faults.errors.push_back(invalid_keys("", unknown));
   std::ranges::sort(faults.errors);
   std::string text;
@@ -135,9 +163,16 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
   } else {
     text = faults.duration_error;
   }
-  if (text.empty()) return config;
+  if (text.empty()) {
+    for (const std::string& warning : deprecated_value_warnings(config.values)) {
+      config.warnings.push_back(warning);
+    }
+    if (file.empty()) return config;
+    for (std::string& warning : config.warnings) warning = fmt::format("{}: {}", file, warning);
+    return config;
+  }
   if (file.empty()) return std::unexpected(text);
-  // Serf's words first, then where to look.
+  // Serf's message comes first, followed by the locations.
   const JsonLines lines = json_lines(json);
   std::vector<std::pair<std::size_t, std::string>> places;
   for (const auto& [place, what] : faults.places) {

@@ -1,7 +1,7 @@
 // Configuration files: one JSON object each. protocol/serf section 16.1.
 //
-// Only the first JSON value is read; keys match in any case; unknown keys and values of another
-// type are errors that name the file and the key, in the words of Serf's decoder.
+// Only the first JSON value is read. Keys are case-insensitive. Unknown keys and values of the
+// wrong type are errors that name the file and the key, in the wording of Serf's decoder.
 #pragma once
 
 #include <expected>
@@ -13,16 +13,16 @@
 
 namespace starling::agent {
 
-// Decodes the text of one file. With the file's name the error says as well in which line each
-// fault is: "FILE:LINE: ...".
+// Decodes the text of one file. If `file` is given, each warning starts with it, and the error also
+// lists each problem as "FILE:LINE: ...".
 std::expected<PartialConfig, std::string> decode_config(std::string_view json,
                                                         const std::string& file = {});
 
-// Every file in order; a directory is read one level deep, "*.json" by name.
+// Reads all files in order. A directory contributes its "*.json" files by name, without recursion.
 std::expected<std::vector<PartialConfig>, std::string> read_config_files(
     const std::vector<ConfigPath>& paths);
 
-// What is wrong with a file, or with every file of a directory: one text a file.
+// Validates a file, or every file of a directory. Returns one message per invalid file.
 std::vector<std::string> config_faults(const ConfigPath& path);
 
 }  // namespace starling::agent

@@ -17,7 +17,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-// nullopt when this is not PREFIX:COUNT.
+// Expands PREFIX:COUNT. Returns nullopt if `text` has another form.
 std::optional<std::expected<std::vector<HostedSpec>, std::string>> counted(std::string_view text) {
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || text.contains('/')) return std::nullopt;
@@ -42,14 +42,13 @@ std::optional<std::expected<std::vector<HostedSpec>, std::string>> counted(std::
   return members;
 }
 
-// Reads one element; the error says which field is wrong.
+// Reads one array element. The error names the invalid field.
 class Element {
  public:
   explicit Element(const Json& value) : value_(value) {}
 
   std::expected<HostedSpec, std::string> read() {
-    if (!value_.is_object())
-      return std::unexpected("which must be an object, is a " + type(value_));
+    if (!value_.is_object()) return std::unexpected("expected an object, got " + type(value_));
     HostedSpec spec;
     std::string problem;
     for (const auto& [key, field] : value_.items()) {
@@ -62,7 +61,7 @@ class Element {
       } else if (key == "pid_file") {
         problem = text("pid_file", field, spec.pid_file);
       } else {
-        problem = named(key, "there is no such field");
+        problem = named(key, "unknown field");
       }
       if (!problem.empty()) return std::unexpected(problem);
     }
@@ -130,14 +129,14 @@ std::expected<std::vector<HostedSpec>, std::string> read_hosted_members(const st
     if (!spec) return wrong(fmt::format("element {}, {}", i + 1, spec.error()));
     const auto [other, fresh] = seen.emplace(spec->name, i + 1);
     if (!fresh) {
-      return wrong(fmt::format("element {}, field \"name\": {} is the name of element {}, too",
+      return wrong(fmt::format("element {}, field \"name\": {} is already used by element {}",
                                i + 1, go_quote(spec->name), other->second));
     }
     processes += spec->pid_file.empty() ? 0 : 1;
     if (processes > hosted_processes_max) {
       return wrong(
-          fmt::format("element {}, field \"pid_file\": no more than {} members can have one", i + 1,
-                      hosted_processes_max));
+          fmt::format("element {}, field \"pid_file\": at most {} members can have a pid file",
+                      i + 1, hosted_processes_max));
     }
     members.push_back(std::move(*spec));
   }

@@ -16,7 +16,7 @@ std::expected<AesKey, std::string> decode_key(std::string_view base64) {
 }
 
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path) {
-  // Serf looks before it opens, and says so.
+  // Serf calls stat before open, so its error names stat.
   if (!file_exists(path)) return std::unexpected("stat " + path + ": no such file or directory");
   const auto text = read_text_file(path);
   if (!text) return std::unexpected("Failed to read keyring file: " + text.error());

@@ -9,19 +9,18 @@
 
 namespace starling::agent {
 
-// One base64 key of 16, 24 or 32 bytes. The error says what is wrong with it.
+// Decodes a base64 key of 16, 24 or 32 bytes.
 std::expected<AesKey, std::string> decode_key(std::string_view base64);
 
-// A JSON array of base64 keys, the first one primary. The error names the file and the key at
-// fault.
+// Reads a JSON array of base64 keys; the first is the primary. Errors name the file and the key.
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path);
-// The same of its text; `path` is for the error.
+// Decodes the content of a keyring file. `path` is used only in errors.
 std::expected<Keyring, std::string> decode_keyring(std::string_view text, const std::string& path);
 
-// What is written of a keyring: secret, to be wiped.
+// Returns the file content for `keyring`. It is secret, so the caller must wipe it.
 std::string keyring_text(const Keyring& keyring);
-// As Serf writes it: the primary first, two spaces of indentation, no newline at the end, mode
-// 0600. The old content stays until the new is there whole.
+// Writes Serf's format: primary key first, two-space indentation, no trailing newline, mode 0600.
+// The old content stays until the new content is complete.
 std::expected<void, std::string> write_keyring_file(const std::string& path,
                                                     const Keyring& keyring);
 

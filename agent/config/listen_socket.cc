@@ -25,7 +25,7 @@ namespace {
 
 constexpr std::string_view unix_prefix = "unix:";
 constexpr int keep_alive_seconds = 15;
-constexpr int dial_tries_max = 1'000;  // ten seconds, as by TCP
+constexpr int dial_tries_max = 1'000;  // ten seconds in total, as for TCP
 constexpr int dial_pause_us = 10'000;
 
 std::expected<sockaddr_un, std::string> unix_address(std::string_view path) {
@@ -39,13 +39,13 @@ std::expected<sockaddr_un, std::string> unix_address(std::string_view path) {
   return address;
 }
 
-// 0, or errno.
+// Returns 0 or an errno.
 int connect_to(int socket, const sockaddr_un& address) {
   const auto* const there = reinterpret_cast<const sockaddr*>(&address);
   return connect(socket, there, sizeof address) == 0 ? 0 : errno;
 }
 
-// A socket file that nobody listens on: its agent has crashed.
+// Returns true for a socket file without a listener, as left by a crashed agent.
 bool is_left_over(const std::string& path, const sockaddr_un& address) {
   struct stat found {};
   if (lstat(path.c_str(), &found) != 0 || !S_ISSOCK(found.st_mode)) return false;
@@ -53,8 +53,8 @@ bool is_left_over(const std::string& path, const sockaddr_un& address) {
   return probe.open() && connect_to(probe.descriptor(), address) == ECONNREFUSED;
 }
 
-// Of two agents that start together, one must not take the other's new socket for an old one: they
-// look and bind one after another. A directory that cannot be locked soon is used as it is.
+// Locks the directory so that two agents that start together check and bind in sequence. Otherwise
+// one could mistake the other's new socket for a stale one. Gives up on the lock after one second.
 io::File locked_directory_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
   const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
@@ -96,7 +96,7 @@ std::expected<io::File, std::string> dial_unix(std::string_view path) {
   io::File socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket.open()) return failed("socket: " + io::errno_text(errno));
   int problem = connect_to(socket.descriptor(), *address);
-  // Too many wait to be let in: there is nothing to poll for.
+  // EAGAIN means that the backlog is full. That cannot be polled, so sleep and retry.
   for (int i = 0; i < dial_tries_max && problem == EAGAIN; ++i) {
     usleep(dial_pause_us);
     problem = connect_to(socket.descriptor(), *address);
@@ -165,7 +165,7 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_unix(const std
   listen_socket.socket_ =
       io::File(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!listen_socket.is_open()) return failed_call("socket");
-  // The file comes into being with this mode at most, so that nobody slips in before chmod.
+  // Restrict the mode before bind creates the file, so that no client can connect before chmod.
   fchmod(listen_socket.descriptor(), mode);
   const io::File directory = locked_directory_of(path);
   if (bind(listen_socket.descriptor(), here, sizeof *address) != 0) {
@@ -192,7 +192,7 @@ RpcListenSocket::~RpcListenSocket() {
 }
 
 void RpcListenSocket::close() {
-  // Another agent may have put its own there.
+  // Another agent may have replaced the socket file.
   struct stat found {};
   if (!path_.empty() && lstat(path_.c_str(), &found) == 0 && found.st_ino == inode_) {
     unlink(path_.c_str());

@@ -1,9 +1,9 @@
-// Where an agent listens for commands: a TCP address or a UNIX socket, and who comes in.
+// A listening socket on a TCP address or a UNIX socket path.
 //
-// The address is `host:port`, or `unix:PATH`, or a path that begins with '/'. The mode of a UNIX
-// socket decides who may connect to it. What a crashed agent has left there is replaced, a socket
-// that somebody answers and any other kind of file are not; at the end it is removed. Owned by
-// RpcServer, control thread only.
+// The address is `host:port`, `unix:PATH`, or a path that starts with '/'. The file mode of a UNIX
+// socket controls access. A stale socket file from a crashed agent is replaced; a socket in use and
+// any other file are not. The socket file is removed on close. Owned by a server; control thread
+// only.
 #pragma once
 
 #include <expected>
@@ -20,18 +20,18 @@ namespace starling::agent {
 
 inline constexpr mode_t rpc_socket_mode_default = 0600;
 
-// The path of a UNIX socket; empty: `address` is one of TCP.
+// Returns the path of a UNIX socket address, or empty for a TCP address.
 std::string_view unix_path_of(std::string_view address);
-// "0660", as chmod writes it; nullopt for anything else.
+// Parses an octal mode such as "0660". Returns nullopt for anything else.
 std::optional<mode_t> socket_mode_from(std::string_view text);
-// A connected socket that does not wait; the error is Go's, e.g.
-// "dial unix /run/x: connect: no such file or directory". For a path of unix_path_of().
+// Connects to a path from unix_path_of() and returns a non-blocking socket. The error is Go's, e.g.
+// "dial unix /run/x: connect: no such file or directory".
 std::expected<io::File, std::string> dial_unix(std::string_view path);
-// Makes the system ask every 15 s whether the other side is still there, as Go does it.
+// Enables TCP keepalive with a 15 s interval, as Go does.
 void keep_alive(int socket);
 
-// A local user looks like an address, too, so that wrong tokens are held against the right one: the
-// user's number as IPv4, since of IPv6 a whole network counts as one source.
+// Maps a local user to a pseudo-address, so that failed authentication is throttled per user. The
+// uid is encoded as IPv4 because a whole IPv6 network counts as one source.
 IpAddress address_of_user(uid_t user);
 
 class RpcListenSocket {
@@ -52,7 +52,7 @@ class RpcListenSocket {
   std::expected<Connection, int> let_in();
 
   int descriptor() const { return socket_.descriptor(); }
-  // Of TCP; the port is known even when 0 was asked for.
+  // TCP only. Has the actual port even if port 0 was requested.
   const Endpoint& bound() const { return bound_; }
   bool is_open() const { return socket_.open(); }
   void close();
@@ -65,7 +65,7 @@ class RpcListenSocket {
 
   io::File socket_;
   Endpoint bound_;
-  std::string path_;  // of a UNIX socket that is ours to remove
+  std::string path_;  // the UNIX socket file to remove on close
   ino_t inode_ = 0;   // of path_
 };
 

@@ -20,7 +20,7 @@ bool is_any_ipv4(const IpAddress& address) {
   return address == IpAddress::v4(0, 0, 0, 0);
 }
 
-// The ranges of RFC 6890 that routers forward: what memberlist takes for a private address.
+// memberlist's definition of a private address: the forwardable ranges of RFC 6890.
 bool is_private_ipv4(const IpAddress& address) {
   struct Range {
     std::uint32_t network;
@@ -57,7 +57,7 @@ bool is_any_ipv6(const IpAddress& address) {
   return address == IpAddress(std::array<std::byte, 16>{});
 }
 
-// Whether another host may reach this one there at all.
+// Returns true if other hosts cannot reach this address.
 bool is_local_only(const IpAddress& address) {
   const Bytes raw = address.bytes();
   if (raw.size() == 4) {
@@ -69,7 +69,7 @@ bool is_local_only(const IpAddress& address) {
   return loopback || io::is_link_local(address);
 }
 
-// The source address that the kernel would take towards `target`, if there is a way.
+// Returns the source address that the kernel would use for `target`, or nullopt without a route.
 std::optional<IpAddress> source_towards(const IpAddress& target) {
   const int family = io::family_of(target);
   const io::File socket(::socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
@@ -100,7 +100,7 @@ std::expected<Endpoint, std::string> resolve_endpoint(std::string_view text) {
 
 std::string interface_of_label(std::string_view label) {
   for (std::string name(label); !name.empty(); name.pop_back()) {
-    // The system finds an interface by a label with a colon, too: hence back to its own name.
+    // if_nametoindex also accepts a label with a colon, so map the index back to the real name.
     std::array<char, IF_NAMESIZE> own{};
     const unsigned index = if_nametoindex(name.c_str());
     if (index != 0 && if_indextoname(index, own.data()) != nullptr) return own.data();
@@ -174,7 +174,7 @@ bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
 
 namespace {
 
-// Without repeats: the ones the kernel would send from come first.
+// Returns the routable addresses without duplicates, starting with the kernel's source addresses.
 std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> interfaces) {
   std::vector<IpAddress> candidates;
   const auto add = [&](const IpAddress& address) {
@@ -182,7 +182,7 @@ std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> int
       return;
     candidates.push_back(address);
   };
-  // Documentation addresses: they lead wherever the rest of the world is.
+  // Documentation addresses follow the default route.
   for (const std::string_view far : {"192.0.2.1", "2001:db8::1"}) {
     if (const auto source = source_towards(*parse_address(far))) add(*source);
   }
@@ -190,8 +190,8 @@ std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> int
   return candidates;
 }
 
-// memberlist takes private addresses only, lest a node tells strangers of itself. Where there is no
-// choice that rule would only keep the agent from starting.
+// memberlist picks only private addresses, to avoid exposing a node publicly. If the host has
+// exactly one routable address, that rule would only prevent startup, so use it and warn.
 std::expected<Advertised, std::string> advertised_ipv4(const std::vector<IpAddress>& candidates,
                                                        std::uint16_t port) {
   const auto found = std::ranges::find_if(candidates, is_private_ipv4);
@@ -200,15 +200,12 @@ std::expected<Advertised, std::string> advertised_ipv4(const std::vector<IpAddre
   std::ranges::copy_if(candidates, std::back_inserter(others),
                        [](const IpAddress& address) { return address.bytes().size() == 4; });
   if (others.size() == 1) {
-    return Advertised{{mapped(others.front()), port},
-                      "Warning: this host has no private IP address, only " +
-                          format_address(others.front()) +
-                          ": advertising that. Say -advertise if that is wrong, and consider "
-                          "-encrypt"};
+    return Advertised{
+        {mapped(others.front()), port},
+        "Warning: this host has no private IP address, only " + format_address(others.front()) +
+            "; advertising that address. Set -advertise to override it, and consider -encrypt"};
   }
-  return std::unexpected(
-      "no private IP address found: say what to advertise with -advertise or where to bind with "
-      "-bind");
+  return std::unexpected("no private IP address found: set -advertise or -bind");
 }
 
 }  // namespace

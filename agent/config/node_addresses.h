@@ -1,5 +1,5 @@
-// Where the node listens and what it tells others. protocol/serf section 16.1, protocol/memberlist
-// section 16.
+// The node's bind and advertise addresses. protocol/serf section 16.1, protocol/memberlist section
+// 16.
 #pragma once
 
 #include <expected>
@@ -15,17 +15,17 @@ namespace starling::agent {
 
 inline constexpr std::uint16_t gossip_port = 7946;
 
-// "host", "host:port", "[v6]" or "[v6]:port", resolved; IPv4 before IPv6. Blocks.
+// Resolves "host", "host:port", "[v6]" or "[v6]:port", preferring IPv4. Blocks.
 std::expected<Endpoint, std::string> resolve_endpoint(std::string_view text);
 
 struct InterfaceAddress {
   std::string interface;
   IpAddress address;
 };
-// The interface that an address with this label belongs to: the system reports labels ("eth0:vip"),
-// which begin with the interface's name.
+// Returns the interface for an address label. The system reports labels such as "eth0:vip", which
+// start with the interface name.
 std::string interface_of_label(std::string_view label);
-// Of all interfaces that are up.
+// Returns the addresses of all interfaces that are up.
 std::vector<InterfaceAddress> interface_addresses();
 
 struct NodeAddresses {
@@ -33,21 +33,24 @@ struct NodeAddresses {
   std::optional<Endpoint> advertise;  // as configured
   std::string note;                   // "Using interface 'I' address 'A'", or empty
 };
-// The error is a line for the console.
+// The error is a message for the console.
 std::expected<NodeAddresses, std::string> node_addresses(
     const Config& config, std::span<const InterfaceAddress> interfaces);
 
-// Whether a node that is bound to `bound` listens there itself, on this host.
+// Returns true if `endpoint` is a local endpoint on which a node bound to `bound` listens.
 bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
                 std::span<const InterfaceAddress> interfaces);
 
 struct Advertised {
   Endpoint endpoint;
-  std::string warning;  // for the console; empty: nothing to warn of
+  std::string warning;  // for the console; may be empty
 };
-// What peers are told: the configured address; else the bound one; bound to 0.0.0.0, a private IPv4
-// address of the host in 16-byte form, as Go sends it, or the only one that others may reach; bound
-// to ::, an IPv6 address of the host, or else as for 0.0.0.0. The error says what to configure.
+// Returns the endpoint to advertise to peers. The first case that applies wins:
+// - the configured advertise address;
+// - the bound address, unless it is a wildcard;
+// - if bound to ::, an IPv6 address of the host;
+// - a private IPv4 address of the host, or else its only routable one, in Go's 16-byte form.
+// The error names the flags to set.
 std::expected<Advertised, std::string> advertised(const NodeAddresses& addresses,
                                                   const Endpoint& bound,
                                                   std::span<const InterfaceAddress> interfaces);

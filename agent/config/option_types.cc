@@ -43,7 +43,7 @@ std::string_view plain_type(std::string_view type) {
   return type == "nil" ? "null" : type.starts_with('[') ? "an array" : "an object";
 }
 
-// As Go's %v prints a decoded value.
+// Formats a decoded value like Go's %v.
 std::string go_text(const Json& value) {
   if (value.is_string()) return value.get<std::string>();
   if (value.is_number()) return fmt::format("{}", value.get<double>());
@@ -58,7 +58,7 @@ std::string go_text(const Json& value) {
   return out + "]";
 }
 
-// A value in a file, and where complaints about it go.
+// A value in a file, and the destination for its errors.
 struct FileValue {
   std::string_view place;
   const Json& json;
@@ -76,14 +76,14 @@ struct FileValue {
   }
 };
 
-// A flag, and where its late faults go.
+// A flag to define, and the destination for its deferred error.
 struct NewFlag {
   const FlagText& text;
   FlagSet& flags;
   std::string& fault;
 };
 
-// Truth.
+// Boolean.
 
 void unset(bool& value) {
   value = false;
@@ -105,7 +105,7 @@ Fault fault_of(const Option&, bool) {
   return std::nullopt;
 }
 
-// Number.
+// Integer.
 
 constexpr int number_unset = std::numeric_limits<int>::min();
 
@@ -126,13 +126,13 @@ std::string text_of(int value) {
   return std::to_string(value);
 }
 Fault fault_of(const Option& option, int value) {
-  const auto& [least, most] = std::pair(option.traits.least, option.traits.most);
-  if (most == 0 || (value >= least && value <= most)) return std::nullopt;
-  return fmt::format("{} must be {} to {}{}, not {}", option.key, std::max(least, 1), most,
-                     least == 0 ? ", or 0 to be chosen" : "", value);
+  const auto& [minimum, maximum] = std::pair(option.traits.min, option.traits.max);
+  if (maximum == 0 || (value >= minimum && value <= maximum)) return std::nullopt;
+  return fmt::format("{} must be {} to {}{}, not {}", option.key, std::max(minimum, 1), maximum,
+                     minimum == 0 ? ", or 0 for automatic" : "", value);
 }
 
-// Duration. An empty text says nothing.
+// Duration. An empty string leaves it unset.
 
 constexpr Duration duration_unset = Duration::min();
 
@@ -171,12 +171,12 @@ std::string text_of(Duration value) {
   return format_duration(value);
 }
 Fault fault_of(const Option& option, Duration value) {
-  // Serf takes what is negative, or raises it.
+  // Serf accepts negative values for its own options, or raises them.
   if (option.traits.zero_is_unset || value >= Duration::zero()) return std::nullopt;
   return fmt::format("{} must not be negative", option.key);
 }
 
-// Text. An empty one says nothing.
+// String. An empty string leaves it unset.
 
 void unset(std::string& value) {
   value.clear();
@@ -196,8 +196,8 @@ std::string text_of(const std::string& value) {
 }
 Fault fault_of(const Option& option, const std::string& value) {
   const auto& [key, member, flag, traits] = option;
-  if (traits.most != 0 && value.size() > static_cast<std::size_t>(traits.most)) {
-    return fmt::format("{} must have at most {} bytes, not {}", key, traits.most, value.size());
+  if (traits.max != 0 && value.size() > static_cast<std::size_t>(traits.max)) {
+    return fmt::format("{} must have at most {} bytes, not {}", key, traits.max, value.size());
   }
   if (!traits.choice) return std::nullopt;
   std::string choices;

@@ -1,9 +1,9 @@
-// The options of an agent: for each a member of Config, and a row that says everything else.
+// The agent's options. Each has a member in Config and a row in all_options.
 //
-// Flags, help, manual page, completion, configuration files, merging, bounds and the log of a
-// reload come from the rows. A new option is a member and a row in this file;
-// docs/reference/serf-compatibility.md has a line for each, and a test asks for it. Plain values;
-// protocol/serf section 16.1.
+// Flags, help, man page, completion, file parsing, merging, bounds and the reload log are all
+// generated from the rows. To add an option, add a member and a row here, and a line in
+// docs/reference/serf-compatibility.md (a test checks this). Plain values; protocol/serf section
+// 16.1.
 #pragma once
 
 #include <array>
@@ -30,11 +30,11 @@ struct Config {
   std::string advertise;
   std::string interface;
   std::string rpc_addr = "127.0.0.1:7373";
-  std::string rpc_socket_mode = "0600";  // of a UNIX socket
+  std::string rpc_socket_mode = "0600";  // for a UNIX socket
   std::string rpc_auth;
   int rpc_clients_max = 128;
   int rpc_request_bytes_max = 1 << 20;
-  // See RpcOptions; zero: never.
+  // See RpcOptions. Zero disables a timeout.
   Duration rpc_handshake_timeout = std::chrono::seconds(10);
   Duration rpc_request_timeout = std::chrono::seconds(10);
   Duration rpc_stall_timeout = std::chrono::minutes(1);
@@ -42,13 +42,13 @@ struct Config {
   std::string http_auth_file;
   std::vector<std::string> http_hosts;
   int http_clients_max = 128;
-  std::string http_tls_cert, http_tls_key;  // both or none
+  std::string http_tls_cert, http_tls_key;  // both or neither
   Duration propagation_interval{};          // see Propagation; zero: off
-  std::string dns_addr;                     // empty: no name server
+  std::string dns_addr;                     // empty: no DNS server
   std::string dns_domain = "starling";
   Duration dns_ttl = std::chrono::seconds(1);
   std::vector<std::string> services;      // see services.h
-  std::vector<std::string> service_tags;  // none: role
+  std::vector<std::string> service_tags;  // empty: "role"
   std::string shards = "1";               // see shard_count()
   bool pin_shards = false;                // see io::ShardGroup
   std::string wait = "block";
@@ -60,7 +60,7 @@ struct Config {
   bool skip_inbound_label_check = false;
   bool disable_compression = false;
   bool disable_streams = false;
-  bool enable_compression = false;  // read by nobody
+  bool enable_compression = false;  // unused, as in Serf
   std::vector<std::string> start_join;
   std::vector<std::string> retry_join;
   Duration reconnect_interval = std::chrono::seconds(30);
@@ -69,12 +69,12 @@ struct Config {
   Duration retry_interval = std::chrono::seconds(30);
   int retry_max_attempts = 0;
   bool replay_on_join = false;
-  bool disable_auto_rejoin = false;  // see Reunion
+  bool disable_auto_rejoin = false;  // see AutoRejoin
   std::string snapshot_path;
   bool rejoin_after_leave = false;
   std::string profile = "lan";
   int protocol = 5;
-  Duration broadcast_timeout = std::chrono::seconds(5);  // more for many hosted members
+  Duration broadcast_timeout = std::chrono::seconds(5);  // raised for many hosted members
   bool leave_on_terminate = false;
   bool skip_leave_on_interrupt = false;
   int query_size_limit = 1024;
@@ -84,11 +84,11 @@ struct Config {
   bool validate_node_names = false;
   int members_max = 16'384;
   bool disable_coordinates = false;
-  int coordinates_max = 0;   // 0: by members_max, see CapacityOptions
+  int coordinates_max = 0;   // 0: derived from members_max, see CapacityOptions
   std::string host_members;  // see hosted_members.h
-  int hosted_max = 0;        // the own member included; 0: by their number
+  int hosted_max = 0;        // includes the local member; 0: derived from host_members
   std::vector<std::string> event_handlers;
-  Duration event_handler_timeout{};                    // zero: they may take for ever
+  Duration event_handler_timeout{};                    // zero: no timeout
   std::vector<std::string> event_gossip;               // see event_rules.h
   Duration order_gap_time = std::chrono::seconds(30);  // see order::HoldbackLimits
   std::string kv_file;                                 // see KvManager
@@ -98,7 +98,7 @@ struct Config {
   std::string sequencer;                    // see TotalOrder
   std::string journal;
   std::string sequencer_key;                   // secret
-  std::vector<std::string> order_public_keys;  // of sequencers that sign
+  std::vector<std::string> order_public_keys;  // verify sequencer signatures
   std::string log_level = "INFO";
   bool enable_syslog = false;
   std::string syslog_facility = "LOCAL0";
@@ -110,435 +110,507 @@ struct Config {
   bool mdns_disable_ipv6 = false;
 };
 
-// When a change takes effect that SIGHUP finds.
+// When a changed option takes effect. SIGHUP triggers a reload.
 enum class TakesEffect : std::uint8_t { at_start, at_reload, never };
 
 struct OptionTraits {
-  // Bounds of a number; of a text `most` is the length. No `most`: no bounds. Where the least
-  // number is 0, it leaves the choice to the agent.
-  int least = 0, most = 0;
-  bool choice = false;         // a text is one of the words of the hint
-  bool zero_is_unset = false;  // Serf's numbers and durations: zero overrides nothing
-  bool any_case = false;       // a text means the same in capitals
-  bool secret = false;         // not to be shown
-  bool objects = false;        // a list in a file may hold objects; they are kept as JSON
+  // The bounds of an integer, or the maximum length of a string. A maximum of 0 disables the check.
+  // With a minimum of 0, the value 0 lets the agent choose.
+  int min = 0, max = 0;
+  bool choice = false;         // the value must be one of the words in the hint
+  bool zero_is_unset = false;  // for Serf's integers and durations: zero does not override
+  bool any_case = false;       // the value is case-insensitive
+  bool secret = false;         // the value is hidden in the log
+  bool objects = false;  // a list in a file may contain objects, which are stored as JSON text
   TakesEffect takes_effect = TakesEffect::at_start;
 };
 
-// Its type is that of the member; option_types.h has what each can do.
+// One option. Its type is the type of its Config member; see option_types.h.
 struct Option {
   using Member =
       std::variant<bool Config::*, int Config::*, Duration Config::*, std::string Config::*,
                    std::vector<std::string> Config::*, Tags Config::*>;
-  std::string_view key;  // in files; "mdns.interface" lies in the object "mdns"; empty: flag only
+  std::string_view key;  // in files; "mdns.interface" is in the object "mdns"; empty: flag only
   Member member;
-  FlagText flag;  // {flag, hint, help}; the flag is empty where only files have the option
+  FlagText flag;  // {flag, hint, help}; the flag is empty for an option that only files can set
   OptionTraits traits = {};
 };
 
-// In the order of the help. Of several faulty values Serf names the first in this order.
+// In help order. If several values are invalid, Serf reports the first in this order.
 inline constexpr auto all_options = std::to_array<Option>({
-    // The member.
+    // The local member.
     {"node_name",
      &Config::node_name,
-     {"node", "name", "Name of this member; the host's name if not given."}},
+     {"node", "name",
+      "Name of this member, unique in the cluster. Default: the\n"
+      "hostname."}},
     {"tags",
      &Config::tags,
-     {"tag", "key=value", "A tag of this member; may be repeated."},
+     {"tag", "key=value", "Tag of this member. May be repeated."},
      {.takes_effect = TakesEffect::at_reload}},
-    {"role", &Config::role, {"role", "name", "Old form of -tag role=name."}},
+    {"role", &Config::role, {"role", "name", "Deprecated form of -tag role=name."}},
     {"tags_file",
      &Config::tags_file,
-     {"tags-file", "path", "File that keeps tags over restarts; excludes -tag."}},
+     {"tags-file", "path",
+      "File that persists tags across restarts. Cannot be\n"
+      "combined with -tag."}},
     {"detect",
      &Config::detect,
      {"detect", "1s",
-      "How soon everybody is to know that this member has failed:\n"
-      "20ms to 1m, as the tag 'detect'. Who is silent for less\n"
-      "than half of that is not called failed. With ',trial'\n"
-      "behind it failures are only counted and logged.\n"
-      "'off' takes back what a file has said."},
+      "Target time for the cluster to detect this member's\n"
+      "failure, 20ms to 1m. Sets the tag 'detect'. Pauses shorter\n"
+      "than half this time are tolerated. Append ',dry-run' to\n"
+      "only log and count detections. 'off' overrides a value\n"
+      "from a file. Default: off."},
      {.takes_effect = TakesEffect::at_reload}},
     {"detect_others",
      &Config::detect_others,
      {"detect-others", "1s",
-      "The same for members without that tag, as far as this\n"
-      "agent watches them: for a few of them among Serf's."}},
+      "Detection time for members that this agent observes and\n"
+      "that have no 'detect' tag, with the syntax of -detect.\n"
+      "Intended for a few starling agents in a Serf cluster.\n"
+      "Default: off."}},
 
     // The network.
     {"bind",
      &Config::bind,
      {"bind", "0.0.0.0:7946",
-      "Where to listen for other members: host, host:port,\n"
-      "[v6] or [v6]:port."}},
+      "Address to listen on for gossip: host, host:port, [v6] or\n"
+      "[v6]:port. Default: 0.0.0.0:7946."}},
     {"advertise",
      &Config::advertise,
-     {"advertise", "host:port", "What other members are told, if not the bind address."}},
+     {"advertise", "host:port",
+      "Address to advertise to other members. Default: the bind\n"
+      "address, or an address of this host if that is a wildcard."}},
     {"interface",
      &Config::interface,
      {"iface", "name",
-      "Network interface to bind to, instead of -bind or to\n"
-      "check it."}},
+      "Network interface to bind to. If -bind names an address,\n"
+      "the interface must have that address."}},
     {"rpc_addr",
      &Config::rpc_addr,
      {"rpc-addr", "127.0.0.1:7373",
-      "Where to listen for commands: host:port, or the path of a\n"
-      "UNIX socket, /run/starling.sock or unix:starling.sock."}},
+      "Address to listen on for RPC: host:port, or a UNIX socket\n"
+      "such as /run/starling.sock or unix:starling.sock. Default:\n"
+      "127.0.0.1:7373."}},
     {"rpc_socket_mode",
      &Config::rpc_socket_mode,
-     {"rpc-socket-mode", "0600", "Who may connect to a UNIX socket, as chmod writes it."}},
+     {"rpc-socket-mode", "0600",
+      "Octal file mode of the RPC UNIX socket, which controls\n"
+      "access to it. Default: 0600."}},
     {"rpc_auth",
      &Config::rpc_auth,
-     {"", "token", "What RPC clients have to show before they are obeyed."},
+     {"", "token",
+      "Token that RPC clients must present. Default: no\n"
+      "authentication."},
      {.secret = true}},
-    // A descriptor each, of the 1024 that a process usually has.
+    // Each client needs a file descriptor, and the usual process limit is 1024.
     {"rpc_clients_max",
      &Config::rpc_clients_max,
-     {"", "", "RPC clients at a time, 1 to 900; more are closed at once."},
-     {.least = 1, .most = 900}},
-    // Events and queries of every permitted size must fit; a request is held in memory whole.
+     {"", "",
+      "Maximum number of RPC connections, 1 to 900. Further\n"
+      "connections are closed. Default: 128."},
+     {.min = 1, .max = 900}},
+    // Must fit the largest allowed event or query. A request is buffered whole.
     {"rpc_request_bytes_max",
      &Config::rpc_request_bytes_max,
      {"", "",
-      "Bytes of one header or body of an RPC request, 16 KiB to\n"
-      "64 MiB."},
-     {.least = 16 << 10, .most = 64 << 20}},
+      "Maximum size in bytes of an RPC request header or body, 16\n"
+      "KiB to 64 MiB. Default: 1 MiB."},
+     {.min = 16 << 10, .max = 64 << 20}},
     {"rpc_handshake_timeout",
      &Config::rpc_handshake_timeout,
      {"", "",
-      "How long an RPC client may take to shake hands and show the\n"
-      "token; 0s is for ever."}},
+      "Time limit for an RPC client's handshake and\n"
+      "authentication. 0s disables it. Default: 10s."}},
     {"rpc_request_timeout",
      &Config::rpc_request_timeout,
      {"", "",
-      "How long an RPC request may take from its first byte to its\n"
-      "last; 0s is for ever."}},
+      "Time limit for receiving an RPC request, from its first\n"
+      "byte to its last. 0s disables it. Default: 10s."}},
     {"rpc_stall_timeout",
      &Config::rpc_stall_timeout,
      {"", "",
-      "How long an RPC client may leave answers unread; 0s is for\n"
-      "ever."}},
-    // None by default: whoever takes Serf's place opens no port that Serf did not have.
+      "Time an RPC client may leave responses unread before it is\n"
+      "disconnected. 0s disables the limit. Default: 1m."}},
+    // Off by default: a drop-in replacement must not open a port that Serf does not open.
     {"http_addr",
      &Config::http_addr,
      {"http-addr", "127.0.0.1:7380",
-      "Where to listen for HTTP: a web page, health, metrics, members.\n"
-      "Default: nowhere."}},
+      "Address to listen on for HTTP: web page, health checks,\n"
+      "metrics and API. Default: disabled."}},
     {"http_auth_file",
      &Config::http_auth_file,
      {"", "path",
-      "File with the token that HTTP clients have to show to change\n"
-      "something, and from other machines to read; SIGHUP reads it\n"
-      "again."}},
+      "File with the HTTP bearer token, which is required for\n"
+      "writes and for reads on non-loopback addresses, except\n"
+      "health checks and metrics. Reread on SIGHUP."}},
     {"http_hosts",
      &Config::http_hosts,
-     {"", "name", "Further names by which browsers may ask a loopback address."}},
+     {"", "name",
+      "Additional names to accept in the HTTP Host header on a\n"
+      "loopback address."}},
     {"http_clients_max",
      &Config::http_clients_max,
-     {"", "", "HTTP clients at a time, 1 to 900; 32 of one source."},
-     {.least = 1, .most = 900}},
+     {"", "",
+      "Maximum number of HTTP connections, 1 to 900, with at most\n"
+      "32 per source address. Default: 128."},
+     {.min = 1, .max = 900}},
     {"http_tls_cert",
      &Config::http_tls_cert,
-     {"", "path", "File with the certificate for HTTPS, in PEM; without it HTTP is plain."}},
-    {"http_tls_key", &Config::http_tls_key, {"", "path", "File with the key of http_tls_cert."}},
-    // A query each time: for a few observers, not for everybody.
+     {"", "path",
+      "PEM certificate file that enables HTTPS. Requires\n"
+      "http_tls_key. Default: plain HTTP."}},
+    {"http_tls_key", &Config::http_tls_key, {"", "path", "Private key file for http_tls_cert."}},
+    // Each measurement broadcasts a query, so only a few agents should enable this.
     {"propagation_interval",
      &Config::propagation_interval,
      {"propagation-interval", "0s",
-      "How often to measure how soon others hear news, by a query\n"
-      "to some of them; 0 is never. For a few observers."}},
+      "Interval at which to measure gossip latency by querying\n"
+      "random members. Enable it on a few agents only. Default:\n"
+      "0s (disabled)."}},
     {"dns_addr",
      &Config::dns_addr,
      {"dns-addr", "127.0.0.1:8600",
-      "Where to answer DNS questions about services and members,\n"
-      "as web.service.starling. Default: nowhere."}},
-    {"dns_domain", &Config::dns_domain, {"", "starling", "Domain of those names."}},
-    {"dns_ttl", &Config::dns_ttl, {"", "1s", "How long such an answer may be remembered."}},
+      "Address to listen on for DNS queries about services and\n"
+      "members, such as web.service.starling. Default: disabled."}},
+    {"dns_domain",
+     &Config::dns_domain,
+     {"", "starling", "Domain that the DNS server answers for. Default: starling."}},
+    {"dns_ttl", &Config::dns_ttl, {"", "1s", "TTL of DNS answers, at most 24h. Default: 1s."}},
     {"services",
      &Config::services,
      {"service", "name:port",
-      "Tell all members that this machine offers a service; may\n"
-      "be repeated. In a file it can have a check."},
+      "Service that this member offers. May be repeated, up to 64\n"
+      "times. In a file, a service can have a health check."},
      {.objects = true, .takes_effect = TakesEffect::at_reload}},
     {"service_tags",
      &Config::service_tags,
-     {"", "role", "Tags whose values are names of services, too."}},
+     {"", "role",
+      "Tags whose values are also treated as service names.\n"
+      "Default: role."}},
     {"shards",
      &Config::shards,
      {"shards", "N|auto",
-      "Threads that share the members among them; auto: one for\n"
-      "each physical core that it may use. Default 1."}},
-    // Not by default: agents that share a machine would all bind theirs to the same cores.
+      "Number of shards, 1 to 32. Each is a thread that handles\n"
+      "part of the member table. 'auto' uses one per available\n"
+      "physical core. Default: 1."}},
+    // Off by default: agents on the same host would all pin their shards to the same cores.
     {"pin_shards",
      &Config::pin_shards,
      {"pin-shards", "",
-      "Bind each shard to a physical core of its own, from the\n"
-      "first one on. Not for several agents on one machine."}},
+      "Pin each shard to its own physical core, starting with the\n"
+      "first. Do not use with several agents on one host."}},
     {"wait",
      &Config::wait,
      {"wait", "block|adaptive|busy",
-      "What an idle shard does: sleep at once, look for 50 us\n"
-      "first, or never sleep. Default block."},
+      "How an idle shard waits: 'block' sleeps at once,\n"
+      "'adaptive' spins for 50 us first, and 'busy' never sleeps.\n"
+      "Default: block."},
      {.choice = true}},
     {"io",
      &Config::io,
      {"io", "auto|uring|sockets|dpdk",
-      "How packets go out. Default auto: io_uring, or sockets\n"
-      "where the system forbids it."},
+      "Network transport. 'auto' uses io_uring, or sockets if the\n"
+      "system forbids io_uring. Default: auto."},
      {.choice = true}},
     {"dpdk_args",
      &Config::dpdk_args,
      {"dpdk-args", "arguments",
-      "What DPDK is started with, for -io=dpdk:\n"
+      "DPDK startup arguments for -io=dpdk, such as\n"
       "\"--vdev=net_af_packet0,iface=eth0\"."}},
     {"encrypt_key",
      &Config::encrypt_key,
-     {"encrypt", "key", "Encrypt with this base64 key of 16, 24 or 32 bytes."},
+     {"encrypt", "key",
+      "Gossip encryption key: 16, 24 or 32 bytes, base64-encoded.\n"
+      "Cannot be combined with -keyring-file."},
      {.secret = true}},
     {"keyring_file",
      &Config::keyring_file,
-     {"keyring-file", "path", "File with a JSON array of keys, the first one primary."}},
+     {"keyring-file", "path",
+      "File with a JSON array of base64 encryption keys. The\n"
+      "first is the primary key."}},
     {"label",
      &Config::label,
      {"label", "text",
-      "Name of the cluster, in every packet: members with another\n"
-      "label, or none, and we do not hear each other. Serf's\n"
-      "agents have none."},
-     {.most = label_bytes_max}},
+      "Cluster label sent in every packet, at most 255 bytes.\n"
+      "Members with different labels cannot communicate. Serf\n"
+      "agents have no label. Default: none."},
+     {.max = label_bytes_max}},
     {"skip_inbound_label_check",
      &Config::skip_inbound_label_check,
      {"", "",
-      "Something in front of the agent checks labels and takes\n"
-      "them away."}},
-    {"", &Config::disable_compression, {"disable-compression", "", "Send messages as they are."}},
+      "Skip the label check on incoming traffic, because a proxy\n"
+      "in front of the agent checks and removes labels."}},
+    {"",
+     &Config::disable_compression,
+     {"disable-compression", "", "Do not compress outgoing messages."}},
     {"disable_streams",
      &Config::disable_streams,
      {"disable-streams", "",
-      "No TCP to other members: join through a starling, by\n"
-      "datagrams alone. For machines whose packets never reach\n"
-      "the kernel's TCP."}},
+      "Use only UDP between members. Joining then requires a\n"
+      "starling peer. For hosts whose packets bypass the kernel's\n"
+      "TCP stack."}},
     {"enable_compression",
      &Config::enable_compression,
-     {"", "", "Has no effect, as in Serf: -disable-compression decides."},
+     {"", "", "Has no effect, as in Serf. See -disable-compression."},
      {.takes_effect = TakesEffect::never}},
 
     // The cluster.
     {"start_join",
      &Config::start_join,
      {"join", "address",
-      "Join through this member at start, or through those of\n"
-      "a DNS service, as _serf._tcp.example.com; may be\n"
-      "repeated. The agent ends when none can be reached."}},
+      "Address of a member to join at startup, or a DNS SRV name\n"
+      "such as _serf._tcp.example.com. May be repeated. The agent\n"
+      "exits if no address can be reached."}},
     {"retry_join",
      &Config::retry_join,
      {"retry-join", "address",
-      "The same, but tried again until it works. Names are\n"
-      "looked up in each try."}},
+      "Like -join, but retries until a join succeeds. Names are\n"
+      "resolved on each attempt. May be repeated."}},
     {"reconnect_interval",
      &Config::reconnect_interval,
-     {"", "", "Time between attempts to reach a failed member again."},
+     {"", "",
+      "Interval between attempts to reconnect to a failed member.\n"
+      "Default: 30s."},
      {.zero_is_unset = true}},
     {"reconnect_timeout",
      &Config::reconnect_timeout,
-     {"", "", "How long a failed member is tried and remembered."},
+     {"", "",
+      "Time to keep and retry a failed member before it is\n"
+      "reaped. Default: 24h."},
      {.zero_is_unset = true}},
     {"tombstone_timeout",
      &Config::tombstone_timeout,
-     {"", "", "How long a member that has left is remembered."},
+     {"", "",
+      "Time to keep a member that has left before it is reaped.\n"
+      "Default: 24h."},
      {.zero_is_unset = true}},
     {"retry_interval",
      &Config::retry_interval,
-     {"retry-interval", "30s", "Time between attempts of -retry-join."},
+     {"retry-interval", "30s",
+      "Interval between -retry-join attempts, at least 1s.\n"
+      "Default: 30s."},
      {.zero_is_unset = true}},
     {"retry_max_attempts",
      &Config::retry_max_attempts,
-     {"retry-max", "0", "How often to try again; 0 is for ever."},
+     {"retry-max", "0",
+      "Maximum number of -retry-join retries before the agent\n"
+      "exits. Default: 0 (unlimited)."},
      {.zero_is_unset = true}},
     {"replay_on_join",
      &Config::replay_on_join,
-     {"replay", "", "Deliver user events from before the join too."}},
+     {"replay", "",
+      "When joining at startup, also deliver user events that\n"
+      "were sent before the join."}},
     {"disable_auto_rejoin",
      &Config::disable_auto_rejoin,
-     {"", "", "Do not look for the others once all are lost."}},
+     {"", "",
+      "Do not rejoin automatically through known addresses after\n"
+      "losing all peers."}},
     {"snapshot_path",
      &Config::snapshot_path,
      {"snapshot", "path",
-      "File that keeps clocks and members over restarts, so that\n"
-      "the agent joins its cluster again by itself."}},
+      "File that persists clocks and known members, so that the\n"
+      "agent rejoins its cluster after a restart."}},
     {"rejoin_after_leave",
      &Config::rejoin_after_leave,
-     {"rejoin", "", "Join again from the snapshot even after a leave."}},
-    // Serf's words for another one are in config.cc.
-    {"profile", &Config::profile, {"profile", "lan|wan|local", "Timing for this kind of network."}},
+     {"rejoin", "",
+      "Rejoin from the snapshot even after a graceful leave.\n"
+      "Requires -snapshot."}},
+    // Validated in config.cc, with Serf's error message.
+    {"profile",
+     &Config::profile,
+     {"profile", "lan|wan|local",
+      "Timing profile for failure detection and gossip. Default:\n"
+      "lan."}},
     {"protocol",
      &Config::protocol,
-     {"protocol", "5", "Serf protocol version to speak: 2 to 5."},
+     {"protocol", "5", "Serf protocol version, 2 to 5. Default: 5."},
      {.zero_is_unset = true}},
     {"broadcast_timeout",
      &Config::broadcast_timeout,
      {"broadcast-timeout", "5s",
-      "How long a leave waits for its broadcast; an agent that\n"
-      "hosts many members waits 40 ms for each, if need be."},
+      "Time that a leave waits for its broadcast, at least 1s.\n"
+      "Raised to 40 ms per hosted member if that is longer.\n"
+      "Default: 5s."},
      {.zero_is_unset = true}},
     {"leave_on_terminate",
      &Config::leave_on_terminate,
-     {"", "", "Leave the cluster on SIGTERM, too."},
+     {"", "", "Leave the cluster gracefully on SIGTERM."},
      {.takes_effect = TakesEffect::at_reload}},
     {"skip_leave_on_interrupt",
      &Config::skip_leave_on_interrupt,
-     {"", "", "End on SIGINT without leaving the cluster."},
+     {"", "", "Exit on SIGINT without leaving the cluster."},
      {.takes_effect = TakesEffect::at_reload}},
     {"query_size_limit",
      &Config::query_size_limit,
-     {"", "", "Bytes of a query."},
+     {"", "", "Maximum size of a query in bytes. Default: 1024."},
      {.zero_is_unset = true}},
     {"query_response_size_limit",
      &Config::query_response_size_limit,
-     {"", "", "Bytes of an answer to one."},
+     {"", "", "Maximum size of a query response in bytes. Default: 1024."},
      {.zero_is_unset = true}},
     {"user_event_size_limit",
      &Config::user_event_size_limit,
-     {"", "", "Bytes of a user event, at most 9216."},
+     {"", "",
+      "Maximum size of a user event in bytes, up to 9216.\n"
+      "Default: 512."},
      {.zero_is_unset = true}},
     {"disable_name_resolution",
      &Config::disable_name_resolution,
-     {"", "", "Do not vote on who keeps a name that two members have."}},
+     {"", "",
+      "Disable the vote that resolves a name conflict between two\n"
+      "members."}},
     {"validate_node_names",
      &Config::validate_node_names,
      {"", "",
-      "Refuse own names with other characters than letters,\n"
-      "digits, dashes and dots."}},
+      "Reject local and hosted member names that exceed 128\n"
+      "characters or contain anything but letters, digits, dashes\n"
+      "and dots."}},
     {"members_max",
      &Config::members_max,
      {"members-max", "16384",
-      "How many members there is room for; a full agent\n"
-      "refuses newcomers and says so."},
-     {.least = 1, .most = 1 << 24}},
+      "Capacity of the member table, 1 to 16777216. When it is\n"
+      "full, the agent rejects new members and logs this.\n"
+      "Default: 16384."},
+     {.min = 1, .max = 1 << 24}},
     {"disable_coordinates",
      &Config::disable_coordinates,
-     {"", "", "Keep no network coordinates; rtt has no answer then."}},
+     {"", "", "Disable network coordinates, which 'starling rtt' needs."}},
     {"coordinates_max",
      &Config::coordinates_max,
-     {"", "", "Network coordinates kept; 0: by the room for members."},
-     {.most = 1 << 24}},
+     {"", "",
+      "Maximum number of network coordinates to store, up to\n"
+      "16777216. Default: 0 (members_max, at most 16384)."},
+     {.max = 1 << 24}},
     {"host_members",
      &Config::host_members,
      {"host-members", "FILE|PREFIX:COUNT",
-      "Host further members, which all look like agents of\n"
-      "their own: those of a JSON file, an array of\n"
+      "Additional members to host, each of which appears as a\n"
+      "separate agent. PREFIX:COUNT hosts PREFIX-0001 and so on.\n"
+      "FILE holds a JSON array of\n"
       "{\"name\": ..., \"tags\": {...}, \"advertise\": \"ip[:port]\",\n"
-      "\"pid_file\": \"/run/web.pid\"}, alive while its process runs;\n"
-      "or COUNT of them with the names PREFIX-0001 and so on.\n"
-      "Read at start only; later: starling host, unhost."}},
+      "\"pid_file\": \"/run/web.pid\"}. A member with a pid_file is\n"
+      "alive while that process runs. Read at startup only; use\n"
+      "'starling host' and 'starling unhost' later."}},
     {"hosted_max",
      &Config::hosted_max,
      {"hosted-max", "64",
-      "How many members can be hosted, the agent's own among\n"
-      "them. Default: twice as many as at start, at least 64."},
-     {.most = 1 << 20}},
+      "Maximum number of hosted members, including the agent's\n"
+      "own, up to 1048576. Default: twice the number at startup,\n"
+      "at least 64."},
+     {.max = 1 << 20}},
 
-    // What it does and tells.
+    // Events, ordering, the KV store, logging and discovery.
     {"event_handlers",
      &Config::event_handlers,
      {"event-handler", "[filters=]command",
-      "Run a shell command on events; may be repeated. Filters\n"
-      "is a comma list of member-join, member-leave,\n"
+      "Shell command to run on events. May be repeated. Filters\n"
+      "are a comma-separated list of member-join, member-leave,\n"
       "member-failed, member-update, member-reap, user,\n"
-      "user:NAME, query, query:NAME, ordered:TOPIC, early:TOPIC\n"
-      "and *. With member-failed+30s it runs 30 s\n"
-      "later, for those who are still failed; so do the others\n"
-      "that begin with member-."},
+      "user:NAME, query, query:NAME, ordered:TOPIC,\n"
+      "optimistic:TOPIC and *. A member filter can have a delay:\n"
+      "member-failed+30s runs after 30 s, for the members that\n"
+      "are still failed."},
      {.takes_effect = TakesEffect::at_reload}},
     {"event_handler_timeout",
      &Config::event_handler_timeout,
      {"event-handler-timeout", "0s",
-      "How long such a command may run before it is ended;\n"
-      "0 is for ever."}},
+      "Time after which a running event handler is terminated.\n"
+      "Default: 0s (no limit)."}},
     {"event_gossip",
      &Config::event_gossip,
      {"event-gossip", "event=rule",
-      "When members stop passing on events sent here; may be\n"
-      "repeated. The event is a name, or its beginning and *;\n"
-      "the rule as in 'starling event -help'."},
+      "Gossip stop rule for events sent through this agent. The\n"
+      "event is a name, or a prefix followed by *. See 'starling\n"
+      "event -help' for the rules. May be repeated; the first\n"
+      "match wins."},
      {.takes_effect = TakesEffect::at_reload}},
     {"order_gap_time",
      &Config::order_gap_time,
      {"order-gap-time", "30s",
-      "How long ordered events wait for an earlier one that\n"
-      "nobody seems to have any more."}},
+      "Time that ordered events wait for a missing predecessor\n"
+      "before a gap is reported. Default: 30s."}},
     {"kv_file",
      &Config::kv_file,
      {"kv-file", "path",
-      "File that keeps the shared map of keys and values over a\n"
+      "File that persists the KV store, so that it survives a\n"
       "restart of the whole cluster."}},
     {"kv_keys_max",
      &Config::kv_keys_max,
      {"", "",
-      "Keys that the shared map may have for this agent to add one,\n"
-      "at most 65536."},
-     {.least = 1, .most = 65'536}},
-    // A list of twice as much is one answer to an RPC client.
+      "Number of keys in the KV store, 1 to 65536, beyond which\n"
+      "this agent refuses to add keys. Default: 4096."},
+     {.min = 1, .max = 65'536}},
+    // A listing of twice this size must fit into one RPC response.
     {"kv_bytes_max",
      &Config::kv_bytes_max,
-     {"", "", "The same for its keys, values and writers: 4 KiB to 4 MiB."},
-     {.least = 4 << 10, .most = 4 << 20}},
+     {"", "",
+      "Size of the KV store in bytes (keys, values and writer\n"
+      "names), 4 KiB to 4 MiB, beyond which this agent refuses to\n"
+      "add data. Default: 1 MiB."},
+     {.min = 4 << 10, .max = 4 << 20}},
     {"order_verified",
      &Config::order_verified,
      {"order-verified", "topic",
-      "Deliver only events of this topic that a sequencer has\n"
-      "ordered; may be repeated."}},
+      "Topic on which only events ordered by a sequencer are\n"
+      "delivered. May be repeated."}},
     {"sequencer",
      &Config::sequencer,
      {"sequencer", "topics",
-      "Order the events of these topics for everybody: a comma\n"
-      "list of how they begin, or all."}},
+      "Act as the sequencer for these topics: a comma-separated\n"
+      "list of topic prefixes, or 'all'. Requires -journal."}},
     {"journal",
      &Config::journal,
-     {"journal", "place",
-      "Where a sequencer keeps what it has ordered: a directory, or\n"
-      "etcd:http://HOST:PORT,... for several sequencers."}},
+     {"journal", "dir|etcd:urls",
+      "Location of the sequencer's journal: a directory, or\n"
+      "etcd:http://HOST:PORT,... for failover between several\n"
+      "sequencers."}},
     {"sequencer_key",
      &Config::sequencer_key,
      {"sequencer-key", "key",
-      "Sign what this sequencer orders; the secret half that\n"
-      "'starling keygen -sign' makes."},
+      "Private key with which this sequencer signs events, from\n"
+      "'starling keygen -sign'."},
      {.secret = true}},
     {"order_public_keys",
      &Config::order_public_keys,
      {"order-public-key", "key",
-      "Take events in total order only with the signature of this\n"
-      "key; may be repeated."}},
+      "Public key of a sequencer. If set, totally ordered events\n"
+      "are accepted only with a valid signature. May be repeated."}},
     {"log_level",
      &Config::log_level,
-     {"log-level", "info", "Least level to log: trace, debug, info, warn, err."},
+     {"log-level", "info",
+      "Minimum level to log: trace, debug, info, warn or err.\n"
+      "Default: info."},
      {.any_case = true, .takes_effect = TakesEffect::at_reload}},
-    {"enable_syslog",
-     &Config::enable_syslog,
-     {"syslog", "", "Send the log to the system's log, too."}},
+    {"enable_syslog", &Config::enable_syslog, {"syslog", "", "Also send the log to syslog."}},
     {"syslog_facility",
      &Config::syslog_facility,
-     {"", "", "Facility of the system's log, for -syslog."},
+     {"", "", "Syslog facility for -syslog. Default: LOCAL0."},
      {.any_case = true}},
     {"statsite_addr",
      &Config::statsite_addr,
-     {"", "host:port", "Send metrics to this statsite server, by TCP."}},
+     {"", "host:port", "Address of a statsite server to send metrics to, over TCP."}},
     {"statsd_addr",
      &Config::statsd_addr,
-     {"", "host:port", "Send metrics to this statsd server, by UDP."}},
+     {"", "host:port", "Address of a statsd server to send metrics to, over UDP."}},
     {"discover",
      &Config::discover,
      {"discover", "name",
-      "Find and join members that have the same name here, by\n"
-      "multicast DNS."}},
+      "Cluster name for mDNS discovery. The agent joins members\n"
+      "that use the same name."}},
     {"mdns.interface",
      &Config::mdns_interface,
-     {"mdns-iface", "name", "Interface for -discover; that of -iface if not given."}},
+     {"mdns-iface", "name",
+      "Network interface for -discover. Default: the value of\n"
+      "-iface."}},
     {"mdns.disable_ipv4",
      &Config::mdns_disable_ipv4,
-     {"mdns-disable-ipv4", "", "Ask by IPv6 only."}},
+     {"mdns-disable-ipv4", "", "Do not use IPv4 for mDNS discovery."}},
     {"mdns.disable_ipv6",
      &Config::mdns_disable_ipv6,
-     {"mdns-disable-ipv6", "", "Ask by IPv4 only."}},
+     {"mdns-disable-ipv6", "", "Do not use IPv6 for mDNS discovery."}},
 });
 
 }  // namespace starling::agent

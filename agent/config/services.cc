@@ -16,7 +16,7 @@ namespace starling::agent {
 namespace {
 
 using Json = nlohmann::json;
-using Problem = std::string;  // empty: none
+using Problem = std::string;  // empty on success
 
 constexpr int answers_alike_max = 100;
 constexpr Duration shortest_interval = std::chrono::milliseconds(100);
@@ -39,7 +39,7 @@ Problem read_time(std::string_view field, const Json& value, Duration& into) {
   const auto time =
       value.is_string() ? parse_duration(value.get<std::string>()) : std::unexpected(std::string());
   if (!time || *time < shortest_interval) {
-    return fmt::format("{} must be a time such as 10s, at least {}", field,
+    return fmt::format("{} must be a duration such as 10s, at least {}", field,
                        format_duration(shortest_interval));
   }
   into = *time;
@@ -68,11 +68,11 @@ Problem read_check(const Json& value, CheckSpec& check) {
     } else if (key == "fall") {
       problem = read_number(key, field, answers_alike_max, check.fall);
     } else {
-      problem = fmt::format("a check has no {}", go_quote(key));
+      problem = fmt::format("unknown check field {}", go_quote(key));
     }
     if (!problem.empty()) return problem;
   }
-  if (ways != 1 || check.what.empty()) return "a check has one of http, tcp and script";
+  if (ways != 1 || check.what.empty()) return "a check needs exactly one of http, tcp and script";
   if (check.kind == Kind::http && !check.what.starts_with("http://") &&
       !check.what.starts_with("https://")) {
     return "http must begin with http:// or https://";
@@ -97,7 +97,7 @@ Problem read_object(const Json& object, ServiceSpec& service) {
     } else if (key == "check") {
       problem = read_check(field, service.check.emplace());
     } else {
-      problem = fmt::format("there is no {}", go_quote(key));
+      problem = fmt::format("unknown field {}", go_quote(key));
     }
     if (!problem.empty()) return problem;
   }
@@ -119,9 +119,9 @@ std::expected<ServiceSpec, std::string> read_service(std::string_view text) {
     service.port = parse_port(text.substr(std::min(colon + 1, text.size()))).value_or(0);
   }
   if (problem.empty() && !can_name_service(service.name)) {
-    problem = "its name must have letters, digits, '-' and '_' only";
+    problem = "the name may contain only letters, digits, '-' and '_'";
   }
-  if (problem.empty() && service.port == 0) problem = "it needs a port, as in web:8080";
+  if (problem.empty() && service.port == 0) problem = "a port is required, as in web:8080";
   if (!problem.empty()) {
     return std::unexpected(fmt::format("Invalid service {}: {}", printable(text), problem));
   }
@@ -136,12 +136,12 @@ std::expected<std::vector<ServiceSpec>, std::string> read_services(
     auto service = read_service(text);
     if (!service) return std::unexpected(service.error());
     if (std::ranges::find(services, service->name, &ServiceSpec::name) != services.end()) {
-      return std::unexpected("There are two services with the name " + service->name);
+      return std::unexpected("Duplicate service name: " + service->name);
     }
     services.push_back(std::move(*service));
   }
   if (services.size() > own_services_max) {
-    return std::unexpected(fmt::format("There are more than {} services", own_services_max));
+    return std::unexpected(fmt::format("Too many services: the limit is {}", own_services_max));
   }
   return services;
 }

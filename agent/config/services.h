@@ -1,9 +1,9 @@
-// What this agent's machine serves, and how that is checked: the option services.
+// The services that this agent offers and their health checks: the option `services`.
 //
-// "web:8080", or in files an object: {"name": "web", "port": 8080, "check": {"http": URL}}, with
-// "tcp": "host:port" or "script": "command" in the place of "http", and "interval", "timeout",
-// "rise" and "fall" beside it. Checks run commands, so they come from local files and flags only.
-// Pure functions.
+// A service is "web:8080" or, in files, an object: {"name": "web", "port": 8080, "check": {"http":
+// URL}}. A check has one of "http", "tcp": "host:port" and "script": "command", and optionally
+// "interval", "timeout", "rise" and "fall". Checks can run commands, so only local files and flags
+// can define them. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ struct CheckSpec {
   std::string what;  // a URL, host:port, or a command
   Duration interval = std::chrono::seconds(10);
   Duration timeout = std::chrono::seconds(2);
-  int rise = 2, fall = 3;  // how many answers alike change its state
+  int rise = 2, fall = 3;  // consecutive successes (rise) or failures (fall) that change the state
   friend bool operator==(const CheckSpec&, const CheckSpec&) = default;
 };
 struct ServiceSpec {
@@ -34,20 +34,20 @@ struct ServiceSpec {
   std::optional<CheckSpec> check;
   friend bool operator==(const ServiceSpec&, const ServiceSpec&) = default;
 };
-// An agent has no more.
+// The maximum number of services per agent.
 inline constexpr std::size_t own_services_max = 64;
 
-// What is wrong as a sentence.
+// Parses one service. The error is a message for the user.
 std::expected<ServiceSpec, std::string> read_service(std::string_view text);
-// All of them, which must differ by name.
+// Parses all services. Their names must be unique.
 std::expected<std::vector<ServiceSpec>, std::string> read_services(
     std::span<const std::string> texts);
 
-// "svc.web", and what stands there: "8080", or "8080 down".
+// The key of a service's tag, such as "svc.web", and its value: "8080" or "8080 down".
 std::string service_key(const ServiceSpec& service);
 std::string service_value(const ServiceSpec& service, bool up);
-// Those of the agent's own member at its start; a service with a check is down at first. What
-// cannot be read is passed over.
+// Returns the local member's initial service tags. A service with a check starts as down. Skips
+// invalid entries.
 Tags service_tags(std::span<const std::string> texts);
 
 }  // namespace starling::agent

@@ -1,4 +1,4 @@
-// What `-shards` and `-wait` mean. Pure functions of the configuration's words.
+// Parses the values of `-shards` and `-wait`. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -9,11 +9,10 @@
 
 namespace starling::agent {
 
-// "auto" is one shard for each of `cores`; otherwise a number from 1 to shards_max. nullopt:
-// neither.
+// Parses "auto" (one shard per core) or a number from 1 to shards_max. Returns nullopt otherwise.
 std::optional<std::uint32_t> shard_count(std::string_view text, unsigned cores);
 
-// How long an idle shard looks before it sleeps (RunOptions::spin): "block", "adaptive" or "busy".
+// Returns how long an idle shard spins (RunOptions::spin) for "block", "adaptive" or "busy".
 std::optional<Duration> wait_mode_from(std::string_view text);
 
 }  // namespace starling::agent

@@ -8,7 +8,7 @@
 
 namespace starling::agent {
 
-// No file is no tags. The error names the file.
+// A missing file yields no tags. The error names the file.
 std::expected<Tags, std::string> read_tags_file(const std::string& path);
 
 std::expected<void, std::string> write_tags_file(const std::string& path, const Tags& tags);

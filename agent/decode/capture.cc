@@ -14,7 +14,7 @@
 namespace starling::agent::decode {
 namespace {
 
-// libpcap, loaded when a capture is read: it brings ten libraries, which an agent has no use for.
+// libpcap, loaded on demand because it pulls in ten libraries that an agent does not need.
 class Pcap {
  public:
   static std::expected<const Pcap*, std::string> load() {
@@ -32,17 +32,17 @@ class Pcap {
 
  private:
   Pcap() {
-    // Debian's name, then everybody else's. Stays loaded.
+    // Try Debian's soname, then the upstream one. The library stays loaded.
     void* library = ::dlopen("libpcap.so.0.8", RTLD_NOW | RTLD_LOCAL);
     if (library == nullptr) library = ::dlopen("libpcap.so.1", RTLD_NOW | RTLD_LOCAL);
     if (library == nullptr) {
-      problem_ = std::string("captures need libpcap: ") + ::dlerror();
+      problem_ = std::string("reading captures requires libpcap: ") + ::dlerror();
       return;
     }
     const auto find = [&](auto& function, const char* name) {
       function =
           reinterpret_cast<std::remove_reference_t<decltype(function)>>(::dlsym(library, name));
-      if (function == nullptr) problem_ = std::string("libpcap has no ") + name;
+      if (function == nullptr) problem_ = std::string("libpcap lacks the symbol ") + name;
     };
     find(open_offline, "pcap_open_offline");
     find(datalink, "pcap_datalink");

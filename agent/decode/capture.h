@@ -1,8 +1,8 @@
-// A capture file (pcap or pcapng) as JSON lines: each datagram, and each direction of a connection.
+// Decodes a capture file (pcap or pcapng) to JSON lines: one per datagram and per TCP direction.
 //
-// Every line is what Decoder gives, behind "time", "source" and "destination". Packets of other
-// ports than the wanted ones are passed over. Fragments cannot be decoded: the first of a datagram
-// is reported as bad. One thread.
+// Each line is the Decoder's output, preceded by "time", "source" and "destination". Packets on
+// other ports are skipped. IP fragments are not reassembled: the first fragment of a datagram is
+// reported as bad. Single-threaded.
 #pragma once
 
 #include <expected>
@@ -25,8 +25,8 @@ struct CaptureCounts {
   std::uint64_t passed_over = 0;  // other protocols and ports, later fragments
 };
 
-// The error is about the file: it cannot be opened or read, or its link type is unknown. Lines
-// before the fault have been written.
+// Returns an error if the file cannot be opened or read, or its link type is unknown. Lines before
+// the error have already been written.
 std::expected<CaptureCounts, std::string> decode_capture(const CaptureOptions& options,
                                                          Decoder& decoder, std::ostream& lines);
 

@@ -15,8 +15,8 @@ std::string part_path(const std::string& outer, std::size_t index) {
   return outer.empty() ? std::to_string(index) : outer + "." + std::to_string(index);
 }
 
-// Without a key, ciphertext reads as a ping (version 0) or an indirect ping (version 1) that holds
-// no map.
+// Without a key, ciphertext looks like a ping (version 0) or an indirect ping (version 1) whose
+// body is not a map.
 bool may_be_encrypted(Bytes packet) {
   return packet.size() >= encrypt_overhead_v1 && packet[0] <= std::byte{1} &&
          !starts_map(packet.subspan(1));
@@ -24,7 +24,7 @@ bool may_be_encrypted(Bytes packet) {
 
 }  // namespace
 
-// What one decoding carries along.
+// The state of one decoding.
 struct Decoder::Pass {
   explicit Pass(const char* transport, Bytes input, std::size_t inflated_bytes_max)
       : inflate_left(inflated_bytes_max),
@@ -51,7 +51,7 @@ struct Decoder::Pass {
     if (!part.empty()) layer["part"] = part;
     result["layers"].push_back(std::move(layer));
   }
-  // What a faulty message had before its fault is shown, too.
+  // Also outputs the fields that an invalid message had before its error.
   bool add_message(DescribedMessage message, const std::string& part = {}) {
     if (!part.empty()) message.json["part"] = part;
     if (message.surplus_bytes > 0) result["surplus_bytes"] = message.surplus_bytes;
@@ -72,7 +72,7 @@ Decoder::Decoder(Options options)
   }
 }
 
-// The accepting side of a stream answers without the header, but with the label authenticated.
+// The accepting side of a stream omits the label header, but still authenticates the label.
 bool Decoder::take_label(Pass& pass, Bytes& rest, bool required) const {
   pass.label = options_.label.value_or("");
   const bool present = !rest.empty() && rest[0] == std::byte{label_marker};
@@ -134,7 +134,7 @@ bool Decoder::take_frame(Pass& pass, Bytes& rest) {
   if (!in.ok()) return pass.fail(in.error());
   if (ciphers_.empty()) {
     pass.fail({"encryption", "", WireFault::no_key, 0});
-    pass.result["error"]["hint"] = "it is encrypted: give --key";
+    pass.result["error"]["hint"] = "input is encrypted: pass -key";
     return false;
   }
   const std::size_t surplus = in.left();
@@ -151,15 +151,15 @@ bool Decoder::inflate(Pass& pass, Bytes body, const Place& place,
     return pass.fail({"compress", field, fault, 0}, place.part);
   };
   Scratch scratch;
-  const auto envelope_encoder = decode_compressed(body, scratch);
-  if (!envelope_encoder) return pass.fail(envelope_encoder.error(), place.part);
-  if (envelope_encoder->algorithm != Compressed::lzw) return fail(WireFault::unsupported, "Algo");
+  const auto compressed = decode_compressed(body, scratch);
+  if (!compressed) return pass.fail(compressed.error(), place.part);
+  if (compressed->algorithm != Compressed::lzw) return fail(WireFault::unsupported, "Algo");
 
   lzw_->reset();
-  Bytes input = envelope_encoder->data;
+  Bytes input = compressed->data;
   std::size_t size = 0;
   for (bool done = false; !done;) {
-    // One byte more than permitted proves that there is too much.
+    // Allow one byte beyond the limit to detect oversized output.
     if (size == inflated.size()) {
       inflated.resize(std::min(std::max(2 * size, inflate_room_first), pass.inflate_left + 1));
     }
@@ -246,7 +246,7 @@ Json Decoder::datagram(Bytes packet) {
   }
   unfold(pass, rest, {});
   if (pass.failed && ciphers_.empty() && may_be_encrypted(rest)) {
-    pass.result["error"]["hint"] = "it may be encrypted: give --key";
+    pass.result["error"]["hint"] = "input may be encrypted: pass -key";
   }
   return std::move(pass.result);
 }
@@ -284,7 +284,7 @@ std::string fault_text(const Json& decoded) {
 }
 
 std::string to_text(const Json& decoded, int indent) {
-  // All but ASCII is escaped: packets may have what a terminal would obey.
+  // Escape all non-ASCII characters: packets may contain terminal control sequences.
   return decoded.dump(indent, ' ', true, Json::error_handler_t::replace);
 }
 

@@ -1,13 +1,13 @@
-// A captured datagram or one direction of a stream as JSON, layer by layer.
+// Decodes a captured datagram, or one direction of a stream, to JSON, layer by layer.
 //
 // protocol/memberlist sections 4 to 6. The result is an object:
 //   {"transport", "bytes", "layers": [...], "messages": [...], "error": {...} when bad}
-// Layers stand in the order in which they come off. What is inside a compound carries "part", the
-// path of part numbers that leads to it ("1.0": the first part of the second part). The first fault
-// ends the decoding; what was decoded before it stays. Offsets count from the start of the bytes
-// that the layer at fault was given (for a message: behind its type byte).
+// Layers are listed outermost first. Items inside a compound message carry "part", their path of
+// part indexes ("1.0" is the first part of the second part). Decoding stops at the first error and
+// keeps the earlier output. Offsets count from the start of the failing layer's input (for a
+// message, from the byte after its type).
 //
-// Owned and used by one thread. Memory is bounded by the limits below, whatever the input says.
+// Single-threaded. The limits below bound memory use for any input.
 #pragma once
 
 #include <memory>
@@ -23,13 +23,13 @@ inline constexpr std::size_t stream_bytes_max = 64u << 20;
 class Decoder {
  public:
   struct Options {
-    std::vector<AesKey> keys;          // with keys: everything must be encrypted with one of them
-    std::optional<std::string> label;  // nothing: whatever label there is
+    std::vector<AesKey> keys;          // if not empty, all input must be encrypted with one of them
+    std::optional<std::string> label;  // unset accepts any label
   };
   explicit Decoder(Options options);
 
   Json datagram(Bytes packet);
-  // From the first byte of the direction; bytes behind its message are counted.
+  // `bytes` must start at the first byte of the direction. Bytes after the message are counted.
   Json stream(Bytes bytes);
 
  private:
@@ -39,7 +39,7 @@ class Decoder {
     std::size_t depth = 0;
   };
 
-  // Each takes its layer off the front of `rest`; false when it is at fault.
+  // Each removes its layer from the front of `rest`, and returns false on error.
   bool take_label(Pass& pass, Bytes& rest, bool required) const;
   bool open(Pass& pass, Bytes& rest, Bytes associated);
   bool take_frame(Pass& pass, Bytes& rest);
@@ -48,15 +48,15 @@ class Decoder {
   void unfold_compound(Pass& pass, Bytes body, const Place& place);
 
   Options options_;
-  std::vector<Cipher> ciphers_;  // one a key, to know which one fits
+  std::vector<Cipher> ciphers_;  // one per key, to report which key matched
   std::unique_ptr<LzwDecoder> lzw_;
 };
 
-// The object has an "error".
+// Returns whether the object has an "error".
 bool is_bad(const Json& decoded);
 // "ping: SeqNo: out of range at byte 8"
 std::string fault_text(const Json& decoded);
-// Never fails: bytes that are not UTF-8 become U+FFFD. `indent` -1: one line.
+// Never fails: invalid UTF-8 becomes U+FFFD. An `indent` of -1 produces one line.
 std::string to_text(const Json& decoded, int indent);
 
 }  // namespace starling::agent::decode

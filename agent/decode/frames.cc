@@ -18,7 +18,8 @@ bool is_vlan(std::uint16_t type) {
   return type == 0x8100 || type == 0x88a8;
 }
 
-// The transport header is at the front of `in`; `announced` bytes of it and its payload were sent.
+// `in` starts at the transport header. `announced` is the size of header and payload according to
+// IP.
 void read_transport(Reader& in, std::uint8_t protocol, std::size_t announced, Packet& packet) {
   if (protocol != protocol_udp && protocol != protocol_tcp) return;
   const bool udp = protocol == protocol_udp;
@@ -69,7 +70,7 @@ void read_ipv4(Reader& in, Packet& packet) {
   if (in.ok() && header_bytes < 20) in.fail(WireFault::malformed);
   if (in.ok()) in.skip(header_bytes - 20);
   if (!in.ok()) return;
-  if (announced == 0) announced = header_bytes + in.left();  // left to the network card
+  if (announced == 0) announced = header_bytes + in.left();  // segmentation offload
   in.set_field("total length");
   if (announced < header_bytes) return in.fail(WireFault::malformed);
   packet.fragment = (fragment & 0x2000) != 0;
@@ -179,7 +180,7 @@ Decoded<Packet> parse_frame(int link_type, Bytes frame) {
     case DLT_IPV6:
       read_ip_by_version(in, packet);
       break;
-    // The family's number depends on the system that captured; the IP version says the same.
+    // The address family number depends on the capturing system, so use the IP version instead.
     case DLT_NULL:
     case DLT_LOOP:
       in.skip(4);

@@ -1,7 +1,7 @@
-// A captured frame: link layer, IP, then UDP or TCP. Pure functions over bytes, any thread.
+// Parses a captured frame: link layer, IP, then UDP or TCP. Pure functions; any thread.
 //
-// Link types: Ethernet with VLAN tags, Linux cooked (both versions), raw IP, BSD loopback. Views
-// point into the frame.
+// Supported link types: Ethernet with VLAN tags, Linux cooked (both versions), raw IP and BSD
+// loopback. Views point into the frame.
 #pragma once
 
 #include "wire/base/types.h"
@@ -18,13 +18,13 @@ struct TcpHeader {
 struct Packet {
   enum class Kind : std::uint8_t {
     other,           // neither UDP nor TCP over IP
-    later_fragment,  // without ports
+    later_fragment,  // an IP fragment after the first; it has no ports
     udp,
     tcp,
   };
   Kind kind = Kind::other;
-  bool fragment = false;   // the first of several: the payload is not whole
-  bool cut_short = false;  // the capture does not have the whole payload
+  bool fragment = false;   // the first IP fragment; the payload is incomplete
+  bool cut_short = false;  // the capture truncated the payload
   Endpoint source;
   Endpoint destination;
   TcpHeader tcp;

@@ -14,7 +14,7 @@
 namespace starling::agent::decode {
 namespace {
 
-// Of node states that are listed: tiny tags take fifty times their size as JSON.
+// Limit on the input bytes of listed node states: tiny tags grow fiftyfold as JSON.
 constexpr std::size_t listed_bytes_max = 8u << 20;
 
 DescribedMessage failed(const WireError& fault, Json so_far = Json::object()) {
@@ -119,7 +119,7 @@ DescribedMessage describe_user(Bytes payload) {
   return {std::move(described), {}};
 }
 
-// How many bytes follow behind `at`, as announced by `bytes`; an error when they do not.
+// Returns the `bytes` bytes at offset `at`, or an error if that length is invalid or truncated.
 Decoded<Bytes> announced(Bytes body, std::size_t at, std::int64_t bytes, const WireError& field) {
   if (bytes < 0 || bytes > PushPullLimits{}.user_state_bytes_max) {
     return std::unexpected(WireError{field.layer, field.field, WireFault::out_of_range, 0});
@@ -216,9 +216,9 @@ DescribedMessage unsupported() {
   return failed({"message", "type", WireFault::unsupported, 0});
 }
 
-// ---- what only starlings say: comparisons of tables ---------------------------------------------
+// ---- starling's own messages: digest sync, extensions and liveness ------------------------------
 
-// Sums and roots are keyed and mean nothing to a reader but to be equal or not.
+// Sums and roots are keyed hashes, so a reader can only compare them for equality.
 std::string root_text(std::uint64_t root) {
   std::array<std::byte, 8> buffer;
   Writer out(buffer);
@@ -233,7 +233,7 @@ void add_counts(Json& shown, const SyncDigest& digest) {
   shown["fold"] = digest.fold_log2;
   shown["first_bucket"] = digest.first_bucket;
   shown["sums"] = digest.sums.size();
-  shown["cells"] = digest.cells.size();
+  shown["coded_symbols"] = digest.cells.size();
 }
 
 void add_counts(Json& shown, const SyncDiffering& differing) {
@@ -241,12 +241,12 @@ void add_counts(Json& shown, const SyncDiffering& differing) {
   for (std::size_t i = 0; i < differing.buckets; ++i) differ += differing.differs(i) ? 1 : 0;
   shown["root"] = root_text(differing.root);
   shown["rows"] = differing.count;
-  shown["cells_held"] = differing.cells_held;
+  shown["coded_symbols_held"] = differing.cells_held;
   shown["fold"] = differing.fold_log2;
   shown["first_bucket"] = differing.first_bucket;
   shown["buckets"] = differing.buckets;
   shown["differing"] = differ;
-  shown["cells"] = differing.cells.size();
+  shown["coded_symbols"] = differing.cells.size();
 }
 
 void add_counts(Json& shown, const SyncCellsWanted& wanted) {
@@ -257,7 +257,7 @@ void add_counts(Json& shown, const SyncCellsWanted& wanted) {
 void add_counts(Json& shown, const SyncCellsPart& part) {
   shown["root"] = root_text(part.root);
   shown["first"] = part.first;
-  shown["cells"] = part.cells.size();
+  shown["coded_symbols"] = part.cells.size();
 }
 
 void add_counts(Json& shown, const SyncWant& want) {
@@ -325,7 +325,7 @@ Json shown_ids(const EventIds& ids) {
   return shown;
 }
 
-// The hash of a name says nothing to a reader but whether two are the same.
+// A name hash only shows whether two entries refer to the same member.
 Json shown_members(const MemberIds& ids) {
   Json all = Json::array();
   ids.for_each([&](const MemberId& id) {
@@ -337,44 +337,45 @@ Json shown_members(const MemberIds& ids) {
 
 struct ExtensionShown {
   Json operator()(const EventIHave& message) const {
-    return {{"kind", "known"}, {"events", shown_ids(message.ids)}};
+    return {{"kind", "event_ihave"}, {"events", shown_ids(message.ids)}};
   }
   Json operator()(const EventIWant& message) const {
-    return {{"kind", "wanted"}, {"events", shown_ids(message.ids)}};
+    return {{"kind", "event_iwant"}, {"events", shown_ids(message.ids)}};
   }
   Json operator()(const ClockSync& message) const {
-    if (message.asks) return {{"kind", "clocks_wanted"}};
-    return {{"kind", "clocks"},
+    if (message.asks) return {{"kind", "clock_sync_request"}};
+    return {{"kind", "clock_sync"},
             {"member_time", to_number(message.members)},
             {"event_time", to_number(message.events)},
             {"query_time", to_number(message.queries)}};
   }
   Json operator()(const EventIdList& message) const {
-    return {{"kind", "list"},
+    return {{"kind", "event_id_list"},
             {"from", to_number(message.from)},
             {"to", to_number(message.to)},
             {"events", message.marks.size()}};
   }
   Json operator()(const EventChecksum& message) const {
-    return {{"kind", "sum"}, {"sum", message.sum}};
+    return {{"kind", "event_checksum"}, {"sum", message.sum}};
   }
   Json operator()(const EventChecksumReply& message) const {
-    return {{"kind", "answer"}, {"equal", message.equal}};
+    return {{"kind", "event_checksum_reply"}, {"equal", message.equal}};
   }
   Json operator()(const TraceRequest& message) const {
-    return {{"kind", "tale_wanted"}, {"event", shown_id(message.id)}};
+    return {{"kind", "trace_request"}, {"event", shown_id(message.id)}};
   }
   Json operator()(const DirectMessageFrame& message) const {
-    return {{"kind", "note"}, {"bytes", message.content.size()}};
+    return {{"kind", "direct_message"}, {"bytes", message.content.size()}};
   }
   Json operator()(const MemberIHave& message) const {
-    return {{"kind", "members"}, {"members", shown_members(message.ids)}};
+    return {{"kind", "member_ihave"}, {"members", shown_members(message.ids)}};
   }
   Json operator()(const MemberIWant& message) const {
-    return {{"kind", "members_wanted"}, {"members", shown_members(message.ids)}};
+    return {{"kind", "member_iwant"}, {"members", shown_members(message.ids)}};
   }
   Json operator()(const TraceResponse& message) const {
-    Json shown{{"kind", "tale"}, {"event", shown_id(message.id)}, {"has", message.has}};
+    Json shown{
+        {"kind", "trace_response"}, {"event", shown_id(message.id)}, {"received", message.has}};
     if (!message.has) return shown;
     const DeliveryStats& account = message.account;
     shown.update({{"age_us", message.age},
@@ -382,7 +383,7 @@ struct ExtensionShown {
                   {"hops", account.hops},
                   {"copies", account.copies},
                   {"ids", account.ids},
-                  {"answers", account.answers},
+                  {"served", account.answers},
                   {"sent", account.sent}});
     return shown;
   }
@@ -390,17 +391,17 @@ struct ExtensionShown {
 
 DescribedMessage describe_extension(Bytes body) {
   const auto message = decode_extension(body);
-  if (!message) return failed(message.error(), Json{{"type", "rumour"}});
-  Json shown{{"type", "rumour"}};
+  if (!message) return failed(message.error(), Json{{"type", "extension"}});
+  Json shown{{"type", "extension"}};
   shown.update(std::visit(ExtensionShown{}, message->body));
   return {std::move(shown), {}};
 }
 
 DescribedMessage describe_liveness_hello(Bytes body) {
   const auto message = decode_liveness_hello(body);
-  if (!message) return failed(message.error(), Json{{"type", "tether"}});
-  return {{{"type", "tether"},
-           {"meant_hash", shown_id(EventId{message->meant})},
+  if (!message) return failed(message.error(), Json{{"type", "liveness"}});
+  return {{{"type", "liveness"},
+           {"target_hash", shown_id(EventId{message->target})},
            {"from_hash", shown_id(EventId{message->from})}},
           {}};
 }

@@ -6,7 +6,7 @@
 namespace starling::agent::decode {
 namespace {
 
-constexpr std::size_t relays_max = 8;                  // inside each other
+constexpr std::size_t relays_max = 8;                  // nesting depth
 constexpr std::size_t event_slot_bytes_max = 1 << 20;  // one slot of the state
 constexpr std::byte tags_marker{0xff};
 
@@ -40,7 +40,7 @@ Json texts_json(const BytesList& list) {
   return texts;
 }
 
-// The payload of a query or of a response: Serf's own ones are messages again.
+// Converts the payload of a query or response. Serf's internal payloads are messages themselves.
 Json query_payload(Bytes payload) {
   Json value = payload_value(payload);
   if (!may_be_serf(payload)) return value;
@@ -218,7 +218,7 @@ Decoded<Json> message_json(Bytes message, std::size_t depth) {
 // A list that stops growing at listed_max and counts the rest.
 class BoundedList {
  public:
-  bool space() {
+  bool admit() {
     if (listed_ < listed_max) return ++listed_ > 0;
     ++left_out_;
     return false;
@@ -236,19 +236,19 @@ struct StateSink {
   Json statuses = Json::object();
   Json slots = Json::array();
   LamportTime slot_time{};
-  BoundedList left_buffer, status_buffer, event_buffer;
+  BoundedList left_limit, status_limit, event_limit;
 
   void on_member_clock(LamportTime time) { clocks.member = time; }
   void on_event_clock(LamportTime time) { clocks.event = time; }
   void on_query_clock(LamportTime time) { clocks.query = time; }
   void on_left_member(std::string_view name) {
-    if (left_buffer.space()) left.push_back(text_value(name));
+    if (left_limit.admit()) left.push_back(text_value(name));
   }
   void on_status(std::string_view name, LamportTime time) {
-    if (status_buffer.space()) append_pair(statuses, std::string(name), to_number(time));
+    if (status_limit.admit()) append_pair(statuses, std::string(name), to_number(time));
   }
   void on_event(const UserEvent& event) {
-    if (!event_buffer.space()) return;
+    if (!event_limit.admit()) return;
     if (slots.empty() || slot_time != event.time) {
       slot_time = event.time;
       slots.push_back(Json{{"LTime", to_number(event.time)}, {"Events", Json::array()}});
@@ -258,7 +258,7 @@ struct StateSink {
   }
 };
 
-// How the ring looks; the reader has found the state sound.
+// The layout of the event ring buffer, read after the state has been validated.
 struct Ring {
   std::uint64_t slots = 0;
   std::vector<std::uint64_t> filled;
@@ -305,7 +305,7 @@ Decoded<Json> state_json(Bytes state) {
                  {"empty_slots", ring.slots - ring.filled.size()},
                  {"Events", std::move(sink.slots)}};
   const std::uint64_t left_out =
-      sink.left_buffer.left_out() + sink.status_buffer.left_out() + sink.event_buffer.left_out();
+      sink.left_limit.left_out() + sink.status_limit.left_out() + sink.event_limit.left_out();
   if (left_out > 0) described["not_listed"] = left_out;
   if (reader.slots_dropped() > 0) described["slots_too_large"] = reader.slots_dropped();
   return described;

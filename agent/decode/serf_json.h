@@ -1,17 +1,18 @@
-// Serf inside memberlist's messages, as JSON: user messages, metadata, ack payloads, user state.
+// Converts Serf payloads to JSON: user messages, metadata, ack payloads and user state.
 //
-// protocol/serf sections 2, 4, 7, 11 and 14. Memberlist carries the bytes of any application, so
-// each function first judges whether they can be Serf's: a known first byte and then a map. What
-// cannot be is shown as bytes; what can be and does not decode is a fault. Any thread.
+// protocol/serf sections 2, 4, 7, 11 and 14. Memberlist can carry any application's bytes, so each
+// function first checks whether the input looks like Serf: a known first byte followed by a map.
+// Other input is shown as bytes. Input that looks like Serf but fails to decode is an error. Any
+// thread.
 #pragma once
 
 #include "agent/decode/values.h"
 
 namespace starling::agent::decode {
 
-// {"bytes", "serf": {"type", fields as on the wire}}; relays with what is inside them.
+// {"bytes", "serf": {"type", fields as on the wire}}; a relay includes its inner message.
 Decoded<Json> user_payload_json(Bytes payload);
-// {"bytes", "tags": {...}} or bytes; a bare role of old Serf is "text".
+// {"bytes", "tags": {...}} or bytes; the bare role of old Serf versions appears as "text".
 Decoded<Json> meta_json(Bytes meta);
 // {"bytes", "coordinate": {...}} or bytes.
 Decoded<Json> ack_payload_json(Bytes payload);

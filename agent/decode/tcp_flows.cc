@@ -3,7 +3,7 @@
 namespace starling::agent::decode {
 namespace {
 
-// What a waiting segment costs besides its bytes.
+// Memory overhead of one buffered segment.
 constexpr std::size_t waiting_overhead_bytes = 96;
 
 }  // namespace
@@ -15,11 +15,11 @@ std::vector<TcpStream> TcpFlows::add(const Packet& segment, std::int64_t time_us
 
   const auto known = flows_.find(key);
   if (known != flows_.end() && header.syn && known->second.first != header.sequence + 1) {
-    close(key, known->second, done);  // the ports are used again
+    close(key, known->second, done);  // a new connection reuses the ports
     flows_.erase(known);
     --closed_;
   }
-  // Bare acknowledgements and ends of connections that nobody saw need no flow.
+  // Bare ACKs and FINs of unknown connections need no flow.
   if (!flows_.contains(key) && !header.syn && segment.payload.empty()) return done;
   Flow* const flow = find_or_open(key, header);
   if (flow == nullptr || flow->closed) return done;

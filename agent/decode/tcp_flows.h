@@ -1,7 +1,7 @@
-// Puts the segments of captured TCP connections in order, each direction for itself.
+// Reassembles captured TCP connections, each direction separately.
 //
-// Retransmitted bytes count once, segments that overtake others wait for them. Memory is bounded:
-// a direction that would exceed it is given up and reported. Owned and used by one thread.
+// Retransmitted bytes count once, and out-of-order segments are buffered. A direction that would
+// exceed the memory limit is discarded and reported. Single-threaded.
 #pragma once
 
 #include <map>
@@ -12,31 +12,30 @@
 
 namespace starling::agent::decode {
 
-// One direction of a connection, from its beginning as far as it was captured.
+// The captured bytes of one direction of a connection.
 struct TcpStream {
   Endpoint source;
   Endpoint destination;
-  std::int64_t time_us = 0;  // of the first bytes
+  std::int64_t time_us = 0;  // capture time of the first bytes
   std::vector<std::byte> bytes;
-  bool start_seen = false;  // the capture has the opening of the connection
-  bool gap = false;         // bytes are missing behind these
-  bool too_large = false;   // given up: `bytes` is empty
+  bool start_seen = false;  // the capture includes the SYN
+  bool gap = false;         // bytes are missing after `bytes`
+  bool too_large = false;   // discarded; `bytes` is empty
 };
 
 class TcpFlows {
  public:
   struct Limits {
-    std::size_t bytes_max = 64u << 20;  // held at any time, all directions together
+    std::size_t bytes_max = 64u << 20;  // total buffered across all directions
     std::size_t flows_max = 65'536;
   };
   explicit TcpFlows(const Limits& limits) : limits_(limits) {}
 
-  // The streams that this segment completes (end or reset, or a new connection in the place of an
-  // old one), without those that carried nothing.
+  // Returns the non-empty streams that this segment completes by FIN, RST or reuse of the ports.
   std::vector<TcpStream> add(const Packet& segment, std::int64_t time_us);
-  // Everything that is left.
+  // Returns all remaining streams.
   std::vector<TcpStream> finish();
-  // Segments of directions beyond flows_max.
+  // Returns the number of segments dropped because of flows_max.
   std::uint64_t refused() const { return refused_; }
 
  private:
@@ -46,15 +45,15 @@ class TcpFlows {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
   struct Flow {
-    std::uint32_t next = 0;  // sequence number behind `bytes`
+    std::uint32_t next = 0;  // sequence number after `bytes`
     std::uint32_t first = 0;
     std::int64_t time_us = 0;
     std::vector<std::byte> bytes;
-    std::map<std::uint64_t, std::vector<std::byte>> waiting;  // by distance from `first`
-    std::optional<std::uint64_t> end;                         // where FIN stood
+    std::map<std::uint64_t, std::vector<std::byte>> waiting;  // by offset from `first`
+    std::optional<std::uint64_t> end;                         // offset of the FIN
     bool start_seen = false;
     bool too_large = false;
-    bool closed = false;  // already given out; kept to ignore what is sent again
+    bool closed = false;  // already returned; kept to ignore retransmissions
   };
 
   Flow* find_or_open(const Key& key, const TcpHeader& header);

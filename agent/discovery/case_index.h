@@ -1,7 +1,7 @@
-// Members whose names have capitals, by the same names in lower case: DNS tells no case apart.
+// Indexes members with upper-case letters by their lower-case name, because DNS ignores case.
 //
-// Kept up by what happens to members; the others cost nothing. Owned by DnsAnswers, control thread
-// only.
+// Updated from member changes; all-lower-case names are not stored. Owned by DnsAnswers; control
+// thread only.
 #pragma once
 
 #include <optional>
@@ -21,14 +21,14 @@ class CaseIndex {
   CaseIndex(const CaseIndex&) = delete;
   CaseIndex& operator=(const CaseIndex&) = delete;
 
-  // Of several that differ in case alone, one. Valid until members change.
+  // If several names differ only in case, returns one of them. Valid until members change.
   std::optional<MemberView> find(std::string_view lower_case) const;
 
  private:
   void look_at(std::string_view name);
 
   const MembersMirror& members_;
-  std::set<std::pair<std::string, std::string>> names_;  // in lower case, and as it is
+  std::set<std::pair<std::string, std::string>> names_;  // (lower-case name, original name)
   CallbackHandle seat_;
 };
 

@@ -57,7 +57,7 @@ void CheckProbe::answer(Answer answer) {
 void CheckProbe::run_script() {
   scripts_.run({.command = check_.what, .environment = environment_, .input = {}},
                {.on_slow = {}, .on_fed = {}, .on_end = [this](const ScriptResult& result) {
-                  answer({.well = result.succeeded(), .text = to_text(result)});
+                  answer({.healthy = result.succeeded(), .text = to_text(result)});
                 }});
 }
 
@@ -69,17 +69,17 @@ void CheckProbe::transfer() {
   curl_easy_setopt(easy_, CURLOPT_URL, address.c_str());
   curl_easy_setopt(easy_, CURLOPT_CONNECT_ONLY, connects ? 1L : 0L);
   curl_easy_setopt(easy_, CURLOPT_PROTOCOLS_STR, "http,https");
-  curl_easy_setopt(easy_, CURLOPT_PROXY, "");  // none, whatever the environment says
+  curl_easy_setopt(easy_, CURLOPT_PROXY, "");  // ignore proxy environment variables
   curl_easy_setopt(easy_, CURLOPT_NOSIGNAL, 1L);
-  // A name server that does not answer must not hold up other checks, or our end.
+  // An unresponsive name server must not block other checks or shutdown.
   curl_easy_setopt(easy_, CURLOPT_QUICK_EXIT, 1L);
   curl_easy_setopt(easy_, CURLOPT_FORBID_REUSE,
-                   1L);  // so that each one shows a server that accepts
+                   1L);  // each check must open a new connection
   curl_easy_setopt(easy_, CURLOPT_USERAGENT, "starling-check");
   curl_easy_setopt(easy_, CURLOPT_WRITEFUNCTION, drop_body);
   curl_easy_setopt(easy_, CURLOPT_TIMEOUT_MS,
                    static_cast<long>(check_.timeout / std::chrono::milliseconds(1)));
-  curl_multi_add_handle(multi_, easy_);  // sets the timer that begins it
+  curl_multi_add_handle(multi_, easy_);  // arms the timer that starts the transfer
 }
 
 int CheckProbe::on_socket(CURL*, curl_socket_t socket, int what, void* self, void*) {
@@ -123,8 +123,9 @@ void CheckProbe::end(CURLcode result) {
   curl_multi_remove_handle(multi_, easy_);
   curl_easy_cleanup(std::exchange(easy_, nullptr));
   if (result != CURLE_OK) return answer({.text = curl_easy_strerror(result)});
-  if (check_.kind == CheckSpec::Kind::tcp) return answer({.well = true, .text = "it accepts"});
-  answer({.well = status >= 200 && status < 300, .text = fmt::format("HTTP {}", status)});
+  if (check_.kind == CheckSpec::Kind::tcp)
+    return answer({.healthy = true, .text = "connection accepted"});
+  answer({.healthy = status >= 200 && status < 300, .text = fmt::format("HTTP {}", status)});
 }
 
 }  // namespace starling::agent

@@ -1,8 +1,8 @@
-// Asks one service whether it works: by HTTP, by a connection, or by a command.
+// Runs the health check of one service: an HTTP request, a TCP connection or a command.
 //
-// One question at a time, answered within the check's timeout. HTTP and connections are libcurl's
-// work, driven by the loop; a command runs as event handlers do (agent/events/script.h). Owned by
-// ServiceChecks; everything is called on the thread of the loop, which must block SIGPIPE.
+// One check runs at a time and completes within its timeout. libcurl, driven by the loop, handles
+// HTTP and TCP; commands run like event handlers (agent/events/script.h). Owned by ServiceChecks.
+// Call only on the loop's thread, which must block SIGPIPE.
 #pragma once
 
 #include <functional>
@@ -20,20 +20,20 @@ namespace starling::agent {
 
 class CheckProbe {
  public:
-  // The text says what was wrong: "HTTP 503", "exit status 1".
+  // `text` describes the result: "HTTP 503", "exit status 1".
   struct Answer {
-    bool well = false;
+    bool healthy = false;
     std::string text;
   };
   using Done = std::function<void(const Answer&)>;
 
-  // `environment`: of commands, NAME=VALUE.
+  // `environment` holds the NAME=VALUE entries for commands.
   CheckProbe(EventLoop& loop, CheckSpec check, std::vector<std::string> environment);
   ~CheckProbe();
   CheckProbe(const CheckProbe&) = delete;
   CheckProbe& operator=(const CheckProbe&) = delete;
 
-  // `done` comes once, never within ask(); not at all if the probe goes before.
+  // Calls `done` once, never from within this call, and not at all if the probe is destroyed first.
   void ask(Done done);
 
  private:
@@ -51,7 +51,7 @@ class CheckProbe {
   Done done_;
   ScriptRunner scripts_;
   CURLM* const multi_;
-  CURL* easy_ = nullptr;  // while something is transferred
+  CURL* easy_ = nullptr;  // set during a transfer
   EventLoop::TimerId timer_ = 0;
 };
 

@@ -21,7 +21,7 @@ Discovery::Discovery(const Parts& parts)
     : parts_(parts),
       checks_(parts.loop, parts.backend.log(),
               [this](TagsRequest change, auto done) {
-                // A tag that is configured outlives the check of its service.
+                // Keep a configured tag when its service's check is removed.
                 std::erase_if(change.delete_tags, [this](const std::string& key) {
                   return parts_.config.tags.contains(key);
                 });
@@ -63,8 +63,8 @@ std::string Discovery::metrics() const {
   const auto services = read_services(parts_.config.services);
   if (!services || services->empty()) return "";
   std::string lines =
-      "# HELP starling_service_up Whether a service of this machine works, by its check.\n"
-      "# TYPE starling_service_up gauge\n";
+      "# HELP starling_service_up Whether a local service passes its health check (1) or not "
+      "(0).\n# TYPE starling_service_up gauge\n";
   for (const ServiceSpec& service : *services) {
     const bool up = !service.check || checks_.is_up(service.name);
     lines += fmt::format("starling_service_up{{service=\"{}\"}} {}\n", service.name, up ? 1 : 0);

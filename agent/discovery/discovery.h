@@ -1,7 +1,6 @@
-// Where services are: the index of who offers them, the name server, and the checks of our own.
+// Service discovery: the service index, the DNS server, and the health checks of local services.
 //
-// Owns these and connects them, so that Doors has one member for all. Owned by Doors, control
-// thread only.
+// Owns and connects these parts. Owned by Servers; control thread only.
 #pragma once
 
 #include <expected>
@@ -20,13 +19,13 @@ namespace starling::agent {
 
 class Discovery {
  public:
-  // All outlive it.
+  // All of these must outlive the Discovery.
   struct Parts {
     const Config& config;
     EventLoop& loop;
     Backend& backend;
   };
-  // The error says why the name server cannot listen.
+  // Returns an error if the DNS server cannot listen.
   static std::expected<std::unique_ptr<Discovery>, std::string> open(const Parts& parts);
   Discovery(const Discovery&) = delete;
   Discovery& operator=(const Discovery&) = delete;
@@ -34,16 +33,16 @@ class Discovery {
   // nullptr: not configured.
   const DnsServer* dns() const { return dns_.get(); }
   void add_to(HttpRoutes& routes);
-  // Lines for Prometheus: which of our own services are up.
+  // Returns Prometheus metrics that show which local services are up.
   std::string metrics() const;
-  // After the configuration has changed.
+  // Applies a changed configuration.
   void reload();
 
  private:
   explicit Discovery(const Parts& parts);
 
   const Parts parts_;
-  // Without a door that asks them nobody pays for them.
+  // Created only if DNS or HTTP is enabled.
   std::optional<ServiceIndex> services_;
   std::optional<ServicePages> pages_;
   std::optional<DnsAnswers> answers_;

@@ -13,10 +13,10 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::size_t plain_bytes_max = 512;  // of an answer by UDP to who does not say more
+constexpr std::size_t plain_bytes_max = 512;  // UDP answer limit without EDNS
 constexpr std::uint16_t any_class = 255;
 
-// "web" of "web.service"; nullopt: it does not end so.
+// Returns "web" for ("web.service", "service"), or nullopt if `name` lacks that suffix.
 std::optional<std::string_view> before(std::string_view name, std::string_view end) {
   if (name.size() <= end.size() + 1 || !name.ends_with(end)) return std::nullopt;
   name.remove_suffix(end.size());
@@ -86,7 +86,7 @@ std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Asker& asker) {
 
 DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question, const Asker& asker,
                             DnsAnswer& answer) {
-  // Resolvers that tell others no more than they must begin with these: below them there is more.
+  // Resolvers with QNAME minimization ask for these parent names first, so they must exist.
   for (const std::string_view part :
        {"", "service", "node", "addr", "_tcp.service", "_udp.service"}) {
     if (name == part) return DnsOutcome::fine;
@@ -108,8 +108,8 @@ DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question, 
   return DnsOutcome::fine;
 }
 
-// Members' names have capitals, and a resolver may change the case of what it asks for: the name is
-// looked for as it came, and then in any case.
+// Member names may contain upper-case letters, and a resolver may change the case of a question.
+// Look up the exact name first, then ignore case.
 DnsOutcome DnsAnswers::node(std::string_view name, const DnsQuestion& question,
                             DnsAnswer& answer) const {
   auto member = members_.find(std::string_view(question.name).substr(0, name.size()));
@@ -135,7 +135,7 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
                   : DnsAnswer::address_bytes(v4);
   };
   std::size_t space = answer.space();
-  // Twice as many as fit, since some may have addresses of the other kind.
+  // Pick twice as many as fit, because some may be of the other address family.
   const std::size_t looked_at_max = 2 * (space / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
   const std::string asked =
       fmt::format("{} {} {}", options_.own_name, address_label(asker.address), service->name);
@@ -158,7 +158,8 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
     space -= bytes_of(place.address);
     chosen.push_back(place);
   }
-  if (!all && !asker.stream) answer.truncate();  // over a stream there is nowhere to go for more
+  // a TCP client has no larger transport to retry with
+  if (!all && !asker.stream) answer.truncate();
   std::ranges::sort(chosen);
   chosen.erase(std::ranges::unique(chosen).begin(), chosen.end());
   rng_.shuffle(std::span(chosen));

@@ -1,13 +1,13 @@
-// What the name server answers: services, members and addresses of one domain, in Consul's grammar.
+// Answers DNS questions about services, members and addresses in one domain, with Consul's naming.
 //
 //   web.service.DOMAIN         A, AAAA, SRV   the instances that are up, in random order
-//   _web._tcp.service.DOMAIN   SRV            the same, as RFC 2782 has it
-//   NAME.node.DOMAIN           A, AAAA        a living member
-//   0a000107.addr.DOMAIN       A, AAAA        the address in the name, to which SRV records lead
+//   _web._tcp.service.DOMAIN   SRV            those instances, in RFC 2782 form
+//   NAME.node.DOMAIN           A, AAAA        a live member
+//   0a000107.addr.DOMAIN       A, AAAA        the address encoded in the name; used as SRV target
 //
-// A question and the members in, an answer out; no socket. Where not all fit, the choice depends on
-// who asks: HAProxy takes a server out as soon as one answer lacks it, so an asker is always told
-// of the same ones while they are up, and another asker of others. Control thread only.
+// Performs no I/O. If not all instances fit, the subset depends on the client. HAProxy removes a
+// server as soon as one answer omits it, so each client keeps getting the same instances while they
+// are up, and different clients get different ones. Control thread only.
 #pragma once
 
 #include <optional>
@@ -28,28 +28,28 @@ class DnsAnswers {
   struct Options {
     std::string domain = "starling";  // in lower case
     std::uint32_t ttl_seconds = 1;
-    // On every machine the asker is 127.0.0.1: this tells them apart.
+    // Distinguishes clients across machines, where each one is 127.0.0.1.
     std::string own_name;
     std::uint64_t seed = 0;
   };
   struct Asker {
     IpAddress address;
-    // Of an answer; over UDP also what the question says, or 512.
+    // Answer size limit. UDP answers are also limited to the EDNS size, or 512 bytes.
     std::size_t bytes_max = 65'535;
     bool stream = false;
-    // It gets no records, but is told to ask again over a stream.
+    // Send a truncated answer without records, so that the client retries over TCP.
     bool refer_to_stream = false;
   };
 
   // `members` and `services` must outlive it.
   DnsAnswers(MembersMirror& members, const ServiceIndex& services, Options options);
 
-  // Empty: there is nothing to be sent back.
+  // Returns an empty vector if no answer should be sent.
   std::vector<std::byte> answer(Bytes packet, const Asker& asker);
 
  private:
-  // Each says whether there is such a name, and adds what is known of it. `name` is what stands
-  // before the domain, in lower case.
+  // Each returns whether the name exists, and adds its records. `name` is the lower-case part
+  // before the domain.
   DnsOutcome fill(std::string_view name, const DnsQuestion& question, const Asker& asker,
                   DnsAnswer& answer);
   DnsOutcome service(std::string_view name, const DnsQuestion& question, const Asker& asker,
@@ -63,7 +63,7 @@ class DnsAnswers {
   Rng rng_;
 };
 
-// "0a000107": four or sixteen bytes; the second reads it.
+// Convert between an address of 4 or 16 bytes and its hexadecimal label, such as "0a000107".
 std::string address_label(const IpAddress& address);
 std::optional<IpAddress> address_in(std::string_view label);
 

@@ -9,7 +9,7 @@ constexpr std::size_t header_bytes = 12;
 constexpr std::uint16_t is_answer = 0x8000, operation_bits = 0x7800, authoritative = 0x0400,
                         truncated = 0x0200, recursion_wanted = 0x0100;
 constexpr std::size_t records_max = 16;  // a question has one, or two with a signature
-// What we would take by UDP, if anybody asked with so much.
+// The UDP payload size that this server advertises in EDNS.
 constexpr std::uint16_t own_bytes_max = 1232;
 constexpr std::size_t edns_bytes = 11;
 // A pointer to a name has 14 bits.
@@ -18,7 +18,7 @@ constexpr std::size_t record_bytes = 10;  // type, class, time to live and lengt
 constexpr std::size_t srv_bytes = 6;
 constexpr std::uint16_t srv_priority = 1, srv_weight = 1;
 
-// What follows the question: only EDNS matters.
+// Reads the records after the question; only EDNS is used.
 void read_records(DnsReader& in, std::size_t records, DnsQuestion& question) {
   for (std::size_t i = 0; i < records && in.ok(); ++i) {
     in.name_as_written();
@@ -51,7 +51,7 @@ std::optional<DnsQuestion> read_dns_question(Bytes packet) {
   question.outcome = DnsOutcome::malformed;
   if (questions != 1 || records > records_max) return question;
   question.name = in.name_as_written();
-  // Answers point into it: without pointers of its own, and without dots within a label.
+  // Answers point into the name, so it must have no pointers and no dots within a label.
   DnsWriter plain;
   plain.name(question.name);
   const bool whole = equal(plain.bytes, packet.subspan(header_bytes, in.at() - header_bytes));
@@ -80,7 +80,7 @@ std::size_t DnsAnswer::address_bytes(bool v4) {
   return pointer_bytes + record_bytes + (v4 ? 4 : 16);
 }
 
-// A client need not know pointers in the data of SRV records, so the host's name is written out.
+// Clients need not support compression in SRV data, so the target name is written in full.
 std::size_t DnsAnswer::place_bytes(bool v4, std::size_t host_bytes) const {
   const std::size_t host_again = bytes_max_ > pointed_at_max ? host_bytes : 0;
   return pointer_bytes + record_bytes + srv_bytes + host_bytes + 2 + host_again + address_bytes(v4);
@@ -122,7 +122,7 @@ void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
   out_.begin_data(DnsType::soa, ttl_seconds_);
   out_.name(server, at);
   out_.name(owner, at);
-  out_.u32(1);  // a serial number, and three times for servers that copy a zone: nobody can here
+  out_.u32(1);  // the serial; it and the next three timers are unused without zone transfers
   for (const std::uint32_t seconds : {3600U, 600U, 86400U, ttl_seconds_}) out_.u32(seconds);
   out_.end_data();
   ++(as_answer ? answers_ : authorities_);

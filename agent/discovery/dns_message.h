@@ -1,7 +1,6 @@
-// A question to a name server, and the answer to it. RFC 1035, 2782 (SRV), 2308, 6891 (EDNS).
+// Parses DNS questions and builds answers. RFC 1035, 2782 (SRV), 2308, 6891 (EDNS).
 //
-// Values without a socket. What is read is a stranger's. An answer never grows beyond the bytes
-// that it was given.
+// Performs no I/O. Input is untrusted. An answer never exceeds its size limit.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +14,7 @@
 
 namespace starling::agent {
 
-// What DNS calls a response code.
+// The DNS response code (RCODE).
 enum class DnsOutcome : std::uint8_t {
   fine = 0,
   malformed = 1,
@@ -28,17 +27,17 @@ enum class DnsOutcome : std::uint8_t {
 struct DnsQuestion {
   std::uint16_t id = 0;
   std::uint16_t flags = 0;
-  // Other than fine: it cannot be answered, and why not.
+  // Any value but `fine` is the reason why the question cannot be answered.
   DnsOutcome outcome = DnsOutcome::fine;
-  std::string name;  // without the last dot, in the case in which it was asked
+  std::string name;  // without the trailing dot, in its original case
   DnsType type{};
   std::uint16_t of_class = 0;
-  Bytes section;  // as it stands in the packet, which must be there as long; empty if it makes no
-                  // sense
-  // With EDNS: how many bytes an answer by UDP may have.
+  // The raw question section, a view into the packet. Empty if it is malformed.
+  Bytes section;
+  // The maximum UDP answer size, if the question uses EDNS.
   std::optional<std::uint16_t> answer_bytes_max;
 };
-// nullopt: this gets no answer at all, since it is too short for a question or is an answer itself.
+// Returns nullopt if the packet must not be answered: it is too short or is itself an answer.
 std::optional<DnsQuestion> read_dns_question(Bytes packet);
 
 class DnsAnswer {
@@ -47,28 +46,28 @@ class DnsAnswer {
   DnsAnswer(const DnsQuestion& question, std::size_t bytes_max, std::uint32_t ttl_seconds);
 
   void set(DnsOutcome outcome) { outcome_ = outcome; }
-  // There is more than what it tells.
+  // Sets the truncation (TC) bit.
   void truncate() { truncated_ = true; }
 
-  // What there is still room for, and what records take of it: an address, or a port at a host
-  // whose name has so many bytes. `v4`: of the address.
+  // The remaining space, and the size of an address record or of an SRV record whose target name
+  // has `host_bytes` bytes. `v4` is the address family.
   std::size_t space() const { return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + owed_); }
   static std::size_t address_bytes(bool v4);
   std::size_t place_bytes(bool v4, std::size_t host_bytes) const;
   bool empty() const { return answers_ == 0; }
-  // Each wants that room. An address of the name that was asked for, in 4 or 16 bytes:
+  // The add functions require enough space. Adds an A or AAAA record for the question's name.
   void add_address(const IpAddress& address);
-  // A port at a host, and behind all answers the host's address.
+  // Adds an SRV record, and the target's address to the additional section.
   void add_place(std::uint16_t port, const std::string& host, const IpAddress& address);
-  // Whose the domain is, at the end of the name that was asked for: as the answer, or to say for
-  // how long there will be none. Left out if there is no room.
+  // Adds the SOA record of `domain`, a suffix of the question's name: as the answer, or as the
+  // authority record that sets the negative-caching TTL. Omitted if it does not fit.
   void add_authority(std::string_view domain, bool as_answer);
 
   std::vector<std::byte> finish() &&;
 
  private:
   struct Host {
-    std::size_t at = 0;  // of its name
+    std::size_t at = 0;  // offset of the name
     std::string name;
     IpAddress address;
   };
@@ -82,7 +81,7 @@ class DnsAnswer {
   bool truncated_ = false;
   unsigned answers_ = 0, authorities_ = 0;
   std::vector<Host> hosts_;
-  std::size_t owed_ = 0;  // bytes of what is written at the end
+  std::size_t owed_ = 0;  // bytes reserved for records that finish() writes
 };
 
 }  // namespace starling::agent

@@ -18,9 +18,9 @@ namespace {
 constexpr std::size_t question_bytes_max = 1024;
 constexpr std::size_t length_bytes = 2;  // before each message of a stream
 constexpr std::size_t packets_per_poll = 64;
-// Nor more than this; a long answer takes two milliseconds.
+// Time budget per poll; a long answer takes two milliseconds.
 constexpr Duration packets_time_max = std::chrono::milliseconds(2);
-// What passes every network whole, and what one packet can have.
+// A size that avoids fragmentation on any network, and the maximum UDP payload.
 constexpr std::size_t far_bytes_max = 1232, near_bytes_max = 65'507;
 constexpr Duration check_interval = std::chrono::seconds(1);
 
@@ -41,7 +41,7 @@ std::expected<io::File, std::string> open_packets(const Endpoint& wanted) {
   const int family = io::family_of(wanted.address);
   io::File socket(::socket(family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket.open()) return failed("socket");
-  // On a machine with several addresses an answer must come from the one that was asked.
+  // On a multihomed machine, the answer must come from the address that received the question.
   const int on = 1;
   if (family == AF_INET) {
     setsockopt(socket.descriptor(), IPPROTO_IP, IP_PKTINFO, &on, sizeof on);
@@ -54,10 +54,10 @@ std::expected<io::File, std::string> open_packets(const Endpoint& wanted) {
   return socket;
 }
 
-// A packet as it came, and what sends an answer back the same way.
+// A received packet, with the addressing needed to answer from the same local address.
 class Packet {
  public:
-  // 0, or errno.
+  // Returns 0 or an errno.
   int receive(int socket) {
     sender_.bytes = sizeof sender_.storage;
     part_ = {.iov_base = room_.data(), .iov_len = room_.size()};
@@ -78,13 +78,13 @@ class Packet {
   void answer(int socket, std::vector<std::byte>& bytes) {
     part_ = {.iov_base = bytes.data(), .iov_len = bytes.size()};
     message_.msg_flags = 0;
-    // By any interface that leads there.
+    // Let routing choose the outgoing interface.
     for (cmsghdr* each = CMSG_FIRSTHDR(&message_); each != nullptr;
          each = CMSG_NXTHDR(&message_, each)) {
       if (each->cmsg_level != IPPROTO_IP || each->cmsg_type != IP_PKTINFO) continue;
       reinterpret_cast<in_pktinfo*>(CMSG_DATA(each))->ipi_ifindex = 0;
     }
-    static_cast<void>(sendmsg(socket, &message_, MSG_DONTWAIT));  // the asker will ask again
+    static_cast<void>(sendmsg(socket, &message_, MSG_DONTWAIT));  // the client retries on loss
   }
 
  private:
@@ -96,13 +96,13 @@ class Packet {
   alignas(cmsghdr) std::array<std::byte, 128> way_;
 };
 
-// How long the next question of a stream is to be, as far as that is known.
+// Returns the announced length of the next TCP question, or 0 if the prefix is incomplete.
 std::size_t announced_bytes(Bytes received) {
   if (received.size() < length_bytes) return 0;
   return std::to_integer<std::size_t>(received[0]) << 8 | std::to_integer<std::size_t>(received[1]);
 }
 
-// Its bytes with its length, once it is there; else 0.
+// Returns the size of the next question including its prefix, or 0 if it is incomplete.
 std::size_t whole_question(Bytes received) {
   const std::size_t bytes = length_bytes + announced_bytes(received);
   return received.size() >= bytes ? bytes : 0;
@@ -153,7 +153,7 @@ bool DnsServer::is_flood(const IpAddress& from) {
     second_ = now;
     answered_.fill(0);
   }
-  // Of IPv6 a whole network is one source.
+  // An IPv6 /64 counts as one source.
   const Bytes raw = from.bytes();
   const std::string_view source = as_text(raw.first(std::min<std::size_t>(raw.size(), 8)));
   return ++answered_[key_.of(source) % answered_.size()] > options_.answers_a_second;
@@ -198,7 +198,7 @@ void DnsServer::on_stream(int descriptor, short events) {
   if (alive && (events & POLLIN) != 0) alive = read_from(stream);
   if (alive && stream.to_send.empty()) answer_next(stream);
   if (alive) alive = write_to(stream);
-  // One question a turn, so that others have theirs.
+  // Answer one question per loop iteration, so that other clients are not starved.
   const bool busy = !stream.to_send.empty() || whole_question(stream.received) != 0;
   if (!alive || (stream.ended && !busy)) return drop(descriptor);
   loop_.change(descriptor, busy ? POLLOUT : POLLIN);

@@ -1,10 +1,9 @@
-// The name server's sockets: questions by UDP and TCP, answers from DnsAnswers.
+// The DNS server's sockets: receives questions over UDP and TCP and sends answers from DnsAnswers.
 //
-// Owned by Doors, control thread only. Bounds: Options; a question has 1024 bytes at most, and one
-// of a stream is answered at a time. Answers by UDP go to whoever the sender says it is: others
-// than this machine get 1232 bytes at the most, and beyond a number a second only the word to come
-// by TCP, which is no longer than their question. When all places for streams are taken, the one
-// that was quiet for longest goes.
+// Owned by Servers; control thread only. A question has at most 1024 bytes, and each TCP connection
+// is served one question at a time. UDP sources can be spoofed, so remote clients get at most 1232
+// bytes. Beyond a rate limit they get only a truncated answer, no longer than the question, that
+// refers them to TCP. At the connection limit, the connection that has been idle longest is closed.
 #pragma once
 
 #include <array>
@@ -28,10 +27,10 @@ class DnsServer {
  public:
   struct Options {
     std::size_t streams_max = 64;
-    // Since the last whole question of a stream; kept to a second.
+    // TCP idle timeout since the last complete question; checked once per second.
     Duration quiet_time_max = std::chrono::seconds(30);
-    unsigned answers_a_second = 1000;  // to a source other than this machine
-    bool trusts_this_machine = true;   // false: nobody gets more
+    unsigned answers_a_second = 1000;  // rate limit per remote source
+    bool trusts_this_machine = true;   // false applies the remote limits to loopback too
   };
 
   // `address` is host:port; `answers` must outlive the server. The error is Go's, e.g.
@@ -44,7 +43,7 @@ class DnsServer {
   DnsServer(const DnsServer&) = delete;
   DnsServer& operator=(const DnsServer&) = delete;
 
-  // The port is known even when 0 was asked for.
+  // Returns the bound endpoint, with the actual port if 0 was requested.
   const Endpoint& bound() const { return acceptor_.bound(); }
   std::size_t streams() const { return streams_.size(); }
 
@@ -52,21 +51,21 @@ class DnsServer {
   struct Stream {
     io::File socket;
     IpAddress from;
-    Instant since;  // of the last whole question
+    Instant since;  // time of the last complete question
     std::vector<std::byte> received, to_send;
     std::size_t sent = 0;
-    bool ended = false;  // nothing more comes
+    bool ended = false;  // the client has closed its side
   };
   DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
             RpcListenSocket listen_socket, io::File packets);
 
   void on_packets();
-  bool is_near(const IpAddress& from) const;  // nothing that it is sent can harm others
+  bool is_near(const IpAddress& from) const;  // loopback, so answers cannot harm third parties
   bool is_flood(const IpAddress& from);
 
   void welcome(RpcListenSocket::Connection connection);
   void on_stream(int descriptor, short events);
-  bool read_from(Stream& stream);  // false: it is over
+  bool read_from(Stream& stream);  // returns false if the connection must be closed
   bool write_to(Stream& stream);
   void answer_next(Stream& stream);
   void check_streams();
@@ -80,7 +79,7 @@ class DnsServer {
   std::map<int, Stream> streams_;
   EventLoop::TimerId check_timer_ = 0;
 
-  // Answers in this second by source; sources that share a place share the bound.
+  // Answers in the current second, by hash of the source. Colliding sources share the limit.
   std::array<unsigned, 1024> answered_{};
   Instant second_{};
   const HashKey key_ = random_place_key();

@@ -12,7 +12,7 @@ namespace starling::agent {
 namespace {
 
 constexpr std::size_t word_bits = 64;
-// A row in the list takes as much as so many bits.
+// Size of one list entry in bits.
 constexpr std::size_t list_row_bits = 32;
 
 std::uint64_t rank_of(std::uint32_t number, std::uint64_t key) {
@@ -34,7 +34,7 @@ void RowSet::insert(Row row) {
     list_.insert(at, row);
     ++size_;
   }
-  settle();
+  convert_if_smaller();
 }
 
 void RowSet::erase(Row row) {
@@ -45,7 +45,7 @@ void RowSet::erase(Row row) {
   } else {
     bits_[row / word_bits] &= ~(std::uint64_t{1} << row % word_bits);
   }
-  settle();
+  convert_if_smaller();
 }
 
 bool RowSet::contains(Row row) const {
@@ -73,14 +73,13 @@ RowSet::Row RowSet::rows_end() const {
   return bits_.empty() ? list_.back() + 1 : static_cast<Row>(bits_.size() * word_bits);
 }
 
-// It seldom changes, and so do the places that a key names.
+// The range rarely changes, which keeps each key's samples stable.
 std::uint64_t RowSet::places() const {
   return std::bit_ceil(std::uint64_t{rows_end()});
 }
 
-// Between the two forms there is room for as many changes as half of the set, so that a set of
-// changing size is not written anew each time.
-void RowSet::settle() {
+// Hysteresis of a factor of two keeps a set of fluctuating size from converting back and forth.
+void RowSet::convert_if_smaller() {
   if (bits_.empty()) {
     if (size_ < word_bits || size_ * list_row_bits < rows_end()) return;
     std::vector<std::uint64_t> bits(rows_end() / word_bits + 1);
@@ -106,7 +105,7 @@ std::vector<RowSet::Row> RowSet::choose(std::size_t most, std::uint64_t key) con
   return most * places() / size_ < size_ ? sampled(most, key) : ranked(most, key);
 }
 
-// Each row has its rank for this key, whoever else is there.
+// Rendezvous hashing: a row's rank for a key does not depend on the other rows.
 std::vector<RowSet::Row> RowSet::ranked(std::size_t most, std::uint64_t key) const {
   std::vector<std::pair<std::uint64_t, Row>> ranks;
   ranks.reserve(size_);
@@ -119,10 +118,10 @@ std::vector<RowSet::Row> RowSet::ranked(std::size_t most, std::uint64_t key) con
   return rows;
 }
 
-// The key names places among the rows, and those count that are taken. To go on to the next row
-// instead would give it the weight of the whole gap before it.
+// Rejection sampling: the key generates row numbers, and those in the set are kept. Advancing to
+// the next row instead would give that row the weight of the whole gap before it.
 std::vector<RowSet::Row> RowSet::sampled(std::size_t most, std::uint64_t key) const {
-  constexpr std::uint64_t spare = 16;  // times the draws that it takes on average
+  constexpr std::uint64_t spare = 16;  // multiple of the expected number of samples
   const std::uint64_t span = places(), draws = spare * most * span / size_;
   std::vector<Row> rows;
   std::unordered_set<Row> seen;

@@ -1,7 +1,7 @@
-// A set of rows of the member mirror: a sorted list, or a bit for each row where that is smaller.
+// A set of member mirror rows, stored as a sorted list or as a bitmap, whichever is smaller.
 //
-// A million members with one role take 125 KB, ten among a million take 40 bytes. A value, control
-// thread only. An insertion costs a look-up, and moves 125 KB at the most.
+// A million members with one role take 125 KB; ten among a million take 40 bytes. Value type;
+// control thread only. An insertion costs one lookup and moves at most 125 KB.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace starling::agent {
 class RowSet {
  public:
   using Row = std::uint32_t;
-  // Out of larger sets a choice is made without looking at every row.
+  // Above this size, choose() may sample instead of ranking every row.
   static constexpr std::size_t ranked_max = 4096;
 
   void insert(Row row);
@@ -22,24 +22,25 @@ class RowSet {
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
-  // The first one from `row` on.
+  // Returns the first row at or after `row`.
   std::optional<Row> next(Row row) const;
 
-  // At most `most` of them in an order that depends on `key` alone: for one key the same rows while
-  // they are in the set, each gap filled by one other; for another key others.
+  // Returns up to `limit` rows in an order that depends only on `key`. A key keeps selecting the
+  // same rows while they remain in the set, and each removed row is replaced by one other.
+  // Different keys select different rows.
   std::vector<Row> choose(std::size_t most, std::uint64_t key) const;
 
  private:
   std::vector<Row> ranked(std::size_t most, std::uint64_t key) const;
   std::vector<Row> sampled(std::size_t most, std::uint64_t key) const;
-  void settle();         // in the smaller form
-  Row rows_end() const;  // above every row that is in the set
-  // What sampled() draws from: the power of two that holds all rows.
+  void convert_if_smaller();  // switches to the smaller representation
+  Row rows_end() const;       // an upper bound of all rows in the set
+  // The range that sampled() picks from: rows_end() rounded up to a power of two.
   std::uint64_t places() const;
   std::vector<Row> all() const;
 
   std::vector<Row> list_;
-  std::vector<std::uint64_t> bits_;  // empty: list_ has them
+  std::vector<std::uint64_t> bits_;  // empty while list_ is in use
   std::size_t size_ = 0;
 };
 

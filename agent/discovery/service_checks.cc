@@ -13,7 +13,7 @@
 namespace starling::agent {
 namespace {
 
-// Empty where the service has no tag.
+// Returns the service's tag value, or an empty string.
 std::string_view value_in(const Tags& tags, const ServiceSpec& service) {
   const auto tag = tags.find(service_key(service));
   return tag == tags.end() ? std::string_view() : tag->second;
@@ -26,10 +26,10 @@ bool is_up_in(const Tags& tags, const ServiceSpec& service) {
 
 }  // namespace
 
-bool CheckedState::take(bool well, const CheckSpec& check) {
-  against_ = well == up_ ? 0 : against_ + 1;
+bool CheckedState::take(bool healthy, const CheckSpec& check) {
+  against_ = healthy == up_ ? 0 : against_ + 1;
   if (against_ < (up_ ? check.fall : check.rise)) return false;
-  up_ = well;
+  up_ = healthy;
   against_ = 0;
   return true;
 }
@@ -49,7 +49,7 @@ bool ServiceChecks::start_worker() {
   if (worker_.running()) return true;
   if (!worker_loop_.open()) return false;
   auto started = io::Thread::start([this] {
-    // Signals are the control thread's; SIGPIPE must not end the process.
+    // The control thread handles signals, and SIGPIPE must not kill the process.
     sigset_t all;
     ::sigfillset(&all);
     ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
@@ -75,7 +75,7 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
     }
     verdict.service = service;
   }
-  // A reload takes back only tags that are as they were configured.
+  // A reload removes only tags that still have their configured value, so delete these here.
   TagsRequest gone;
   for (const auto& [name, verdict] : services_) {
     const auto same_name = [&name](const ServiceSpec& each) { return each.name == name; };
@@ -86,8 +86,9 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
   if (!gone.delete_tags.empty()) change_tags_(gone, [](const std::string&) {});
   if (now.empty() && services_.empty()) return;
   services_ = now;
-  tell(unproven);
-  if (!start_worker()) return log_.err("agent: no thread for checks: services stay down");
+  publish(unproven);
+  if (!start_worker())
+    return log_.err("agent: Failed to start health check thread; services stay down");
   worker_loop_.post([this, now = std::move(now), round = ++round_] {
     worker_round_ = round;
     const std::vector<std::string> environment = own_environment();
@@ -107,8 +108,8 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
                                                .state = CheckedState(verdict.up)});
       checked_[name]->probe.ask([this, service = name,
                                  up = verdict.up](const CheckProbe::Answer& first) {
-        // A check that is wrong from the start never changes anything, so nothing else tells of it.
-        if (!up && !first.well) {
+        // A check that fails from the start causes no state change, so log it here.
+        if (!up && !first.healthy) {
           loop_.post([&log = log_, service, text = first.text] {
             log.told("service-check").warn("agent: Service {} is not up yet: {}", service, text);
           });
@@ -126,7 +127,7 @@ void ServiceChecks::ask(const std::string& name) {
 
 void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer& answer) {
   Checked& checked = *checked_.at(name);
-  if (checked.state.take(answer.well, checked.check)) {
+  if (checked.state.take(answer.healthy, checked.check)) {
     loop_.post([this, here = std::weak_ptr(here_), name, round = worker_round_,
                 up = checked.state.up(), text = answer.text] {
       if (here.expired() || round != round_) return;
@@ -155,15 +156,16 @@ void ServiceChecks::hear_tags(const Tags& tags) {
     const std::string_view value = value_in(tags_, verdict.service);
     if (value == value_in(before, verdict.service)) continue;
     if (!is_up_in(tags_, verdict.service)) {
-      // Who drains a service after its check has passed has the last word.
+      // A manual drain after the check passed takes precedence.
       const bool drained = !value.empty() && value != service_value(verdict.service, false);
       if (drained && verdict.up) verdict.pending = false;
     } else if (!verdict.up) {
-      log_.told("service-check").warn("agent: Service {} stays down: its check fails", name);
+      log_.told("service-check")
+          .warn("agent: Service {} stays down: health check is failing", name);
       put_back.push_back(name);
     }
   }
-  tell(put_back);
+  publish(put_back);
 }
 
 void ServiceChecks::tell_soon() {
@@ -184,10 +186,10 @@ void ServiceChecks::tell_pending() {
     if (!shown) names.push_back(name);
   }
   if (!names.empty()) told_ = EventLoop::now();
-  tell(names);
+  publish(names);
 }
 
-void ServiceChecks::tell(const std::vector<std::string>& names) {
+void ServiceChecks::publish(const std::vector<std::string>& names) {
   TagsRequest change;
   for (const auto& [name, verdict] : services_) {
     if (std::ranges::find(names, name) == names.end()) continue;
@@ -201,11 +203,11 @@ void ServiceChecks::tell(const std::vector<std::string>& names) {
     if (error.empty()) return;
     const bool refused = !is_broadcast_timeout(error);
     if (refused && names.size() > 1) {
-      // A change is refused whole, and one tag that does not fit must not hold up the others.
-      for (const std::string& name : names) tell({name});
+      // A change is rejected as a whole. Retry singly, so that one oversized tag blocks no other.
+      for (const std::string& name : names) publish({name});
       return;
     }
-    log_.refused("service-tags").err("agent: others do not learn of services: {}", error);
+    log_.refused("service-tags").err("agent: Failed to update service tags: {}", error);
     if (!refused || !services_.contains(names.front())) return;
     services_.at(names.front()).pending = true;
     tell_soon();

@@ -1,11 +1,11 @@
-// Whether the services of this machine work, told to all members by the agent's tags.
+// Runs the health checks of local services and publishes the results in the agent's tags.
 //
-// A thread of its own asks them; so many answers alike change what is believed, as in HAProxy.
-// While an answer speaks against it, the next one is asked for after a second. A check that flaps
-// must not shake the cluster: tags change at most every `tags_interval`, several services at once.
-// People change these tags, too. So each new verdict is held against the tags as they are, once,
-// and between verdicts only a tag that calls a failing service up is corrected.
-// Owned by Discovery, control thread only.
+// Checks run on a worker thread. As in HAProxy, `rise` or `fall` consecutive results change a
+// service's state. While results contradict the state, the check repeats after one second. To keep
+// a flapping check from flooding the cluster, tags change at most once per `tags_interval`, batched
+// across services. Operators also edit these tags, so each state change is applied to the current
+// tags only once. Between changes, only a tag that shows a failing service as up is corrected.
+// Owned by Discovery; control thread only.
 #pragma once
 
 #include <functional>
@@ -23,18 +23,18 @@
 
 namespace starling::agent {
 
-// What is believed of one service. A value.
+// The up/down state of one service, with rise and fall counting. Value type.
 class CheckedState {
  public:
   explicit CheckedState(bool up = false) : up_(up) {}
-  // Whether that has changed it.
-  bool take(bool well, const CheckSpec& check);
+  // Records a check result. Returns whether the state changed.
+  bool take(bool healthy, const CheckSpec& check);
   bool up() const { return up_; }
   bool doubted() const { return against_ > 0; }
 
  private:
   bool up_;
-  int against_ = 0;  // answers in a row that speak against it
+  int against_ = 0;  // consecutive results that contradict the state
 };
 
 class ServiceChecks {
@@ -43,7 +43,7 @@ class ServiceChecks {
     Duration tags_interval = std::chrono::seconds(10);
     Duration doubt_interval = std::chrono::seconds(1);
   };
-  // Changes the agent's tags; the text is what was wrong.
+  // Changes the agent's tags. The callback receives an error, or an empty string on success.
   using ChangeTags =
       std::function<void(const TagsRequest&, std::function<void(const std::string& error)>)>;
 
@@ -52,21 +52,20 @@ class ServiceChecks {
   ServiceChecks(const ServiceChecks&) = delete;
   ServiceChecks& operator=(const ServiceChecks&) = delete;
 
-  // What is to be checked from now on. New services are down, and taken out if the tags say
-  // otherwise. Where the port is as before the state is, too: another check speaks against it
-  // first.
+  // Replaces the checked services. A new service starts as down, and its tag is corrected if it
+  // shows up. A service with an unchanged port keeps its state until its check contradicts it.
   void set(const std::vector<ServiceSpec>& services);
-  // The agent's tags are these now. A service that was put back by hand while its check fails is
-  // taken out again at once.
+  // Call with the agent's current tags. A service that was manually set to up while its check fails
+  // is set to down again immediately.
   void hear_tags(const Tags& tags);
-  // Of a service with a check; tags may say so a little later.
+  // Returns the state of a checked service. The tags may lag behind it.
   bool is_up(const std::string& name) const {
     const auto service = services_.find(name);
     return service != services_.end() && service->second.up;
   }
 
  private:
-  // Of the worker.
+  // Worker thread only.
   struct Checked {
     CheckSpec check;
     CheckProbe probe;
@@ -76,7 +75,7 @@ class ServiceChecks {
   struct Verdict {
     ServiceSpec service;
     bool up = false;
-    bool pending = false;  // the tags have still to follow it
+    bool pending = false;  // not yet published in the tags
   };
   bool start_worker();
   void ask(const std::string& name);
@@ -85,22 +84,24 @@ class ServiceChecks {
   void on_change(const ServiceSpec& service, bool up, const std::string& text);
   void tell_soon();
   void tell_pending();
-  void tell(const std::vector<std::string>& names);
+  void publish(const std::vector<std::string>& names);
 
   EventLoop& loop_;
   Log& log_;
   const ChangeTags change_tags_;
   const Options options_;
   std::map<std::string, Verdict> services_;
-  Tags tags_;                // the agent's, as last heard
-  int unanswered_ = 0;       // changes that `tags_` may not show yet
-  std::uint64_t round_ = 0;  // of set(): what is told of an earlier one does not count
-  Instant told_{};           // when pending verdicts were last told
+  Tags tags_;                // the agent's last known tags
+  int unanswered_ = 0;       // tag changes in flight, which `tags_` may not show yet
+  std::uint64_t round_ = 0;  // incremented by set(); results of earlier rounds are ignored
+  Instant told_{};           // when pending states were last published
   EventLoop::TimerId timer_ = 0;
-  std::shared_ptr<int> here_ = std::make_shared<int>();  // gone with us, for what the worker posts
+  // lifetime token for callbacks that the worker posts
+  std::shared_ptr<int> here_ = std::make_shared<int>();
 
-  EventLoop worker_loop_;                                    // the worker's, but for post()
-  std::map<std::string, std::unique_ptr<Checked>> checked_;  // the worker's, as the next
+  EventLoop worker_loop_;  // worker thread only, except post()
+  // worker thread only, like worker_round_
+  std::map<std::string, std::unique_ptr<Checked>> checked_;
   std::uint64_t worker_round_ = 0;
   io::Thread worker_;
 };

@@ -35,7 +35,7 @@ std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& serv
   return std::nullopt;
 }
 
-// A member that was reaped has no row any more.
+// A reaped member's row is free, which clears its offer.
 void ServiceIndex::look_at(RowSet::Row row) {
   const std::size_t before =
       row < of_row_.size() && of_row_[row] != nullptr ? of_row_[row]->first.size() : 0;
@@ -54,7 +54,7 @@ ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, std::size_t
   for (const ServiceTag& tag : tags) {
     auto service = services_.find(tag.name);
     if (service == services_.end()) {
-      // Roles that differ from member to member leave room for services that were meant.
+      // Reserve half of the capacity for explicit services, in case every member has its own role.
       if (services_.size() >= (tag.port == 0 ? services_max / 2 : services_max)) {
         ++left_out_;
         continue;

@@ -1,9 +1,9 @@
-// Who offers which service: for each the rows of the member mirror that have it.
+// Maps each service to the member mirror rows that offer it.
 //
-// Kept up by what happens to members, so that a look-up never walks them. Owned by Doors, control
-// thread only. Bounds: services_max services, half of them without a port, and four entries for
-// each member that there is room for; what is beyond them is left out and counted. Members that
-// look alike cost eight bytes each.
+// Updated from member changes, so a lookup never scans the members. Owned by Servers; control
+// thread only. Holds at most services_max services (half of that for services without a port) and
+// four entries per member of capacity; the excess is dropped and counted. Members with identical
+// services cost eight bytes each.
 #pragma once
 
 #include <cstdint>
@@ -31,12 +31,12 @@ class ServiceIndex {
   };
   struct Service {
     std::string name;
-    RowSet rows;  // of all that offer it, but for those who have left
-    RowSet up;    // of them who is alive and has not taken itself out
+    RowSet rows;  // members that offer the service and have not left
+    RowSet up;    // the subset that is alive and not marked down or draining
   };
   struct Instance {
     MemberView member;
-    std::uint16_t port = 0;  // 0: nobody says
+    std::uint16_t port = 0;  // 0: unspecified
     bool up = false;
   };
 
@@ -45,16 +45,16 @@ class ServiceIndex {
   ServiceIndex(const ServiceIndex&) = delete;
   ServiceIndex& operator=(const ServiceIndex&) = delete;
 
-  // By its name in lower case. nullptr: nobody offers it. Valid until members change.
+  // Looks up a lower-case name. Returns nullptr if no member offers it. Valid until members change.
   const Service* find(std::string_view name) const;
   const std::map<std::string, Service, std::less<>>& all() const { return services_; }
-  // What a row of service.rows says; valid until members change.
+  // Returns the instance in a row of service.rows. Valid until members change.
   std::optional<Instance> instance(const Service& service, RowSet::Row row) const;
-  // How often something was beyond the bounds.
+  // Returns how often a limit was exceeded.
   std::uint64_t left_out() const { return left_out_; }
 
  private:
-  // What a member offers, and whether it is up. Equal ones are kept once, with how many have it.
+  // A member's services, each with its up state. Equal offers are interned and reference-counted.
   using Offer = std::vector<std::pair<Service*, bool>>;
   using HeldOffer = std::pair<const Offer, std::uint32_t>;
 
@@ -67,7 +67,7 @@ class ServiceIndex {
   const Options options_;
   std::map<std::string, Service, std::less<>> services_;
   std::map<Offer, std::uint32_t> offers_;
-  std::vector<HeldOffer*> of_row_;  // nullptr: nothing
+  std::vector<HeldOffer*> of_row_;  // nullptr: the member offers no service
   std::size_t entries_ = 0;
   std::uint64_t left_out_ = 0;
   CallbackHandle seat_;

@@ -20,13 +20,14 @@ namespace {
 
 constexpr std::size_t piece_bytes = 16 * 1024;
 
-// Goes through the instances of a service, a portion at a time. Others may come and go in between.
+// Iterates over a service's instances in batches. Instances may change between batches.
 class InstancesWalk {
  public:
   InstancesWalk(const ServiceIndex& services, std::string name, RowSet::Row row)
       : services_(services), name_(std::move(name)), row_(row) {}
 
-  // Calls visit(const ServiceIndex::Instance&), which says whether to go on. False: that was all.
+  // Calls visit(const ServiceIndex::Instance&), which returns whether to continue. Returns false at
+  // the end.
   template <class Visit>
   bool visit_portion(Visit&& visit) {
     const ServiceIndex::Service* const service = services_.find(name_);
@@ -77,7 +78,7 @@ class InstancesBody : public HttpBody {
   bool first_ = true;
 };
 
-// What Prometheus allows in the name of a label.
+// Replaces the characters that Prometheus forbids in label names.
 std::string label_of(std::string_view key) {
   std::string label(key);
   for (char& c : label) {
@@ -103,12 +104,12 @@ std::string target_json(const MemberView& member, std::uint16_t port, std::strin
   return out + "}}";
 }
 
-// What http_sd_configs wants: an array with an element for each target. Of a sample those are told
-// whose names have the least hashes: the same ones, whoever is asked, while they live.
+// The http_sd_configs format: an array with one element per target. A sample consists of the
+// members with the smallest name hashes, so every agent returns the same ones.
 class TargetsBody : public HttpBody {
  public:
   using OnTarget = std::function<void(const MemberView& member, std::uint16_t port)>;
-  using Portion = std::function<bool(const OnTarget&)>;  // false: that was the last one
+  using Portion = std::function<bool(const OnTarget&)>;  // returns false after the last batch
 
   TargetsBody(Portion portion, std::string service, std::size_t sample)
       : portion_(std::move(portion)), service_(std::move(service)), sample_(sample) {}
@@ -139,7 +140,7 @@ class TargetsBody : public HttpBody {
   const Portion portion_;
   const std::string service_;
   const std::size_t sample_;                                  // 0: all
-  std::vector<std::pair<std::uint64_t, std::string>> least_;  // a heap, the greatest first
+  std::vector<std::pair<std::uint64_t, std::string>> least_;  // a max-heap
   bool first_ = true;
 };
 
@@ -148,20 +149,21 @@ class TargetsBody : public HttpBody {
 void ServicePages::add_to(HttpRoutes& routes) {
   routes.add({.method = "GET",
               .path = "/v1/services",
-              .sentence = "services, and how many instances of each are up",
+              .sentence = "Lists services and how many instances of each are up.",
               .handler = [this](const HttpRequest&, const HttpDone& done) { services(done); }});
   routes.add({.method = "GET",
               .path = "/v1/services/NAME",
-              .sentence = "instances of a service, a page at a time",
+              .sentence = "Lists the instances of a service, paginated.",
               .handler = [this](const HttpRequest& request, const HttpDone& done) {
                 instances(request, done);
               }});
-  routes.add({.method = "GET",
-              .path = "/v1/sd/prometheus",
-              .sentence = "targets for http_sd_configs: those of ?service=, or members with ?port=",
-              .handler = [this](const HttpRequest& request, const HttpDone& done) {
-                targets(request, done);
-              }});
+  routes.add(
+      {.method = "GET",
+       .path = "/v1/sd/prometheus",
+       .sentence = "Lists http_sd_configs targets: instances of ?service=, or members at ?port=.",
+       .handler = [this](const HttpRequest& request, const HttpDone& done) {
+         targets(request, done);
+       }});
 }
 
 void ServicePages::services(const HttpDone& done) const {
@@ -178,7 +180,8 @@ void ServicePages::services(const HttpDone& done) const {
 
 void ServicePages::instances(const HttpRequest& request, const HttpDone& done) const {
   const std::string name = to_lower(request.name);
-  if (services_.find(name) == nullptr) return done(http_error(404, "nobody offers this service"));
+  if (services_.find(name) == nullptr)
+    return done(http_error(404, "no member offers this service"));
   const std::uint64_t limit =
       std::max<std::uint64_t>(1, request.number("limit", page_instances_max, page_instances_max));
   const auto row = static_cast<RowSet::Row>(request.number("from", 0, UINT32_MAX));
@@ -192,7 +195,7 @@ void ServicePages::targets(const HttpRequest& request, const HttpDone& done) con
   const std::string service = to_lower(request.argument("service"));
   const auto port = static_cast<std::uint16_t>(request.number("port", 0, UINT16_MAX));
   if (service.empty() == (port == 0)) {
-    return done(http_error(400, "either service=NAME or port=NUMBER is wanted"));
+    return done(http_error(400, "exactly one of service=NAME and port=NUMBER is required"));
   }
   TargetsBody::Portion portion;
   if (service.empty()) {

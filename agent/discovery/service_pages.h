@@ -1,9 +1,8 @@
-// What the HTTP door tells about services: their list, their instances, and targets for Prometheus.
+// HTTP endpoints for services: the service list, instances, and Prometheus targets.
 //
-// A balancer wants the healthy, monitoring wants the sick: targets are also those that have failed
-// or are down, until they are forgotten, so that somebody is told. Who has left is gone. Answers
-// come in portions, as of members (agent/http/member_cursor.h). Owned by Discovery, control thread
-// only.
+// Monitoring needs unhealthy instances too, so targets include those that are failed or down until
+// they are reaped. Members that have left are omitted. Responses are streamed in batches, like
+// member lists (agent/http/member_cursor.h). Owned by Discovery; control thread only.
 #pragma once
 
 #include "agent/discovery/service_index.h"
@@ -17,7 +16,7 @@ class ServicePages {
   static constexpr std::size_t page_instances_max = 1000;
   static constexpr std::size_t sample_max = 1000;
 
-  // Both outlive the pages.
+  // Both arguments must outlive this object.
   ServicePages(const MembersMirror& members, const ServiceIndex& services)
       : members_(members), services_(services) {}
   void add_to(HttpRoutes& routes);

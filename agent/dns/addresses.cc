@@ -75,8 +75,8 @@ std::expected<std::uint16_t, std::string> parse_port(std::string_view text) {
 
 namespace {
 
-// What the C library takes for an address although nobody writes one so: 127.0.0.010 is 127.0.0.8
-// to it, and 1.2.3 is 1.2.0.3. To Go they are names, and no host has them.
+// Detects legacy IPv4 notations: the C library reads 127.0.0.010 as 127.0.0.8 and 1.2.3 as 1.2.0.3.
+// Go treats them as host names, which never resolve.
 bool is_address_shorthand(const std::string& name) {
   in_addr address{};
   return inet_aton(name.c_str(), &address) != 0;

@@ -1,7 +1,7 @@
-// Network addresses as text: what flags, join targets and Serf's output use.
+// Parses, formats and resolves network addresses for flags, join targets and Serf's output.
 //
-// protocol/serf sections 8 and 16.1. Resolving names may block for seconds: the control thread
-// calls resolve() only before the agent runs; later it goes through Resolver (resolver.h).
+// protocol/serf sections 8 and 16.1. Resolving a name may block for seconds, so the control thread
+// calls resolve() only during startup and uses Resolver (resolver.h) afterward.
 #pragma once
 
 #include <cstdint>
@@ -31,20 +31,19 @@ struct HostPort {
 // "address x: missing port in address".
 std::expected<HostPort, std::string> split_host_port(std::string_view text);
 
-// "host", "host:port", "[v6]", "v6", "[v6]:port" with a port for the first kind.
+// Accepts "host", "host:port", "[v6]", "v6" and "[v6]:port". A missing port becomes `default_port`.
 std::expected<HostPort, std::string> split_with_default(std::string_view text,
                                                         std::uint16_t default_port);
 
 // 0..65535; the error is Go's "address 99999: invalid port".
 std::expected<std::uint16_t, std::string> parse_port(std::string_view text);
 
-// The addresses of a literal or a host name, in the resolver's order without repeats. Blocks. The
-// error is "lookup HOST: no such host" or the resolver's own text.
+// Returns the addresses of a literal or host name, in the resolver's order, without duplicates.
+// Blocks. The error is "lookup HOST: no such host" or the resolver's own text.
 std::expected<std::vector<IpAddress>, std::string> resolve(std::string_view host);
 
-// A target of a join: "host", "host:port" or "name/host:port". A host that is the name of a service
-// ("_serf._tcp.example.com") stands for every place that DNS gives for it (srv_lookup.h), each with
-// its own port.
+// A join target: "host", "host:port" or "name/host:port". A service name ("_serf._tcp.example.com")
+// expands to all its SRV records (srv_lookup.h), each with its own port.
 struct JoinTarget {
   std::string text;       // as given
   std::string node_name;  // may be empty

@@ -37,10 +37,10 @@ std::string DnsReader::fail() {
   return {};
 }
 
-// Pointers lead backwards, so that it ends.
+// Pointers must point backward, which guarantees termination.
 std::string DnsReader::name_as_written() {
   std::string text;
-  std::size_t end = 0;  // behind the name where it stands; 0: no pointer yet
+  std::size_t end = 0;  // offset after the first pointer; 0: no pointer yet
   std::size_t lowest = at_;
   for (;;) {
     const unsigned length = u8();

@@ -1,8 +1,7 @@
-// The pieces of DNS messages: numbers, names and records, read and written. RFC 1035.
+// Reads and writes the elements of DNS messages: integers, names and records. RFC 1035.
 //
-// What mDNS messages (message.h) and the answers about services (agent/discovery) have in common.
-// Values without a socket. Bounds: names of 255 bytes, labels of 63; compression pointers lead
-// backwards only.
+// Shared by mDNS (message.h) and service discovery (agent/discovery). Performs no I/O. Names are
+// limited to 255 bytes and labels to 63. Compression pointers must point backward.
 #pragma once
 
 #include <cstdint>
@@ -22,13 +21,13 @@ enum class DnsType : std::uint16_t {
   txt = 16,
   aaaa = 28,
   srv = 33,
-  opt = 41,  // what EDNS adds to a message
+  opt = 41,  // the EDNS pseudo-record
   any = 255,
 };
 inline constexpr std::uint16_t dns_class_in = 1;
 inline constexpr std::size_t dns_name_bytes_max = 255;
 
-// After the first mistake ok() is false, and everything read is empty.
+// After the first error, ok() is false and all reads return empty values.
 class DnsReader {
  public:
   explicit DnsReader(Bytes packet) : packet_(packet) {}
@@ -39,7 +38,7 @@ class DnsReader {
   std::uint16_t u16();
   void skip(std::size_t bytes);
   Bytes bytes(std::size_t count);
-  // Its labels with dots between them and none at the end, in the case in which they came.
+  // Reads a dotted name without a trailing dot, in its original case.
   std::string name_as_written();
   std::string name();  // in lower case
 
@@ -50,7 +49,7 @@ class DnsReader {
   bool ok_ = true;
 };
 
-// Grows as it is written. ok is false once a name did not fit the bounds.
+// Appends to a growing buffer. `ok` becomes false if a name exceeds the limits.
 class DnsWriter {
  public:
   std::vector<std::byte> bytes;
@@ -61,10 +60,10 @@ class DnsWriter {
   void u32(std::uint32_t value);
   void text(std::string_view value);
   void raw(Bytes value) { bytes.insert(bytes.end(), value.begin(), value.end()); }
-  // Its labels, and then a pointer or the end.
+  // Writes the labels, followed by the pointer or the terminator.
   void name(std::string_view value, std::optional<std::size_t> pointer = std::nullopt);
   void header(std::uint16_t id, unsigned flags, unsigned questions, unsigned answers);
-  // What follows a record's name; the length is filled in by end_data().
+  // Writes the record fields after the name; end_data() fills in the length.
   void begin_data(DnsType type, std::uint32_t ttl_seconds);
   void end_data() { set_u16(data_ - 2, static_cast<unsigned>(bytes.size() - data_)); }
   void set_u16(std::size_t at, unsigned value);

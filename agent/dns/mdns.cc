@@ -18,7 +18,7 @@ namespace {
 constexpr std::uint16_t mdns_port = 5353;
 constexpr std::size_t packet_bytes_max = 9'000;
 constexpr std::size_t packets_per_poll = 64;
-// Of one question: answers that come later are not to it.
+// Maximum instances per query; the entries are cleared at the next query.
 constexpr std::size_t entries_max = 4'096;
 
 IpAddress group_of(int family) {
@@ -124,7 +124,7 @@ std::expected<Mdns::Wire, std::string> Mdns::open(int family, unsigned interface
             .asker = io::File(socket(family, kind, 0))};
   const int responder = wire.responder.descriptor();
   if (!wire.responder.open() || !wire.asker.open()) return failed("socket");
-  // Others on this host listen on the same port.
+  // Other processes on this host listen on the same port.
   if (!set(responder, SOL_SOCKET, SO_REUSEADDR, 1)) return failed("SO_REUSEADDR");
   if (family == AF_INET6 && !set(responder, IPPROTO_IPV6, IPV6_V6ONLY, 1)) {
     return failed("IPV6_V6ONLY");
@@ -165,7 +165,7 @@ void Mdns::on_packets(const io::File& socket, bool asked) {
       const bool wanted = question.type == DnsType::ptr || question.type == DnsType::any;
       if (!wanted || question.name != to_lower(options_.instance.service)) continue;
       const std::vector<std::byte> answer = encode_mdns_answer(options_.instance);
-      // From a port of our own, as a question's answer that goes to its asker alone.
+      // Send the answer by unicast to the querier.
       const auto* const to = from.get();
       for (const Wire& wire : wires_) {
         if (wire.family != to->sa_family) continue;
@@ -204,7 +204,7 @@ void Mdns::take(const MdnsMessage& message) {
   for (const MdnsRecord& record : message.records) {
     const bool address = record.type == DnsType::a || record.type == DnsType::aaaa;
     if (address) {
-      // Agents of one machine share its name: the address is that of the entries of this message.
+      // Agents on one machine share a host name, so apply the address only to this message's SRVs.
       for (const MdnsRecord& other : message.records) {
         if (other.type != DnsType::srv || other.target != record.name) continue;
         const auto entry = entries_.find(other.name);

@@ -1,9 +1,9 @@
-// Finds other members of the same cluster name on the local network, and is found.
+// Discovers members with the same cluster name on the local network, and advertises this one.
 //
-// protocol/serf section 16.5, compatible with hashicorp/mdns: answers questions for the service and
-// asks for it, at once and every minute. Places that were not seen before are joined together after
-// a tenth of a second of quiet; a place is remembered for good, whether or not the join worked.
-// Owned by the agent, control thread only. Bounds: places_max places.
+// protocol/serf section 16.5; compatible with hashicorp/mdns. Answers questions for the service,
+// and queries for it at startup and every minute. New endpoints are joined in one batch after 100
+// ms without another one. Each endpoint is remembered permanently, whether or not its join
+// succeeded, up to endpoints_max. Owned by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -28,16 +28,16 @@ class Mdns {
   struct Options {
     MdnsInstance instance;
     std::string interface;  // empty: the system's choice
-    bool ipv4 = true;       // asks by it; answers are given by both
+    bool ipv4 = true;       // query over IPv4; answers are sent over both families
     bool ipv6 = true;
     std::uint64_t seed = 0;
     Duration poll_interval = std::chrono::seconds(60);
     Duration quiet_interval = std::chrono::milliseconds(100);
   };
-  // The places are "ip:port".
+  // Receives the new endpoints as "ip:port".
   using Join = std::function<void(std::vector<std::string> places)>;
 
-  // The error says why this host has no multicast.
+  // Returns an error if multicast is unavailable on this host.
   static std::expected<std::unique_ptr<Mdns>, std::string> start(EventLoop& loop, Log& log,
                                                                  Join join, Options options);
   ~Mdns();
@@ -45,7 +45,7 @@ class Mdns {
   Mdns& operator=(const Mdns&) = delete;
 
  private:
-  // What is known of an instance that has not been found whole.
+  // The records received so far for one instance.
   struct Entry {
     IpAddress address;
     std::uint16_t port = 0;
@@ -54,7 +54,7 @@ class Mdns {
   struct Wire {
     int family = 0;
     io::File responder;  // bound to the group
-    io::File asker;      // of a port of its own
+    io::File asker;      // bound to an ephemeral port
   };
 
   Mdns(EventLoop& loop, Log& log, Join join, Options options);

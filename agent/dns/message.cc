@@ -11,7 +11,7 @@ bool is_known(DnsType type) {
          type == DnsType::aaaa || type == DnsType::srv;
 }
 
-// The data of a record; false when it does not fit its length.
+// Reads a record's data. Returns false if it does not match `length`.
 bool read_data(DnsReader& in, std::size_t length, MdnsRecord& record) {
   const std::size_t end = in.at() + length;
   switch (record.type) {

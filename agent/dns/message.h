@@ -1,8 +1,8 @@
-// Multicast DNS messages, as far as finding members needs them. protocol/serf section 16.5.
+// The multicast DNS messages needed for member discovery. protocol/serf section 16.5.
 //
-// What is sent is what hashicorp/mdns sends, to the byte; of what is received only the records that
-// say where an instance is are kept. Pure functions. Bounds: names of 255 bytes, records_max
-// records; compression pointers lead backwards only.
+// Output is byte-identical to hashicorp/mdns. Decoding keeps only the records that locate an
+// instance. Pure functions. Limits: 255 bytes per name and records_max records; compression
+// pointers must point backward.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 namespace starling::agent {
 
 struct MdnsQuestion {
-  std::string name;  // labels with dots, without the last one; lower case
+  std::string name;  // dotted, lower case, without the trailing dot
   DnsType type{};
 };
 struct MdnsRecord {
@@ -26,33 +26,33 @@ struct MdnsRecord {
   std::string target;      // PTR, SRV: a name
   std::uint16_t port = 0;  // SRV
   IpAddress address;       // A, AAAA
-  std::string text;        // TXT: its strings, with | between them
+  std::string text;        // TXT: the strings joined with |
 };
 struct MdnsMessage {
   static constexpr std::size_t records_max = 256;  // questions and records each
   std::uint16_t id = 0;
   bool response = false;
   std::vector<MdnsQuestion> questions;
-  std::vector<MdnsRecord> records;  // of these five types; answers and additional ones
+  std::vector<MdnsRecord> records;  // A, AAAA, PTR, SRV and TXT answers and additional records
 };
-// nullopt: malformed, or more than the bounds.
+// Returns nullopt if the packet is malformed or exceeds the limits.
 std::optional<MdnsMessage> decode_mdns(Bytes packet);
 
 // "_serf_NAME._tcp.local".
 std::string mdns_service(std::string_view cluster);
 
-// One question for who offers the service.
+// Encodes a PTR query for the service's instances.
 std::vector<std::byte> encode_mdns_query(std::uint16_t id, std::string_view service);
 
 struct MdnsInstance {
   std::string service;
   std::string instance;  // the member's name
-  std::string host;      // of the machine
+  std::string host;      // the machine's host name
   IpAddress address;
   std::uint16_t port = 0;
   std::string text;  // 255 bytes at most
 };
-// What answers it. Empty when a name is too long for DNS.
+// Encodes the answer to that query. Returns an empty vector if a name is too long for DNS.
 std::vector<std::byte> encode_mdns_answer(const MdnsInstance& instance);
 
 }  // namespace starling::agent

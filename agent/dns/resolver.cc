@@ -11,7 +11,7 @@ namespace starling::agent {
 namespace {
 
 constexpr std::size_t abandoned_max = 64;
-// How often the running ones are looked at.
+// Interval for checking running lookups against the timeout.
 constexpr Duration slow_look_interval = std::chrono::seconds(1);
 
 }  // namespace
@@ -25,13 +25,13 @@ struct Resolver::Shared {
   struct Running {
     Job job;
     Instant since;
-    bool abandoned = false;  // its answer has been given, and its thread has been replaced
+    bool abandoned = false;  // a timeout was reported and the thread was replaced
   };
   std::mutex mutex;  // guards everything here
   std::condition_variable changed;
   std::deque<Job> jobs;
   std::list<std::shared_ptr<Running>> running;
-  EventLoop* loop = nullptr;  // null: the owner has gone
+  EventLoop* loop = nullptr;  // null once the Resolver is destroyed
   std::size_t threads = 0, idle = 0, abandoned = 0;
   std::size_t threads_max = 1;
   LookUp look_up;

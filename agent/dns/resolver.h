@@ -1,11 +1,10 @@
-// Resolves join targets on threads of its own, so that a slow name server stops nobody.
+// Resolves join targets on background threads, so that a slow name server blocks nothing else.
 //
-// Owned by the agent; resolve() is for the control thread, where the answers arrive as well: in
-// order from one thread, as they come from several. A thread starts when a target would have to
-// wait, `at_once` of them at most. Lookups that are still running when the Resolver goes are
-// abandoned, and their threads with them. So are those that take longer than `time_max`: the C
-// library waits without end for a name server that takes a connection and says nothing. Bound:
-// 64 abandoned threads; with so many the next one is waited for.
+// Owned by the agent. Call resolve() on the control thread, which also receives the results: in
+// request order with one thread, in completion order with several. Threads start on demand, up to
+// `at_once`. A lookup and its thread are abandoned when the Resolver is destroyed or after
+// `time_max`, because the C library waits forever for a name server that accepts a connection and
+// never responds. At most 64 threads are abandoned; beyond that, slow lookups are awaited.
 #pragma once
 
 #include <functional>
@@ -21,7 +20,7 @@ class Resolver {
  public:
   using Answer = std::expected<JoinTarget, std::string>;
 
-  // Called on the threads.
+  // Called on the background threads.
   using LookUp = std::function<Answer(const std::string& text, std::uint16_t default_port)>;
 
   explicit Resolver(EventLoop& loop, std::size_t at_once = 1, LookUp look_up = resolve_join_target,
@@ -37,9 +36,9 @@ class Resolver {
  private:
   struct Shared;
   static void work(const std::shared_ptr<Shared>& shared);
-  // These two hold the lock. A thread more, if one is wanted.
+  // This and the next function require the lock. Starts another thread if one is needed.
   void start_thread();
-  // There is no thread at all for the newest job; the next one tries again.
+  // Fails the newest job because no thread could be started. The next job tries again.
   void refuse_last(const std::string& why);
   void abandon_the_slow();
 

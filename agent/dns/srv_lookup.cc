@@ -12,7 +12,7 @@
 namespace starling::agent {
 namespace {
 
-// A resolver's state, closed at the end.
+// RAII wrapper for a resolver state.
 class Query {
  public:
   Query() : ready_(res_ninit(&state_) == 0) {}
@@ -74,7 +74,7 @@ std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer) {
                       .priority = static_cast<std::uint16_t>(ns_get16(data)),
                       .weight = static_cast<std::uint16_t>(ns_get16(data + 2))});
   }
-  // Names and ports decide where the records leave it open, so that the order is always the same.
+  // Break ties by host and port, so that the order is deterministic.
   std::ranges::sort(places, {}, [](const ServiceEndpoint& place) {
     return std::tuple(place.priority, -static_cast<int>(place.weight), std::string_view(place.host),
                       place.port);
@@ -100,7 +100,7 @@ std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
   const auto length = std::min(buffer.size(), static_cast<std::size_t>(size));
   auto places = read_service_answer(std::as_bytes(std::span(buffer).first(length)));
   if (!places) return failed("cannot unmarshal DNS message");
-  // A single "." says that the service is not there.
+  // A target of "." means that the service is unavailable.
   std::erase_if(*places, [](const ServiceEndpoint& place) { return place.host.empty(); });
   if (places->empty()) return failed("no such host");
   return std::move(*places);

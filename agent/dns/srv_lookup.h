@@ -1,7 +1,7 @@
-// Where a service is, by DNS SRV records (RFC 2782).
+// Looks up a service's endpoints in DNS SRV records (RFC 2782).
 //
-// Blocks for as long as the name servers take; called from Resolver's threads. At most
-// service_places_max places: by priority, and those of one priority by weight, the greatest first.
+// Blocks until the name servers respond; called from Resolver's threads. Returns at most
+// srv_endpoints_max endpoints, ordered by priority and then by descending weight.
 #pragma once
 
 #include <cstdint>
@@ -26,12 +26,12 @@ inline constexpr std::size_t service_places_max = 64;
 // "_service._proto.domain".
 bool is_service_name(std::string_view host);
 
-// By the system's name servers, or by `server`. The error is worded as that of other look-ups:
+// Queries `server`, or the system's name servers. The error has the form of other lookup errors:
 // "lookup _serf._tcp.example.com: no such host".
 std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
     const std::string& name, std::optional<Endpoint> server = std::nullopt);
 
-// The places in a DNS answer; nullopt when it cannot be read.
+// Returns the endpoints in a DNS answer, or nullopt if it is malformed.
 std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer);
 
 }  // namespace starling::agent

@@ -7,8 +7,8 @@
 namespace starling::agent {
 namespace {
 
-// When to look again at who has changed, but not so that anybody was told. That takes three seconds
-// at most.
+// Interval for rechecking a member whose change has not been delivered yet. Coalescing takes at
+// most three seconds.
 constexpr Duration look_again = std::chrono::seconds(1);
 
 std::optional<MemberEventKind> kind_named(std::string_view text) {
@@ -43,7 +43,7 @@ void DelayedEvents::set_scripts(std::span<const EventScript> scripts) {
   schedule();
 }
 
-std::size_t DelayedEvents::told(const HandlerEvent& event) {
+std::size_t DelayedEvents::on_delivered(const HandlerEvent& event) {
   if (rules_.empty() || event.kind != HandlerEvent::Kind::member) return 0;
   const Instant now = EventLoop::now();
   std::size_t left_out = 0;

@@ -1,12 +1,13 @@
-// Handlers that wait: `member-failed+30s` is told of those who are still failed 30 s later.
+// Delayed handlers: `member-failed+30s` runs for the members that are still failed 30 s later.
 //
-// The wait begins when everybody is told of an event, so who is in one event falls due in one event
-// again. What is told of a member later ends the wait, but for an update of who has joined: he is
-// there, with new tags. Somebody may also have changed without anybody having been told of it yet
-// (core/serf/coalesce.h); he is looked at again, since that may never be told.
+// The delay starts when the event is delivered to the immediate handlers, so the members of one
+// event become due together. A later event about a member cancels its wait, except that an update
+// does not cancel a join: the member is still present, with new tags. If a member has changed but
+// the event is still being coalesced (core/serf/coalesce.h), the member is rechecked later, because
+// coalescing may suppress that event.
 //
-// Owned by the event router; control thread only. Bound: `waits_max` waits, one for each member and
-// delay; there is none for those beyond it.
+// Owned by the event router; control thread only. Holds at most `waits_max` waits, one per member
+// and delay; further waits are dropped.
 #pragma once
 
 #include <compare>
@@ -26,9 +27,9 @@ namespace starling::agent {
 class DelayedEvents {
  public:
   struct Callbacks {
-    // Whether the member is still what this event has made of it.
+    // Returns whether the member is still in the state that `change` put it in.
     std::function<bool(MemberEventKind change, std::string_view name)> is_still;
-    // For the handlers with this delay: HandlerEvent::delay.
+    // Delivers a due event to the handlers whose delay equals HandlerEvent::delay.
     std::function<void(HandlerEvent event)> on_due;
   };
   DelayedEvents(EventLoop& loop, Callbacks callbacks, std::size_t waits_max);
@@ -36,11 +37,12 @@ class DelayedEvents {
   DelayedEvents(const DelayedEvents&) = delete;
   DelayedEvents& operator=(const DelayedEvents&) = delete;
 
-  // Those that have a delay count from the next event on; waits that none of them has are over.
+  // Scripts with a delay apply from the next event on. Cancels waits that no script needs.
   void set_scripts(std::span<const EventScript> scripts);
 
-  // Everybody has been told of this event. How many waits found no room.
-  std::size_t told(const HandlerEvent& event);
+  // Call after `event` was delivered to the immediate handlers. Returns the number of waits dropped
+  // because of `waits_max`.
+  std::size_t on_delivered(const HandlerEvent& event);
 
   std::size_t waits() const { return waits_.size(); }
 
@@ -78,7 +80,7 @@ class DelayedEvents {
   const std::size_t waits_max_;
   std::set<Rule> rules_;
   Waits waits_;
-  std::set<Due> due_;  // the same in their order
+  std::set<Due> due_;  // waits_, ordered by due time
   EventLoop::TimerId timer_ = 0;
 };
 

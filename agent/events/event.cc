@@ -14,7 +14,7 @@ std::string tag_or_empty(const Tags& tags, const std::string& key) {
   return at == tags.end() ? "" : at->second;
 }
 
-// SERF_TAG_ and the key: upper case, one underscore for every other character.
+// Returns SERF_TAG_ plus the key in upper case, with characters outside [A-Z0-9_] replaced by '_'.
 std::string tag_variable(std::string_view key) {
   std::string variable = "SERF_TAG_";
   const std::string upper = to_upper(key);
@@ -29,7 +29,7 @@ std::string tag_variable(std::string_view key) {
   return variable;
 }
 
-// Tabs separate the fields of a line and newlines end it, so neither may stand inside.
+// Escapes tabs and newlines, which delimit fields and lines.
 void append_field(std::string& line, std::string_view text) {
   for (const char character : text) {
     if (character == '\t') {
@@ -99,7 +99,7 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("STARLING_SENDER=" + event.place->sender);
     variables.push_back("STARLING_ID=" + std::to_string(event.place->id));
     if (event.place->early != 0) {
-      variables.push_back("STARLING_EARLY_ID=" + std::to_string(event.place->early));
+      variables.push_back("STARLING_TENTATIVE_ID=" + std::to_string(event.place->early));
     }
     if (event.kind == HandlerEvent::Kind::gap) {
       variables.push_back("STARLING_AFTER=" + std::to_string(event.place->after));

@@ -1,6 +1,6 @@
-// An event as handlers see it, and what a script is given: environment and standard input.
+// An event as handlers see it, and the environment and standard input passed to a script.
 //
-// protocol/serf section 16.4. Owning values, so that an event can wait for its turn; any thread.
+// protocol/serf section 16.4. The types own their data, so an event can be queued. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -15,36 +15,37 @@
 
 namespace starling::agent {
 
-// Our own name and tags at the time of the event.
+// The local member's name and tags at the time of the event.
 struct HandlerSelf {
   std::string name;
   Tags tags;
 };
 
-// Where an ordered event stands among others.
+// The position of an ordered event in its topic.
 struct EventPosition {
   std::string topic;
   std::string order;   // "fifo" and so on
-  std::string sender;  // a member
+  std::string sender;  // member name
   std::uint64_t id = 0;
-  std::uint64_t after = 0;  // of a gap: the last id before it; 0: there was none
-  std::uint64_t early = 0;  // the id under which it was tentative; 0: it was not
-  bool late = false;        // order by time: a later one was told before
-  bool told = false;        // as an event without a place; only who asked for its topic is told now
-  bool verified = false;    // a sequencer's token was checked
+  std::uint64_t after = 0;  // gap only: the last id before the gap, or 0
+  std::uint64_t early = 0;  // the event's tentative id, or 0 if it never was tentative
+  bool late = false;        // time order only: a later event was delivered first
+  // Already delivered as an unordered event; only topic subscribers receive it again.
+  bool already_delivered = false;
+  bool verified = false;  // the sequencer's token was verified
 };
 
 struct HandlerEvent {
-  // A gap stands for ordered events that nobody has any more. Only who asked for its topic is told.
-  // An event that waits for its sequencer may be told early, as tentative, and then be void
-  // (order/optimistic.h). Only who asked for that is told.
+  // A gap represents ordered events that cannot be recovered; only topic subscribers receive it.
+  // With optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
+  // become void (order/optimistic.h); only `optimistic` filters match those two kinds.
   enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided };
   Kind kind = Kind::member;
 
   // member
   MemberEventKind change = MemberEventKind::join;
   std::vector<MemberInfo> members;
-  // Since everybody was told; then this is for handlers with this delay alone.
+  // Time since the immediate delivery. Only handlers with exactly this delay match.
   Duration delay{};
 
   // user, query
@@ -52,21 +53,22 @@ struct HandlerEvent {
   LamportTime time{};
   std::string payload;
 
-  std::optional<EventPosition> place;  // user: of an ordered one; and all that only starling has
+  // set for ordered user events, gaps, and tentative and void events
+  std::optional<EventPosition> place;
 
-  // query: how the agent finds it again to answer it, and until when it may
+  // query: the agent's id for responding, and the response deadline
   std::uint64_t query = 0;
   Instant deadline{};
 
-  // Serf's word: "member-join" and so on, "user" or "query"; or "gap", "tentative" and "void".
+  // Returns Serf's name ("member-join", "user", "query", ...), or "gap", "tentative" or "void".
   std::string_view kind_text() const;
   bool is_early() const { return kind == Kind::tentative || kind == Kind::voided; }
 };
 
-// NAME=VALUE texts to add to the agent's own environment.
+// Returns the NAME=VALUE entries to add to the agent's environment.
 std::vector<std::string> handler_environment(const HandlerEvent& event, const HandlerSelf& self);
 
-// What the script reads: a line per member, or the payload.
+// Returns the script's standard input: one line per member, or the payload.
 std::string handler_input(const HandlerEvent& event);
 
 }  // namespace starling::agent

@@ -12,10 +12,10 @@ namespace {
 
 constexpr std::array<std::string_view, 10> kinds = {
     "member-join", "member-leave", "member-failed", "member-update", "member-reap",
-    "user",        "query",        "ordered",       "early",         "*"};
+    "user",        "query",        "ordered",       "optimistic",    "*"};
 
 EventFilter parse_one(std::string_view text) {
-  for (const std::string_view kind : {"user", "query", "ordered", "early", "kv"}) {
+  for (const std::string_view kind : {"user", "query", "ordered", "optimistic", "early", "kv"}) {
     if (text.size() > kind.size() && text.starts_with(kind) && text[kind.size()] == ':') {
       return {std::string(kind), std::string(text.substr(kind.size() + 1))};
     }
@@ -23,16 +23,16 @@ EventFilter parse_one(std::string_view text) {
   return {std::string(text), ""};
 }
 
-// Takes the delay off "member-failed+30s". What is wrong with it, if anything is.
+// Moves the delay of "member-failed+30s" from `kind` to `delay`. Returns the error, if any.
 std::optional<std::string> take_delay(EventFilter& filter) {
   const std::size_t plus = filter.kind.find('+');
   if (plus == std::string::npos) return std::nullopt;
   if (!filter.kind.starts_with("member-")) {
-    return "only member events can have a delay, as member-failed+30s";
+    return "only member events can have a delay, e.g. member-failed+30s";
   }
   const auto delay = parse_duration(std::string_view(filter.kind).substr(plus + 1));
   if (!delay) return delay.error();
-  if (*delay <= Duration::zero()) return "the delay must be longer than nothing";
+  if (*delay <= Duration::zero()) return "delay must be greater than 0";
   filter.delay = *delay;
   filter.kind.resize(plus);
   return std::nullopt;
@@ -46,11 +46,11 @@ bool EventFilter::valid() const {
 
 bool EventFilter::matches(const HandlerEvent& event) const {
   if (delay != event.delay) return false;
-  if (kind == "ordered" || kind == "early") {
-    return event.place && event.is_early() == (kind == "early") &&
+  if (kind == "ordered" || kind == "optimistic") {
+    return event.place && event.is_early() == (kind == "optimistic") &&
            (name.empty() || name == event.place->topic);
   }
-  if (event.is_early() || (event.place && event.place->told)) return false;
+  if (event.is_early() || (event.place && event.place->already_delivered)) return false;
   if (event.kind == HandlerEvent::Kind::gap) return false;
   if (kind == "*") return true;
   const bool named = event.kind != HandlerEvent::Kind::member;
@@ -59,13 +59,14 @@ bool EventFilter::matches(const HandlerEvent& event) const {
 
 std::vector<EventFilter> parse_event_filters(std::string_view text) {
   if (text.empty()) return {EventFilter{}};
-  // Keys may have commas.
+  // A key prefix may contain commas.
   if (text.starts_with("kv:")) return {{"kv", std::string(text.substr(3))}};
   std::vector<EventFilter> filters;
   std::size_t start = 0;
   while (true) {
     const std::size_t comma = text.find(',', start);
     filters.push_back(parse_one(text.substr(start, comma - start)));
+    if (filters.back().kind == "early") filters.back().kind = "optimistic";  // deprecated alias
     if (comma == std::string_view::npos) return filters;
     start = comma + 1;
   }

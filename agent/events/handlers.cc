@@ -61,7 +61,8 @@ void EventHandlers::stop() {
 }
 
 void EventHandlers::run() {
-  // Signals are the control thread's; SIGPIPE must not end the process when a script does not read.
+  // The control thread handles signals. Blocking SIGPIPE also keeps the process alive when a script
+  // does not read its input.
   sigset_t all;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, nullptr);

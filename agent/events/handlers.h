@@ -1,16 +1,16 @@
-// Runs event handler scripts: the scripts of an event one after another, events one at a time.
+// Runs event handler scripts: one event at a time, and the scripts of an event in sequence.
 //
-// protocol/serf section 16.4. The agent's control thread submits events; a worker thread runs the
-// scripts, so a slow script delays only other scripts. Which scripts an event gets is decided when
-// it is submitted: a reload counts from the next event on.
+// protocol/serf section 16.4. The control thread submits events and a worker thread runs the
+// scripts, so a slow script delays only other scripts. Scripts are selected at submission, so a
+// reload applies from the next event on.
 //
-// Serf runs everything in one line, so a slow script makes queries miss their answers. Here events
-// and queries have one line as well, but a query stands in it for at most `patience` and then runs
-// beside whatever holds it up; and no event waits longer than that for a query.
+// Serf uses one queue, so a slow script makes queries miss their deadline. Events and queries share
+// one queue here too, but a query waits at most `query_wait_max` and then runs concurrently with
+// the work ahead of it. An event waits at most that long for a query.
 //
-// Owned by the agent; its calls are for the control thread; `on_report` and `on_slow` are called on
-// the worker thread and must be safe there. Bounds: `events_max` events wait or run, more are
-// refused and counted; `queries_at_once` queries run.
+// Owned by the agent; call from the control thread. `on_report` and `on_slow` run on the worker
+// thread. At most `events_max` events are queued or running; further events are dropped and
+// counted. At most `concurrent_queries_max` queries run concurrently.
 #pragma once
 
 #include <atomic>
@@ -27,13 +27,13 @@
 
 namespace starling::agent {
 
-// What became of one script.
+// The outcome of one script.
 struct HandlerReport {
   std::shared_ptr<const HandlerEvent> event;
   std::string command;
   ScriptResult result;
-  // A query's answer: the script succeeded, said something, and was the first to do so. Send
-  // result.output as it is; too large an answer is the agent's to refuse.
+  // True if this is the query's first script that succeeded with output. The agent sends
+  // result.output unchanged as the response, or rejects it if it is too large.
   bool responds = false;
 };
 
@@ -46,11 +46,11 @@ class EventHandlers {
     bool adopt_orphans = false;  // see ScriptRunner::adopt_orphans
     ScriptLimits limits;
     std::function<void(const HandlerReport&)> on_report;
-    std::function<void(const std::string& command)> on_slow;  // ran for longer than slow_after
+    std::function<void(const std::string& command)> on_slow;  // the script exceeded slow_after
   };
 
-  // Takes a copy of the process environment. The worker starts with the first event that a script
-  // wants, or at once to adopt orphans.
+  // Copies the process environment. The worker starts with the first event that matches a script,
+  // or immediately if `adopt_orphans` is set.
   explicit EventHandlers(Options options);
   ~EventHandlers();
   EventHandlers(const EventHandlers&) = delete;
@@ -58,17 +58,17 @@ class EventHandlers {
 
   void set_scripts(std::vector<EventScript> scripts);
 
-  // False: too many events wait, or the system has no thread for the worker, and the event was
-  // dropped. Events that no script wants are not queued.
+  // Returns false and drops the event if the queue is full or the worker thread cannot be started.
+  // Events that match no script are not queued.
   bool submit(HandlerEvent event, const HandlerSelf& self);
 
   std::uint64_t dropped() const { return dropped_; }
-  // Events that wait or run.
+  // Returns the number of queued or running events.
   std::size_t pending() const { return pending_.load(std::memory_order_relaxed); }
-  // Events of which a script has not been started yet, or has not got all of its input.
+  // Returns the number of events with a script that has not started or not received all its input.
   std::size_t unstarted() const { return unstarted_.load(std::memory_order_relaxed); }
 
-  // Starts nothing more and ends the worker. Scripts that run are left alone. Idempotent.
+  // Stops the worker and starts no more scripts. Running scripts continue. Idempotent.
   void stop();
 
  private:
@@ -77,14 +77,14 @@ class EventHandlers {
     std::vector<std::string> environment;
     std::vector<std::string> commands;
     Instant since{};
-    std::size_t next = 0;  // of the commands; 0: it waits
+    std::size_t next = 0;  // index of the next command; 0 while queued
     bool answered = false;
 
     bool is_query() const { return event->kind == HandlerEvent::Kind::query; }
   };
   bool start_worker();
   void run();
-  // Of the worker.
+  // Worker thread only.
   void take(std::shared_ptr<Work> work);
   void start_due();
   void run_next(const std::shared_ptr<Work>& work);
@@ -96,12 +96,13 @@ class EventHandlers {
   std::uint64_t dropped_ = 0;
   bool stopped_ = false;
 
-  // Counts for the control thread; nothing is published by them.
+  // Counters read by the control thread; they publish no other data.
   std::atomic<std::size_t> pending_ = 0, unstarted_ = 0;
 
-  EventLoop loop_;                         // the worker's, but for post()
-  std::unique_ptr<ScriptRunner> runner_;   // the worker's, as the next
-  std::list<std::shared_ptr<Work>> line_;  // what waits and what runs, in order of arrival
+  EventLoop loop_;                        // worker thread only, except post()
+  std::unique_ptr<ScriptRunner> runner_;  // worker thread only
+  // queued and running work, in arrival order; worker thread only
+  std::list<std::shared_ptr<Work>> line_;
   io::Thread worker_;
 };
 

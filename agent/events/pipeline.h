@@ -1,8 +1,8 @@
-// From what the engine reports to what handlers and streams see: coalescing, then one sink.
+// Coalesces the engine's events and passes them to one sink, which feeds handlers and streams.
 //
-// protocol/serf section 13. Member events and user events that allow it wait for their coalescing
-// period; the others pass at once and may overtake. Failures that are to be known soon, and returns
-// from them, wait for less. Owned by the agent, control thread only.
+// protocol/serf section 13. Member events and coalescable user events wait for the coalescing
+// period. Other user events pass immediately and may overtake them. Failures of members with a
+// detection time, and their recoveries, wait less. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -15,7 +15,7 @@ namespace starling::agent {
 
 class EventPipeline {
  public:
-  // `coalesce` tells whether a user event allowed it.
+  // `coalesce` is true if the event is a coalescable user event.
   using Sink = std::function<void(const HandlerEvent& event, bool coalesce)>;
   struct Limits {
     CoalescePeriods periods;
@@ -28,10 +28,10 @@ class EventPipeline {
   EventPipeline(const EventPipeline&) = delete;
   EventPipeline& operator=(const EventPipeline&) = delete;
 
-  // `wait`: how long a failure, or a return from one, is held at most; zero: for the periods.
+  // `wait` is the maximum delay of a failure or recovery; zero uses the coalescing periods.
   void member(MemberEventKind change, MemberInfo member, Duration wait = {});
   void user(HandlerEvent event, bool coalesce);
-  // Everything that waits, now.
+  // Delivers all pending events now.
   void flush();
 
  private:

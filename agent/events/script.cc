@@ -24,13 +24,13 @@ namespace {
 
 constexpr Duration orphans_interval = std::chrono::seconds(1);
 constexpr int orphans_at_once = 1024;
-// How often a child is looked at where the system cannot say when it ends.
+// Interval for polling a child's exit when pidfd is unavailable.
 constexpr Duration look_interval = std::chrono::milliseconds(20);
 
-// Children are the process's, whichever runner on whichever thread has started them: who adopts
-// orphans must not take away the status that another one waits for.
+// The children that any runner on any thread waits for. Children belong to the process, so the
+// runner that reaps orphans must not consume another runner's exit status.
 struct AwaitedChildren {
-  std::mutex lock;  // held from before a start until the number is noted
+  std::mutex lock;  // held from before the spawn until the pid is recorded
   std::multiset<pid_t> pids;
 };
 AwaitedChildren& awaited_children() {
@@ -40,7 +40,7 @@ AwaitedChildren& awaited_children() {
 
 }  // namespace
 
-// One script, from its start until its shell has ended and nobody holds its output open.
+// One script, from its start until its shell has exited and its output pipe is closed.
 class ScriptRunner::Run {
  public:
   Run(ScriptRunner& runner, Script script, Callbacks callbacks)
@@ -74,7 +74,7 @@ class ScriptRunner::Run {
     output_ = std::move(process->output);
     loop_.watch(input_.descriptor(), POLLOUT, [this](short) { feed(); });
     loop_.watch(output_.descriptor(), POLLIN, [this](short) { listen(); });
-    // The library's wrapper has no C linkage in the headers of Debian 12.
+    // The libc wrapper lacks C linkage in the headers of Debian 12.
     end_ = io::File(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
     if (end_.open()) {
       loop_.watch(end_.descriptor(), POLLIN, [this](short) { look_for_end(); });
@@ -91,14 +91,14 @@ class ScriptRunner::Run {
 
   pid_t pid() const { return pid_; }
   bool ended() const { return ended_; }
-  // Only its output is still read.
+  // True if only the output of background processes remains to be drained.
   bool is_left() const { return reported_ && ended_; }
   io::File take_output() {
     loop_.forget(output_.descriptor());
     return std::move(output_);
   }
 
-  // Without a word to anybody. What is stuck in the kernel is not waited for.
+  // Kills the script without calling callbacks. Does not wait for a process stuck in the kernel.
   void kill() {
     constexpr int patience_ms = 100;
     if (ended_) return;
@@ -113,20 +113,20 @@ class ScriptRunner::Run {
     siginfo_t info{};
     const int got = ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT);
     if (got == 0 && info.si_pid == 0) return;
-    // Until it is reaped nobody else can get the number of its process group.
-    if (pressed_ > 0) ::kill(-pid_, SIGKILL);  // what the shell started and left behind
+    // The process group id cannot be reused until the shell is reaped.
+    if (pressed_ > 0) ::kill(-pid_, SIGKILL);  // kills the shell's remaining children
     int status = 0;
     const bool reaped = ::waitpid(pid_, &status, WNOHANG) == pid_;
     await_no_more();
     ended_ = true;
     loop_.cancel(look_);
-    loop_.cancel(deadline_);  // the limit is the shell's, not that of what it leaves running
+    loop_.cancel(deadline_);  // the limit applies to the shell, not to background processes
     close(end_);
     if (reported_) return gone_if_silent();
     note_end(reaped, status);
     fed();
     if (!output_.open()) return report();
-    // In any case until the next round, which reads what was said before the end.
+    // Wait at least one loop iteration, which reads the output written before the exit.
     linger_ = loop_.after(pressed_ > 0 ? Duration::zero() : limits_.linger, [this] { report(); });
   }
 
@@ -153,7 +153,7 @@ class ScriptRunner::Run {
     const ssize_t written =
         rest.empty() ? 0 : ::write(input_.descriptor(), rest.data(), rest.size());
     if (written < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    // After an error the script does not want to read it, which is its right.
+    // A write error means that the script closed its input, which is allowed.
     if (written >= 0) fed_bytes_ += static_cast<std::size_t>(written);
     if (written < 0 || fed_bytes_ == script_.input.size()) fed();
   }
@@ -164,7 +164,7 @@ class ScriptRunner::Run {
   }
 
   void listen() {
-    // At most this much before others have their turn.
+    // Bounded, so that other descriptors are not starved.
     for (int reads = 0; reads < 16; ++reads) {
       std::array<char, 4096> chunk;
       const ssize_t got = ::read(output_.descriptor(), chunk.data(), chunk.size());
@@ -186,7 +186,7 @@ class ScriptRunner::Run {
     result_.output.erase(0, result_.output.size() - limits_.output_bytes_max);
   }
 
-  // First the polite signal, then the other one, then no more waiting: it is in the kernel's hands.
+  // Sends SIGTERM, then SIGKILL, then reports the timeout without waiting for the exit.
   void press() {
     result_.end = ScriptResult::End::timed_out;
     if (pressed_ == 2) return report();
@@ -210,7 +210,7 @@ class ScriptRunner::Run {
     result_.elapsed = EventLoop::now() - started_at_;
     const auto on_end = std::move(callbacks_.on_end);
     ScriptResult result = std::move(result_);
-    gone_if_silent();  // this object may be gone from here on
+    gone_if_silent();  // may destroy this object
     on_end(std::move(result));
   }
 
@@ -227,7 +227,7 @@ class ScriptRunner::Run {
   ScriptResult result_;
   pid_t pid_ = -1;
   io::File input_, output_;
-  io::File end_;  // readable when the process has ended
+  io::File end_;  // pidfd, readable once the process has exited
   std::size_t fed_bytes_ = 0;
   Instant started_at_{};
   EventLoop::TimerId slow_ = 0, deadline_ = 0, linger_ = 0, look_ = 0;
@@ -281,7 +281,7 @@ void ScriptRunner::reap_orphans() {
       continue;
     }
     const std::lock_guard held(awaited_children().lock);
-    if (awaited_children().pids.contains(info.si_pid)) return;  // the others wait for the next look
+    if (awaited_children().pids.contains(info.si_pid)) return;  // retry the rest on the next tick
     ::waitpid(info.si_pid, nullptr, WNOHANG);
   }
 }
@@ -297,7 +297,7 @@ std::string to_text(const ScriptResult& result) {
       return "signal: " + name;
     }
     case ScriptResult::End::timed_out:
-      return "ended at its time limit";
+      return "time limit exceeded";
     case ScriptResult::End::not_started:
       return std::string("not started: ") + ::strerror(result.status);
   }

@@ -1,14 +1,14 @@
-// Runs scripts side by side on one loop: feeds them, reads what they say, tells how they ended.
+// Runs scripts concurrently on one loop: writes their input, reads their output, reports their
+// exit.
 //
-// protocol/serf section 16.4; how each is started says shell.h. A script belongs to the user. It is
-// ended only at a time limit that was asked for. It has ended when its shell has: what it leaves
-// running is not waited for, but its output is read on and thrown away, since it would die of a
-// closed pipe. Once the runner goes, scripts that still run are left alone in the same way, if
-// the limits do not say otherwise.
+// protocol/serf section 16.4; shell.h starts the processes. A script is terminated only at a
+// configured time limit. It counts as finished when its shell exits. The runner does not wait for
+// background processes, but reads and discards their output, because a closed pipe would kill them.
+// Scripts that are running when the runner is destroyed continue in the same way, unless
+// `kill_with_runner` is set.
 //
-// Owned by EventHandlers; everything is called on the thread of the loop. Bounds: the last
-// `output_bytes_max` bytes of output are kept; `left_max` outputs are read on here, older ones by a
-// process of their own.
+// Owned by EventHandlers; loop thread only. Keeps the last `output_bytes_max` bytes of output.
+// Drains up to `detached_max` background pipes itself and hands older ones to a separate process.
 #pragma once
 
 #include <cstdint>
@@ -25,18 +25,18 @@ namespace starling::agent {
 struct Script {
   std::string command;
   std::vector<std::string>
-      environment;  // NAME=VALUE, all of it; of a repeated name the last counts
+      environment;  // the complete environment as NAME=VALUE; the last duplicate wins
   std::string input;
 };
 
 struct ScriptLimits {
   Duration slow_after = std::chrono::seconds(1);
   Duration time_limit{};  // zero: none
-  // A script that still runs is killed when its runner goes, which waits up to 100 ms for each.
+  // Kill running scripts when the runner is destroyed, waiting up to 100 ms for each.
   bool ends_with_runner = false;
-  // Between SIGTERM and SIGKILL to the process group, and from there to no more waiting.
+  // Delay from SIGTERM to SIGKILL of the process group, and from SIGKILL to giving up.
   Duration term_grace = std::chrono::seconds(2);
-  // What a script has left running may still add to its output for so long.
+  // Time after the shell's exit during which output of background processes is still collected.
   Duration linger = std::chrono::milliseconds(250);
   std::size_t output_bytes_max = 8192;
   std::size_t left_max = 64;
@@ -46,26 +46,27 @@ struct ScriptResult {
   enum class End : std::uint8_t {
     exited,       // status: the exit status
     signalled,    // status: the signal
-    timed_out,    // ended by us at the time limit
+    timed_out,    // terminated by the runner at the time limit
     not_started,  // status: the errno
   };
   End end = End::not_started;
   int status = 0;
-  std::string output;              // standard output and error together, the last part
-  std::uint64_t output_bytes = 0;  // how much there was
+  std::string output;              // the tail of standard output and error, combined
+  std::uint64_t output_bytes = 0;  // total size of the output
   Duration elapsed{};
 
   bool succeeded() const { return end == End::exited && status == 0; }
 };
-// "exit status 3", "signal: killed", as Go words it; for the other ends a sentence of our own.
+// Returns Go's wording, such as "exit status 3" or "signal: killed". Go has none for the other
+// ends.
 std::string to_text(const ScriptResult& result);
 
 class ScriptRunner {
  public:
-  // Each is called at most once, by the loop, never within run(). Only on_end must be there.
+  // The loop calls each at most once, never from within run(). Only on_end is required.
   struct Callbacks {
-    std::function<void()> on_slow;  // it has run for longer than `slow_after`
-    std::function<void()> on_fed;   // it has all of its input, or does not want it
+    std::function<void()> on_slow;  // the script exceeded `slow_after`
+    std::function<void()> on_fed;   // the input was fully written, or the script closed it
     std::function<void(ScriptResult)> on_end;
   };
 
@@ -76,8 +77,8 @@ class ScriptRunner {
 
   void run(Script script, Callbacks callbacks);
 
-  // From now on ends every child of this process that nobody waits for, so that none stays as a
-  // zombie: the duty of process 1, to whom orphans are given. Those of other runners are left.
+  // Starts reaping child processes that no runner waits for, so that none remains a zombie. This is
+  // the duty of PID 1, which inherits orphans.
   void adopt_orphans();
 
  private:

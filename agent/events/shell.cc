@@ -21,7 +21,7 @@ struct Pipe {
   io::File read_end, write_end;
 };
 
-// Above the standard descriptors, so that handing them to the child cannot hit one of them.
+// Both ends are above descriptor 2, so that dup2 in the child cannot overwrite one of them.
 std::expected<Pipe, int> make_pipe() {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return std::unexpected(errno);
@@ -39,7 +39,7 @@ void do_not_block(const io::File& file) {
   ::fcntl(file.descriptor(), F_SETFL, ::fcntl(file.descriptor(), F_GETFL) | O_NONBLOCK);
 }
 
-// Of a repeated name only the last entry: programs differ in which of two they take.
+// Keeps only the last entry of a duplicate name, because programs differ in which one they use.
 std::vector<char*> environment_pointers(const std::vector<std::string>& environment) {
   std::vector<char*> pointers;
   std::set<std::string_view> names;
@@ -54,7 +54,7 @@ std::vector<char*> environment_pointers(const std::vector<std::string>& environm
   return pointers;
 }
 
-// The errno when that fails.
+// Returns 0 or an errno.
 int spawn_shell(std::string command, char* const* environment, int input, int output, pid_t& pid) {
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
@@ -115,13 +115,13 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
 }
 
 void keep_reading(io::File output) {
-  // The reader shares the pipe's flags with us: it waits for what comes.
+  // The reader shares the pipe's flags and needs blocking reads.
   ::fcntl(output.descriptor(), F_SETFL, ::fcntl(output.descriptor(), F_GETFL) & ~O_NONBLOCK);
   const io::File nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
   if (!nowhere.open()) return;
   pid_t pid = -1;
-  // The shell ends at once, so the reader is nobody's child whom somebody would have to wait for.
-  // Behind `&` the standard input is another one.
+  // The shell exits immediately, so the reader is not a child that this process must reap. `&`
+  // redirects standard input, so the pipe is passed as descriptor 3.
   const std::string command = "exec 3<&0; trap '' HUP INT TERM; cat <&3 3<&- &";
   if (spawn_shell(command, environ, output.descriptor(), nowhere.descriptor(), pid) != 0) return;
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {

@@ -1,8 +1,8 @@
-// Starts a command under the shell, and keeps reading what somebody says whom nobody waits for.
+// Starts shell commands, and drains the output of detached processes.
 //
-// protocol/serf section 16.4. The command runs as `/bin/sh -c COMMAND` in a process group of its
-// own, with default signal actions and no descriptor of ours but the three standard ones. The
-// calling thread must block SIGPIPE. Errors are the errno.
+// protocol/serf section 16.4. The command runs as `/bin/sh -c COMMAND` in its own process group,
+// with default signal actions and only the three standard descriptors. The calling thread must
+// block SIGPIPE. Errors are errno values.
 #pragma once
 
 #include <sys/types.h>
@@ -17,19 +17,19 @@ namespace starling::agent {
 
 struct ShellProcess {
   pid_t pid = -1;
-  io::File input;   // what it reads; does not block
-  io::File output;  // what it says, standard output and error together; does not block
+  io::File input;   // standard input; non-blocking
+  io::File output;  // standard output and error, combined; non-blocking
 };
 
-// What this process was started with, as NAME=VALUE.
+// Returns this process's environment as NAME=VALUE entries.
 std::vector<std::string> own_environment();
 
-// `environment`: NAME=VALUE, all of it; of a repeated name the last counts.
+// `environment` is the complete environment as NAME=VALUE; the last duplicate wins.
 std::expected<ShellProcess, int> start_shell(const std::string& command,
                                              const std::vector<std::string>& environment);
 
-// Gives the reading end of a pipe to a process that reads on until nobody writes any longer, also
-// after we have ended: who writes into a pipe without a reader is killed by it.
+// Hands the read end of a pipe to a process that drains it until all writers have closed it, even
+// after this process exits. Without a reader, SIGPIPE would kill the writers.
 void keep_reading(io::File output);
 
 }  // namespace starling::agent

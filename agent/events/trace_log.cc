@@ -23,7 +23,7 @@ bool is_of_layer(const events::Trace& trace, std::string_view layer) {
   return layer == trace.error.layer;
 }
 
-// memberlist's lines about what came from another cluster, or from none.
+// Uses memberlist's wording for packets with the wrong label or encryption.
 std::string refused_packet_text(const events::Trace& trace, const std::string& place) {
   if (is_of_layer(trace, "label")) {
     return fmt::format("memberlist: discarding packet with unacceptable label {}: from={}",
@@ -32,19 +32,19 @@ std::string refused_packet_text(const events::Trace& trace, const std::string& p
   if (is_of_layer(trace, "encryption")) {
     const bool plain = trace.error.fault != WireFault::mismatch;
     return fmt::format("memberlist: Decrypt packet failed: {}{} from={}", error_text(trace.error),
-                       plain ? " (it seems not to be encrypted)" : "", place);
+                       plain ? " (packet appears to be unencrypted)" : "", place);
   }
-  return fmt::format("memberlist: Packet refused, {} from={}", error_text(trace.error), place);
+  return fmt::format("memberlist: Packet rejected: {} from={}", error_text(trace.error), place);
 }
 
 std::string refused_message_text(const events::Trace& trace, const std::string& place) {
   const bool for_another = is_of_layer(trace, "ping") && trace.error.fault == WireFault::mismatch;
   if (!for_another) {
-    return fmt::format("memberlist: Message refused, {} from={}", error_text(trace.error), place);
+    return fmt::format("memberlist: Message rejected: {} from={}", error_text(trace.error), place);
   }
   return fmt::format(
-      "memberlist: Got ping for unexpected node '{}' from={}: others know that member at our "
-      "address; two machines that have the same one, or its successor there?",
+      "memberlist: Got ping for unexpected node '{}' from={}: peers expect that member at this "
+      "address; check for a duplicate or reused address",
       trace.name, place);
 }
 
@@ -60,7 +60,7 @@ std::string failed_stream_text(const events::Trace& trace, const std::string& pl
   return fmt::format("memberlist: Stream with {} failed: {}", place, error);
 }
 
-// What went wrong on a stream: an errno or a decoding error.
+// Returns the errno or decoding error of a failed stream.
 std::string stream_error(const events::Trace& trace) {
   if (trace.number != 0) return io::errno_text(static_cast<int>(trace.number));
   const std::string error = trace.error.layer[0] == '\0' ? "" : error_text(trace.error);
@@ -110,39 +110,39 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
                           "confirmations)",
                           trace.name, trace.number)};
     case TraceKind::quorum_result:
-      return {debug, fmt::format("memberlist: {} others were asked about {}, it is {}",
+      return {debug, fmt::format("memberlist: Quorum probe: responded={} member={} result={}",
                                  trace.number, trace.name, trace.text)};
     case TraceKind::silence_failed:
-      return {info, fmt::format("memberlist: Marking {} as failed: it does not answer, and {} "
-                                "others do not reach it",
-                                trace.name, trace.number)};
-    case TraceKind::host_failed:
-      return {info, fmt::format("memberlist: Marking {} as failed: nobody answers at its address",
-                                trace.name)};
-    case TraceKind::process_ended:
       return {info,
-              fmt::format("memberlist: Marking {} as failed: its process has ended", trace.name)};
+              fmt::format(
+                  "memberlist: Marking {} as failed: heartbeat timeout, unreachable from {} peers",
+                  trace.name, trace.number)};
+    case TraceKind::host_failed:
+      return {info, fmt::format("memberlist: Marking {} as failed: host unreachable", trace.name)};
+    case TraceKind::process_ended:
+      return {info, fmt::format("memberlist: Marking {} as failed: process exited", trace.name)};
     case TraceKind::silence_ended:
       return {debug,
-              fmt::format("memberlist: {} answers again after {}", trace.name,
+              fmt::format("memberlist: Heartbeats resumed: member={} gap={}", trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
     case TraceKind::dry_run_failure:
       return {info,
-              fmt::format("memberlist: {} would have been called failed: it was silent for {}",
+              fmt::format("memberlist: Dry run: would mark {} as failed, no heartbeat ack for {}",
                           trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
     case TraceKind::too_far:
       return {warn,
-              fmt::format("memberlist: {} is too far away for its detection time: answers take {}",
-                          trace.name,
-                          format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
+              fmt::format(
+                  "memberlist: Detection time of {} too short for RTT {}; falling back to SWIM",
+                  trace.name, format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
     case TraceKind::refuted:
       if (!trace.text.empty()) {
         return {warn, fmt::format("memberlist: Refuting a {} message (from: {})", trace.text,
                                   trace.from)};
       }
-      return {warn, fmt::format("memberlist: Refuting what was said of us, incarnation is now {}",
-                                trace.number)};
+      return {warn,
+              fmt::format("memberlist: Refuting a message about the local member: incarnation={}",
+                          trace.number)};
     case TraceKind::member_alive:
       return {LogLevel::trace,
               fmt::format("memberlist: {} is alive, incarnation {}", trace.name, trace.number)};
@@ -152,7 +152,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::member_left:
       return {LogLevel::trace, fmt::format("memberlist: {} has left", trace.name)};
     case TraceKind::member_reaped:
-      return {LogLevel::trace, fmt::format("memberlist: {} is forgotten", trace.name)};
+      return {LogLevel::trace, fmt::format("memberlist: Reaped member: {}", trace.name)};
     case TraceKind::conflict:
       if (trace.name == own_name) {
         return {err, fmt::format("serf: Node name conflicts with another node at {}. Names must be "
@@ -180,8 +180,8 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       return {debug,
               fmt::format("memberlist: Push/pull served from={}, {} nodes", place, trace.number)};
     case TraceKind::push_pull_refused:
-      return {err,
-              fmt::format("memberlist: Push/pull with {} refused: {}", place, stream_error(trace))};
+      return {err, fmt::format("memberlist: Push/pull with {} rejected: {}", place,
+                               stream_error(trace))};
     case TraceKind::health_changed:
       return {debug, fmt::format("memberlist: Health score is now {}", trace.number)};
     case TraceKind::queue_warning:
@@ -201,7 +201,8 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::answer_relayed:
       return {debug, fmt::format("serf: Relaying response to addr: {}", place)};
     case TraceKind::flap:
-      return {debug, fmt::format("serf: {} came back shortly after it failed", trace.name)};
+      return {debug,
+              fmt::format("serf: Member flapped (rejoined shortly after failing): {}", trace.name)};
     case TraceKind::reconnect:
       return {info, fmt::format("serf: attempting reconnect to {} {}", trace.name, place)};
     case TraceKind::query_for_others:

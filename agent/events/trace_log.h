@@ -1,4 +1,4 @@
-// What the engine reports, as log lines: in Serf's and memberlist's words where they have some.
+// Formats engine traces as log lines, in Serf's and memberlist's wording where one exists.
 //
 // Pure functions. Control thread.
 #pragma once
@@ -16,15 +16,15 @@ struct TraceLine {
   std::string text;  // "memberlist: ..." or "serf: ..."
 };
 
-// `own_name` tells conflicts about ourselves from those about others.
+// `own_name` distinguishes name conflicts of the local member from those of other members.
 TraceLine trace_line(const events::Trace& trace, std::string_view own_name);
 
-// The line of a member event; nullopt when only the status moved. `was_failed`: the member counted
-// as failed before, so its leave was forced.
+// Returns the log line for a member event, or nullopt if only the status changed. `was_failed`
+// means that the member was failed before, so its leave was forced.
 std::optional<TraceLine> member_line(const events::Member& event, bool was_failed);
 
-// How many lines of this kind a second may enter the log, see LogLimiter: few of what was refused,
-// more of what peers cause without being wrong.
+// Returns the log rate limit for this kind (see LogLimiter): low for rejected input, higher for
+// valid peer activity.
 unsigned lines_per_second(TraceKind kind);
 
 }  // namespace starling::agent

@@ -18,7 +18,7 @@ HttpAnswer token_wanted(std::string_view text) {
   return answer;
 }
 
-// "localhost:7380" without the port, "[::1]:7380" without the brackets as well.
+// Returns the lowercase name in a Host header, without the port and without IPv6 brackets.
 std::string name_in(std::string_view host) {
   const auto parts = split_with_default(host, 0);
   return to_lower(parts ? parts->host : std::string(host));
@@ -35,7 +35,7 @@ bool is_loopback(const IpAddress& address) {
 }
 
 bool HttpAccess::is_own_name(std::string_view host) const {
-  if (host.empty()) return true;  // no browser: they always send it
+  if (host.empty()) return true;  // not a browser: browsers always send Host
   const std::string name = name_in(host);
   if (name == "localhost") return true;
   const auto is_this = [&](const std::string& other) { return to_lower(other) == name; };
@@ -49,16 +49,16 @@ HttpAccess::Judgement HttpAccess::judge(HttpRight right, const Visitor& visitor)
     return Judgement{.refusal = std::move(answer), .token = std::nullopt};
   };
   if (loopback_ && !is_own_name(visitor.host)) {
-    return refused(http_error(403, "this host name is not in http_hosts"));
+    return refused(http_error(403, "Host header not allowed: add the name to http_hosts"));
   }
   const bool free = right == HttpRight::open || (right == HttpRight::reader && loopback_);
   if (free) return {};
   if (rules_.token.empty()) {
-    return refused(http_error(403, "needs a token, and the agent has no http_auth_file"));
+    return refused(http_error(403, "token required, but the agent has no http_auth_file"));
   }
   const std::string_view shown = visitor.authorization;
   if (shown.size() <= scheme.size() || to_lower(shown.substr(0, scheme.size())) != scheme) {
-    return refused(token_wanted("needs the token: Authorization: Bearer TOKEN"));
+    return refused(token_wanted("token required: send 'Authorization: Bearer TOKEN'"));
   }
   return {.refusal = std::nullopt, .token = std::string(trim_space(shown.substr(scheme.size())))};
 }
@@ -68,7 +68,7 @@ bool HttpAccess::is_token(std::string_view shown) const {
 }
 
 HttpAnswer HttpAccess::wrong_token() {
-  return token_wanted("wrong token");
+  return token_wanted("invalid token");
 }
 
 }  // namespace starling::agent

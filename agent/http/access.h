@@ -1,11 +1,10 @@
-// Who may ask for what by HTTP.
+// Access control for the HTTP API.
 //
-// On a loopback address everybody on the machine may read, as by RPC. Acting needs the token
-// everywhere, and so does reading on other addresses; without a token only what tells little is
-// there: health and metrics. A token is `Authorization: Bearer TOKEN`. There are no cookies, so no
-// other site can use a browser's rights. A site whose name leads to 127.0.0.1 can still make a
-// browser ask here, so the Host header has to be a name of this machine. Owned by the server,
-// control thread only.
+// On a loopback address, reads need no token, as with RPC. Actions always need the token, and so do
+// reads on any other address. Health checks, metrics and the static web page never need it. Clients
+// send the token as `Authorization: Bearer TOKEN`. There are no cookies, so another site cannot use
+// a browser's credentials. To prevent DNS rebinding, a loopback listener requires the Host header
+// to name this machine. Owned by the server; control thread only.
 #pragma once
 
 #include <cstdint>
@@ -20,9 +19,9 @@
 namespace starling::agent {
 
 enum class HttpRight : std::uint8_t {
-  open,    // for everybody
-  reader,  // for everybody on this machine, and who has the token
-  actor,   // who has the token
+  open,    // needs no token
+  reader,  // needs the token, except on a loopback listener
+  actor,   // always needs the token
 };
 
 bool is_loopback(const IpAddress& address);
@@ -30,21 +29,22 @@ bool is_loopback(const IpAddress& address);
 class HttpAccess {
  public:
   struct Rules {
-    std::string token;               // empty: there is none
-    std::vector<std::string> hosts;  // further names that a Host header may have
+    std::string token;               // empty if no token is configured
+    std::vector<std::string> hosts;  // additional names accepted in the Host header
   };
   explicit HttpAccess(Rules rules) : rules_(std::move(rules)) {}
 
-  // Where the server listens; elsewhere than on loopback until it is said.
-  void listens_at(const IpAddress& address) { loopback_ = is_loopback(address); }
+  // Sets the listen address. Until this call, the address is assumed not to be loopback.
+  void set_listen_address(const IpAddress& address) { loopback_ = is_loopback(address); }
   void set_token(std::string token) { rules_.token = std::move(token); }
 
   struct Visitor {
-    std::string_view host, authorization;  // the headers; empty: not there
+    std::string_view host, authorization;  // header values; empty if absent
   };
   struct Judgement {
     std::optional<HttpAnswer> refusal;
-    // To be compared with is_token() before the visitor is let in, once guessers have waited.
+    // If set, the caller must apply the authentication throttle and then verify this token with
+    // is_token() before it serves the request.
     std::optional<std::string> token;
   };
   Judgement judge(HttpRight right, const Visitor& visitor) const;

@@ -18,13 +18,13 @@ namespace {
 
 using Value = nlohmann::json;
 
-// The fields of a request, each asked for by its name. The first mistake stays.
+// Reads the fields of a JSON request body by name and keeps the first error.
 class Fields {
  public:
   explicit Fields(std::string_view body)
       : json_(body.empty() ? Value::object() : Value::parse(body, nullptr, false)) {
     if (!json_.is_object()) {
-      problem_ = "the body is not a JSON object";
+      error_ = "request body is not a JSON object";
       json_ = Value::object();
     }
   }
@@ -36,7 +36,7 @@ class Fields {
   }
   bool truth(const char* key) {
     const std::optional<Value> value = take(key);
-    if (value && !value->is_boolean()) fail(fmt::format("'{}' is neither true nor false", key));
+    if (value && !value->is_boolean()) fail(fmt::format("'{}' is not a boolean", key));
     return value && value->is_boolean() && value->get<bool>();
   }
   std::vector<std::string> list(const char* key) {
@@ -65,15 +65,15 @@ class Fields {
     const std::string shown = text(key);
     if (shown.empty()) return {};
     const auto parsed = parse_duration(shown);
-    if (!parsed) fail(fmt::format("'{}' is no duration such as 5s", key));
+    if (!parsed) fail(fmt::format("'{}' is not a duration such as 5s", key));
     return parsed.value_or(Duration{});
   }
-  // After all that were wanted; empty: nothing is wrong.
-  std::string problem() {
-    if (problem_.empty() && !json_.empty()) {
-      problem_ = "no field " + go_quote(json_.begin().key()) + " is known here";
+  // Call after reading all expected fields. Returns the first error, or "" if there is none.
+  std::string first_error() {
+    if (error_.empty() && !json_.empty()) {
+      error_ = "unknown field " + go_quote(json_.begin().key());
     }
-    return problem_;
+    return error_;
   }
 
  private:
@@ -85,24 +85,24 @@ class Fields {
     return value;
   }
   void fail(std::string text) {
-    if (problem_.empty()) problem_ = std::move(text);
+    if (error_.empty()) error_ = std::move(text);
   }
 
   Value json_;
-  std::string problem_;
+  std::string error_;
 };
 
 HttpAnswer refusal(const std::string& error) {
-  // Errors hold names of hosts and members, so the word alone says nothing.
+  // Errors contain host and member names, so searching for "timeout" alone is not enough.
   const bool late = is_broadcast_timeout(error) || error.contains(": i/o timeout");
   return http_error(late ? 504 : 409, error);
 }
 
-// Whether the caller has made a mistake, which it is told then.
+// If the request is invalid, responds with 400 and returns true.
 bool is_faulty(Fields& fields, const HttpDone& done) {
-  const std::string problem = fields.problem();
-  if (!problem.empty()) done(http_error(400, problem));
-  return !problem.empty();
+  const std::string error = fields.first_error();
+  if (!error.empty()) done(http_error(400, error));
+  return !error.empty();
 }
 
 Backend::Done told(const HttpDone& done) {
@@ -111,17 +111,17 @@ Backend::Done told(const HttpDone& done) {
   };
 }
 
-// Acks and responses as lines, until the time is up. The query is forgotten when the client goes.
-// For who does not read them as fast as they come a mebibyte waits; what is beyond it is lost. A
-// blank now and then, which JSON allows, shows whether the client is still there: else queries of
-// an hour that nobody waits for would take all places.
+// Streams a query's acks and responses, one per line, until the query times out. The query is
+// canceled when the client disconnects. Up to 1 MiB is buffered for a slow client; further lines
+// are dropped. A periodic space, which JSON allows, detects a disconnected client. Otherwise
+// abandoned queries with long timeouts would use up all connections.
 class QueryBody : public HttpBody {
  public:
   static constexpr std::size_t waiting_bytes_max = std::size_t{1} << 20;
   struct Lines {
     std::string waiting;
     std::size_t lost = 0;
-    bool over = false;
+    bool finished = false;
     QueryTicket ticket = 0;
     std::function<void()> wake;
 
@@ -134,7 +134,7 @@ class QueryBody : public HttpBody {
       if (wake) wake();
     }
     void end() {
-      over = true;
+      finished = true;
       waiting += lost == 0 ? "{\"done\": true}\n"
                            : fmt::format("{{\"done\": true, \"lost\": {}}}\n", lost);
       if (wake) wake();
@@ -152,14 +152,14 @@ class QueryBody : public HttpBody {
   ~QueryBody() override {
     parts_.loop.cancel(blank_timer_);
     lines_->wake = nullptr;
-    if (!lines_->over && lines_->ticket != 0) parts_.backend.forget_query(lines_->ticket);
+    if (!lines_->finished && lines_->ticket != 0) parts_.backend.forget_query(lines_->ticket);
   }
   QueryBody(const QueryBody&) = delete;
   QueryBody& operator=(const QueryBody&) = delete;
 
   Then read(std::string& out) override {
     std::swap(out, lines_->waiting);
-    return lines_->over ? Then::end : Then::wait;
+    return lines_->finished ? Then::end : Then::wait;
   }
   void on_wake(std::function<void()> wake) override { lines_->wake = std::move(wake); }
 
@@ -215,7 +215,7 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop, Duration
            act(fields, done);
          }});
   };
-  add("/v1/event", "sends a user event", [&backend](Fields& fields, const HttpDone& done) {
+  add("/v1/event", "Sends a user event.", [&backend](Fields& fields, const HttpDone& done) {
     const EventRequest event{.name = fields.text("name", true),
                              .payload = fields.text("payload"),
                              .coalesce = fields.truth("coalesce"),
@@ -223,7 +223,7 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop, Duration
     if (is_faulty(fields, done)) return;
     backend.send_event(event, told(done));
   });
-  add("/v1/query", "asks members; acks and answers come as lines until the time is up",
+  add("/v1/query", "Sends a query and streams acks and responses until it times out.",
       [parts = QueryBody::Parts{backend, loop, blank_interval}](Fields& fields,
                                                                 const HttpDone& done) {
         const QueryRequest query{.name = fields.text("name", true),
@@ -235,26 +235,28 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop, Duration
         if (is_faulty(fields, done)) return;
         ask(parts, query, done);
       });
-  add("/v1/tags", "sets and deletes tags of the agent's own member",
+  add("/v1/tags", "Sets and deletes tags of the local member.",
       [&backend](Fields& fields, const HttpDone& done) {
         const TagsRequest tags{.tags = fields.tags("set"), .delete_tags = fields.list("delete")};
         if (is_faulty(fields, done)) return;
         backend.change_tags(tags, told(done));
       });
-  add("/v1/join", "joins through these members", [&backend](Fields& fields, const HttpDone& done) {
-    const JoinRequest join{.existing = fields.list("addresses"), .replay = fields.truth("replay")};
-    if (is_faulty(fields, done)) return;
-    backend.join(join, [done](std::size_t reached, const std::string& error) {
-      if (!error.empty()) return done(refusal(error));
-      done({.body = fmt::format("{{\"reached\": {}}}\n", reached)});
-    });
-  });
-  add("/v1/leave", "leaves the cluster, and ends the agent",
+  add("/v1/join", "Joins a cluster through the given addresses.",
+      [&backend](Fields& fields, const HttpDone& done) {
+        const JoinRequest join{.existing = fields.list("addresses"),
+                               .replay = fields.truth("replay")};
+        if (is_faulty(fields, done)) return;
+        backend.join(join, [done](std::size_t reached, const std::string& error) {
+          if (!error.empty()) return done(refusal(error));
+          done({.body = fmt::format("{{\"reached\": {}}}\n", reached)});
+        });
+      });
+  add("/v1/leave", "Leaves the cluster and stops the agent.",
       [&backend](Fields& fields, const HttpDone& done) {
         if (is_faulty(fields, done)) return;
         backend.leave(told(done));
       });
-  add("/v1/force-leave", "has a failed member count as left",
+  add("/v1/force-leave", "Marks a failed member as left.",
       [&backend](Fields& fields, const HttpDone& done) {
         const ForceLeaveRequest leave{.node = fields.text("node", true),
                                       .prune = fields.truth("prune")};

@@ -1,8 +1,8 @@
-// What can be done by HTTP: the commands of the RPC that change a cluster, each as a POST with
-// JSON.
+// HTTP actions: the RPC commands that change a cluster, each as a POST with a JSON body.
 //
-// A thin shell around Backend; every path wants the token. 400 is the caller's mistake, 409 a
-// refusal, 504 a time-out, with the words of Serf. Control thread only.
+// A thin wrapper around Backend. Every route requires the token. The status is 400 for an invalid
+// request, 409 for a rejected command and 504 for a timeout; the last two carry Serf's error text.
+// Control thread only.
 #pragma once
 
 #include "agent/cluster/backend.h"
@@ -11,8 +11,8 @@
 
 namespace starling::agent {
 
-// `backend` and `loop` must outlive the routes. How soon a client that has gone is noticed while it
-// waits for answers to a query: after twice `blank_interval`.
+// `backend` and `loop` must outlive the routes. A client that disconnects while it waits for query
+// responses is detected within twice `keepalive_interval`.
 void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
                  Duration blank_interval = std::chrono::seconds(15));
 

@@ -20,7 +20,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// What rates are reckoned from: the counters that top_stats() looks at.
+// Returns the counters from which top_stats() computes rates.
 Stats counted_then(const Counters& counters) {
   const auto text = [](std::uint64_t number) { return std::to_string(number); };
   return {{"starling",
@@ -32,7 +32,7 @@ Stats counted_then(const Counters& counters) {
             {"bytes_out", text(counters.bytes_out)}}}};
 }
 
-// Coordinates as they come, and who is to be told when the last one is there.
+// Collects coordinate lookups and responds when the last one completes.
 struct Gathering {
   Json found = Json::array();
   std::size_t open = 0;
@@ -55,17 +55,18 @@ void AgentPages::add_to(HttpRoutes& routes) {
                   (this->*handler)(request, done);
                 }});
   };
-  add("/v1/agent", "who this agent is: name, addresses, version, tags", &AgentPages::agent);
+  add("/v1/agent", "Returns the agent's name, addresses, version and tags.", &AgentPages::agent);
   routes.add({.method = "GET",
               .path = "/v1/stats",
-              .sentence = "what `starling top -count 1 -format json` prints",
+              .sentence = "Returns the output of `starling top -count 1 -format json`.",
               .handler = [this](const HttpRequest&, const HttpDone& done) {
                 stats([done](const std::string& json) { done({.body = json + "\n"}); });
               }});
-  add("/v1/history", "members by status, queues and traffic of the last six hours",
+  add("/v1/history", "Returns six hours of member counts, queue ages and traffic.",
       &AgentPages::history);
-  add("/v1/suspicions", "who is suspected, by whom, and who accuses most", &AgentPages::suspicions);
-  add("/v1/coordinates", "network coordinates of this agent and of ?sample=N others",
+  add("/v1/suspicions", "Lists suspected members and the most frequent accusers.",
+      &AgentPages::suspicions);
+  add("/v1/coordinates", "Returns the network coordinates of the agent and ?sample=N members.",
       &AgentPages::coordinates);
 }
 
@@ -147,7 +148,7 @@ void AgentPages::coordinates(const HttpRequest& request, const HttpDone& done) c
   const std::uint64_t sample =
       std::min<std::uint64_t>(coordinates_max, request.number("sample", 0, UINT64_MAX));
   std::vector<std::string> names{parts_.config.node_name};
-  // Each the first living member behind a row that is drawn; some are drawn twice.
+  // Each sample is the first live member at or after a random row, so duplicates are possible.
   constexpr std::size_t rows_looked_at_max = 64;
   Rng rng(random_seed());
   for (std::uint64_t i = 0; i < sample && members.rows() > 0; ++i) {

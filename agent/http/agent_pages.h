@@ -1,7 +1,7 @@
-// What the HTTP door tells about the agent itself and what it sees: figures, their history,
-// suspicions and distances.
+// HTTP routes for the agent itself: identity, statistics, their history, suspicions and network
+// coordinates.
 //
-// Nothing here sends a packet. Owned by Doors, control thread only.
+// These routes send no packets. Owned by Servers; control thread only.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@
 
 namespace starling::agent {
 
-// Of this run of the agent; nothing of it changes.
+// Properties that are constant while the agent runs.
 struct AgentFacts {
   std::string bind, advertise;
   std::string io;
@@ -29,7 +29,7 @@ class AgentPages {
   static constexpr std::size_t suspicions_max = 100;
   static constexpr std::size_t coordinates_max = 500;
 
-  // All outlive the pages.
+  // All dependencies must outlive this object.
   struct Parts {
     const Config& config;
     const AgentFacts& facts;
@@ -41,7 +41,7 @@ class AgentPages {
   explicit AgentPages(const Parts& parts) : parts_(parts) {}
   void add_to(HttpRoutes& routes);
 
-  // What `starling top -format json` prints, on one line.
+  // Passes the output of `starling top -format json` to `done`, as a single line.
   void stats(std::function<void(const std::string& json)> done) const;
 
  private:

@@ -10,7 +10,7 @@ namespace starling::agent {
 namespace {
 
 constexpr std::string_view event_stream_type = "text/event-stream";
-// How soon a browser connects again. Not at once: an agent that ends is not back at once.
+// The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
 constexpr std::string_view greeting = "retry: 2000\n\n";
 
 }  // namespace
@@ -59,11 +59,11 @@ class EventStreams::Stream : public HttpBody {
   void on_wake(std::function<void()> wake) override { out.wake_ = std::move(wake); }
 
   StreamOutput out;
-  std::vector<std::unique_ptr<StreamTopic>> topics;  // they know `out`
+  std::vector<std::unique_ptr<StreamTopic>> topics;  // hold references to `out`
 
  private:
   const std::shared_ptr<std::map<const void*, StreamOutput*>> open_;
-  std::size_t beginning_ = 0;  // which topic still tells its beginning
+  std::size_t beginning_ = 0;  // index of the topic that is sending its initial state
 };
 
 std::size_t EventStreams::streams() const {
@@ -72,7 +72,7 @@ std::size_t EventStreams::streams() const {
 
 void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
   if (open_->size() >= streams_max) {
-    HttpAnswer busy = http_error(503, "too many streams are open");
+    HttpAnswer busy = http_error(503, "too many open streams");
     busy.headers.emplace_back("Retry-After", "10");
     return done(std::move(busy));
   }
@@ -80,13 +80,13 @@ void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
   std::set<std::string> named;
   for (const std::string& name : split(request.argument("topics"), ',')) {
     if (!named.insert(name).second)
-      continue;  // each costs something, and thousands fit in a request
+      continue;  // skip duplicates: one request could otherwise create thousands of topics
     const auto make = topics_.find(name);
     if (make == topics_.end()) {
       std::string known;
       for (const auto& [topic, maker] : topics_) known += (known.empty() ? "" : ", ") + topic;
-      return done(
-          http_error(400, "no topic '" + name + "'; topics= takes a comma list of " + known));
+      return done(http_error(
+          400, "unknown topic '" + name + "': expected a comma-separated list of " + known));
     }
     auto topic = make->second(request, stream->out);
     if (!topic) return done(http_error(400, topic.error()));

@@ -1,15 +1,14 @@
-// GET /v1/stream: news as server-sent events, for pages, `curl -N` and shell loops.
+// GET /v1/stream: server-sent events for web pages, `curl -N` and shell scripts.
 //
-// A client names topics. For each of them it gets a StreamTopic of its own, which first tells what
-// the client has to know to begin with, in portions and as fast as it reads, and then whatever
-// happens, for as long as the client stays. So there is no gap between a list and its changes, and
-// nobody's memory grows with the cluster. To add a topic: derive from StreamTopic, keep a seat with
-// those who have the news (agent/base/callback_list.h), and name it in Doors.
+// A client subscribes to topics and gets its own StreamTopic for each. A topic first sends its
+// initial state, in batches and as fast as the client reads. It then sends changes until the client
+// disconnects. There is no gap between the initial state and the changes, and buffers do not grow
+// with the cluster. To add a topic, derive from StreamTopic, register a callback with the event
+// source (agent/base/callback_list.h), and add the topic in Servers.
 //
-// Bounds: streams_max clients; what waits for each of them. A client that does not keep up is not
-// sent old news: everything that waits is dropped, an event `reload` says so, and the stream ends;
-// whoever connects again reads the beginning again. There is no replay to get wrong. Control thread
-// only.
+// Bounds: streams_max clients, and waiting_bytes_max buffered for each. On overflow the buffer is
+// dropped, the client receives a `reload` event, and the stream ends. A client that reconnects
+// receives the initial state again; there is no replay. Control thread only.
 #pragma once
 
 #include <expected>
@@ -24,21 +23,21 @@
 
 namespace starling::agent {
 
-// The way to one client.
+// The output buffer of one client.
 class StreamOutput {
  public:
   static constexpr std::size_t waiting_bytes_max = std::size_t{1} << 20;
 
-  // `data` is JSON, or another text without line breaks. Goes out soon; at any time.
+  // Queues an event; may be called at any time. `data` is JSON or other text without line breaks.
   void send(std::string_view event, std::string_view data);
-  // False: the client does not keep up. It gets a `reload`, and nothing more.
+  // Returns false once the client lags too far. It then receives only a final `reload` event.
   bool open() const { return !overrun_; }
-  // For who costs too much.
+  // Drops the buffered events and ends the stream with `reload`. For slow or expensive clients.
   void is_overloaded();
 
  private:
   friend class EventStreams;
-  void comment();  // keeps proxies awake, and shows whether the client is still there
+  void comment();  // keeps proxy connections open and detects a disconnected client
   void wake();
 
   std::string waiting_;
@@ -46,12 +45,12 @@ class StreamOutput {
   std::function<void()> wake_;
 };
 
-// One topic of one client; made when it connects, gone when it has.
+// One client's subscription to one topic. It exists for the duration of the connection.
 class StreamTopic {
  public:
   virtual ~StreamTopic() = default;
-  // Sends a portion of what the client is to know first: some ten KiB, or the work of well below a
-  // millisecond. Called when it has taken what was sent before. False: that was all.
+  // Sends the next batch of the initial state: tens of KiB, or well under a millisecond of work.
+  // Called when the client has consumed the previous batch. Returns false after the last batch.
   virtual bool begin_more() { return false; }
 };
 
@@ -65,8 +64,8 @@ class EventStreams {
   EventStreams(const EventStreams&) = delete;
   EventStreams& operator=(const EventStreams&) = delete;
 
-  // `request` has what stands behind '?', for filters; it is not there later. `out` outlives the
-  // topic. The error is the client's mistake.
+  // Creates a topic. `request` provides query parameters for filters and is valid only during the
+  // call. `out` outlives the topic. An error is returned to the client with status 400.
   using MakeTopic = std::function<std::expected<std::unique_ptr<StreamTopic>, std::string>(
       const HttpRequest& request, StreamOutput& out)>;
   void add(std::string_view topic, MakeTopic make) { topics_.emplace(topic, std::move(make)); }
@@ -81,7 +80,7 @@ class EventStreams {
 
   EventLoop& loop_;
   std::map<std::string, MakeTopic, std::less<>> topics_;
-  // Shared with the streams, which the server may hold for longer.
+  // Shared with the streams, which may outlive this object in the server.
   std::shared_ptr<std::map<const void*, StreamOutput*>> open_ =
       std::make_shared<std::map<const void*, StreamOutput*>>();
   EventLoop::TimerId comment_timer_ = 0;

@@ -1,6 +1,6 @@
-// What is asked over HTTP and what is answered, without a library: values, and answers in pieces.
+// HTTP request and response types, including streamed bodies. Independent of the HTTP library.
 //
-// Everything here runs on the control thread.
+// Control thread only.
 #pragma once
 
 #include <cstdint>
@@ -13,39 +13,39 @@
 
 namespace starling::agent {
 
-// What a client wants. All texts are a stranger's.
+// A client's request. All strings are untrusted.
 struct HttpRequest {
-  std::string method;  // "GET" or "POST"; what HEAD asks for looks like a GET
-  std::string path;    // without what follows '?', decoded
-  std::string name;    // what stands where the path of the route has a word in capitals
-  std::vector<std::pair<std::string, std::string>> arguments;  // behind '?', decoded, in order
-  std::string accept;                                          // the header
+  std::string method;  // "GET" or "POST"; HEAD is reported as GET
+  std::string path;    // decoded, without the query string
+  std::string name;    // the part that matches the uppercase placeholder in the route's path
+  std::vector<std::pair<std::string, std::string>> arguments;  // decoded query parameters, in order
+  std::string accept;                                          // the Accept header
   std::string body;
 
-  // The last one with this key, or "".
+  // Returns the last query parameter with this key, or "".
   std::string_view argument(std::string_view key) const;
-  // A number behind '?': `otherwise` when it is not there, no number or above `most`.
+  // Returns a numeric query parameter, or `fallback` if it is absent, malformed or above `max`.
   std::uint64_t number(std::string_view key, std::uint64_t otherwise, std::uint64_t most) const;
 };
 
-// An answer, or the rest of one, that comes piece by piece: because it is long, or because it is
-// not known yet. Owned by the server, which reads as fast as the client does, and lets it go when
-// the client has gone or all was read.
+// A response body that is produced in chunks, because it is long or not yet available. The server
+// owns it and reads it as fast as the client does. The server destroys it after the last chunk or
+// when the client disconnects.
 class HttpBody {
  public:
   enum class Then : std::uint8_t {
-    more,  // there is more; others have their turn first if nothing came
-    wait,  // until wake()
+    more,  // call read() again; after an empty chunk, other requests are served first
+    wait,  // call read() again after wake()
     end,
   };
   virtual ~HttpBody() = default;
 
-  // Adds a piece to `out`, which is empty: some ten KiB, or nothing. Must take well below a
-  // millisecond, since everybody else waits.
+  // Appends the next chunk to `out`, which is empty: tens of KiB, or nothing. Must take well under
+  // a millisecond, because it blocks the event loop.
   virtual Then read(std::string& out) = 0;
-  // Once, before the first read(). `wake` may be called at any time, also when the body is gone.
-  // A client that has gone without hanging up is only noticed when something is sent to it: who
-  // waits for long sends a little now and then.
+  // Called once, before the first read(). `wake` may be called at any time, even after the body is
+  // destroyed. A client that vanishes without closing its connection is detected only on a write,
+  // so a body that waits for long should send a keepalive periodically.
   virtual void on_wake(std::function<void()> /*wake*/) {}
 };
 
@@ -55,17 +55,17 @@ inline constexpr std::string_view plain_type = "text/plain; charset=utf-8";
 struct HttpAnswer {
   unsigned status = 200;
   std::string body;
-  std::string_view type = json_type;  // a literal
+  std::string_view type = json_type;  // must refer to static storage
   std::vector<std::pair<std::string, std::string>> headers = {};
-  std::unique_ptr<HttpBody> rest = nullptr;  // what comes behind `body`
+  std::unique_ptr<HttpBody> rest = nullptr;  // streamed after `body`
 };
 
 // {"error": "..."}
 HttpAnswer http_error(unsigned status, std::string_view text);
 
-// To be called exactly once, at once or later, and harmless when the client has gone.
+// Call exactly once, immediately or later. Safe to call after the client has disconnected.
 using HttpDone = std::function<void(HttpAnswer)>;
-// `request` is there until the handler returns.
+// `request` is valid until the handler returns.
 using HttpHandler = std::function<void(const HttpRequest& request, HttpDone done)>;
 
 }  // namespace starling::agent

@@ -12,11 +12,12 @@ std::expected<MemberCursor, std::string> MemberCursor::from(const HttpRequest& r
   for (const auto& [key, value] : request.arguments) {
     if (key != "tag") continue;
     const std::size_t equals = value.find('=');
-    if (equals == std::string::npos) return std::unexpected("tag= wants KEY=EXPRESSION");
+    if (equals == std::string::npos)
+      return std::unexpected("invalid tag filter: expected KEY=EXPRESSION");
     wanted.tags[value.substr(0, equals)] = value.substr(equals + 1);
   }
   auto filter = MemberFilter::from(wanted);
-  if (!filter) return std::unexpected("an expression is not valid, or too large");
+  if (!filter) return std::unexpected("regular expression is invalid or too large");
   const std::uint64_t row = request.number("from", 0, UINT32_MAX);
   return MemberCursor(std::move(*filter), members, static_cast<std::uint32_t>(row));
 }

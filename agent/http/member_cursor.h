@@ -1,8 +1,9 @@
-// The members that a request asks for, found in portions.
+// Iterates in batches over the members that match a request's filters.
 //
-// `?status=alive&name=web-.*&tag=role=web`: Serf's expressions, anchored; `tag` may be repeated.
-// `&from=ROW` begins at a row of the mirror. Nothing is collected first: who is a member all the
-// while is found once, others perhaps. Control thread only.
+// `?status=alive&name=web-.*&tag=role=web` gives anchored regular expressions, as in Serf; `tag`
+// may be repeated. `&from=ROW` starts at that row of the mirror. The cursor takes no snapshot: a
+// member that exists throughout is visited exactly once, and other members may be missed. Control
+// thread only.
 #pragma once
 
 #include <expected>
@@ -17,21 +18,21 @@ namespace starling::agent {
 
 class MemberCursor {
  public:
-  // A portion ends after so many rows, or so much time if expressions take long.
+  // A batch ends after this many rows, or after this time if the expressions are slow.
   static constexpr std::size_t portion_rows = 1024;
   static constexpr Duration portion_time = std::chrono::microseconds(500);
 
-  // The error says what is wrong with the request.
+  // Returns an error message if the request's filters are invalid.
   static std::expected<MemberCursor, std::string> from(const HttpRequest& request,
                                                        const MembersMirror& members);
 
-  // Calls visit(const MemberView&) for those of a portion; it says whether to go on. False: that
-  // was the last row.
+  // Calls visit(const MemberView&) for each matching member of the next batch, until `visit`
+  // returns false. Returns false after the last row.
   template <class Visit>
   bool visit_portion(Visit&& visit);
-  // The row to go on with.
+  // The next row to visit.
   std::uint32_t row() const { return walk_.row(); }
-  // Whether this one is wanted, for news of single members.
+  // Applies the filter to one member, for change notifications.
   bool wants(const MemberView& member) {
     filter_.go_on();
     return filter_.matches(member);
@@ -52,7 +53,7 @@ bool MemberCursor::visit_portion(Visit&& visit) {
   const Instant until = EventLoop::now() + portion_time;
   bool go_on = true;
   for (std::size_t rows = 0; rows < portion_rows && go_on; ++rows) {
-    if (rows > 0 && EventLoop::now() > until) break;  // an expression may take milliseconds
+    if (rows > 0 && EventLoop::now() > until) break;  // one match may take milliseconds
     const auto look = [&](const MemberView& member) {
       if (filter_.matches(member)) go_on = visit(member);
     };

@@ -12,7 +12,7 @@
 namespace starling::agent {
 namespace {
 
-// Stands in JSON as it is, and in HTML too.
+// Whether the character needs no escaping in either JSON or HTML.
 bool is_plain(char character) {
   return character >= ' ' && character <= '~' && character != '"' && character != '\\' &&
          character != '<' && character != '>' && character != '&';

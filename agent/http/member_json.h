@@ -1,6 +1,6 @@
-// Members as JSON on one line, with the words and shapes of `starling members -format json`.
+// Serializes members as single-line JSON, with the fields of `starling members -format json`.
 //
-// Appends to a text that grows, without detours: long lists are made of this.
+// The functions append directly to a string, because long member lists are built from them.
 #pragma once
 
 #include <string>
@@ -12,17 +12,17 @@
 
 namespace starling::agent {
 
-// What json_quote() gives.
+// Appends the same text as json_quote().
 void append_json(std::string& out, std::string_view text);
-// {"role": "web"}; of tags that are encoded as in MemberView.
+// Appends an object such as {"role": "web"}. `encoded` has the format of MemberView::tags.
 void append_json_tags(std::string& out, std::string_view encoded);
 // {"name": ..., "addr": ..., "port": ..., "tags": {...}, "status": ..., "protocol": {...}}
 void append_json(std::string& out, const MemberView& member);
 
-// On one line; bytes that are no text become U+FFFD.
+// Serializes `value` on one line. Invalid UTF-8 is replaced with U+FFFD.
 std::string line_of(const nlohmann::ordered_json& value);
 
-// The value of a tag in encoded tags; empty when it is not there.
+// Returns the value of tag `key` in encoded tags, or "" if the tag is absent.
 std::string_view tag_in(std::string_view encoded, std::string_view key);
 
 }  // namespace starling::agent

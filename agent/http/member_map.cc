@@ -11,19 +11,19 @@
 namespace starling::agent {
 namespace {
 
-// Portions that take well below a millisecond.
+// Batch sizes that take well under a millisecond.
 constexpr std::uint32_t rows_looked_at = 64, rows_counted = 2048, rows_told = 4096;
-// By how many rows the tags of all are judged.
+// The number of rows that are sampled to find grouping tags.
 constexpr std::uint32_t rows_sampled = 1024;
 constexpr std::size_t tags_told_max = 16, values_seen_max = 64;
 constexpr std::size_t changes_told_max = 4096, changes_named_max = 64;
 constexpr Duration soon = std::chrono::milliseconds(20);
-// Fewer members than this are seen at a glance.
+// Smaller clusters are not grouped by default.
 constexpr std::size_t grouped_min = 25;
 constexpr std::size_t suspicions_max = 1024;
 constexpr unsigned status_bits = 3;
 
-// What tells members apart best, places first.
+// Default grouping tags, in order of preference: locations first.
 constexpr std::array<std::string_view, 9> usual_tags{"zone", "az",   "dc",   "datacenter", "region",
                                                      "site", "rack", "role", "kind"};
 
@@ -70,7 +70,7 @@ void MemberMap::look_at_tags() {
     }
   });
   if (more && walk_.row() < rows_sampled) return;
-  // What differs from member to member makes no groups.
+  // A tag with too many distinct values is useless for grouping.
   std::erase_if(seen_, [](const auto& tag) { return tag.second.size() > values_seen_max; });
   while (seen_.size() > tags_told_max) seen_.erase(std::prev(seen_.end()));
   if (!by_) choose_tag();
@@ -132,8 +132,8 @@ void MemberMap::tell_head() {
     head += ",\"names\":" + json_list(names);
   }
   out_.send("map", head + "}");
-  // From now on, so that nothing is lost between a row and its changes.
-  seat_ = parts_.members.changes().add([this](const auto& change) { note(change.row); });
+  // Subscribe before sending the rows, so that no change is missed.
+  seat_ = parts_.members.changes().add([this](const auto& change) { queue_change(change.row); });
   look_at_suspicions();
   walk_ = MembersMirror::Walk();
   phase_ = Phase::telling;
@@ -165,7 +165,7 @@ std::uint8_t MemberMap::byte_of(std::uint32_t row, const MemberView& member) con
   return static_cast<std::uint8_t>(group << status_bits | status);
 }
 
-void MemberMap::note(std::uint32_t row) {
+void MemberMap::queue_change(std::uint32_t row) {
   if (row >= noted_.size()) noted_.resize(row + row / 2 + 1);
   if (noted_[row]) return;
   noted_[row] = true;
@@ -178,10 +178,10 @@ void MemberMap::look_at_suspicions() {
     if (const auto row = parts_.members.row_of(name)) rows.insert(*row);
   }
   for (const std::uint32_t row : rows) {
-    if (!suspected_.contains(row)) note(row);
+    if (!suspected_.contains(row)) queue_change(row);
   }
   for (const std::uint32_t row : suspected_) {
-    if (!rows.contains(row)) note(row);
+    if (!rows.contains(row)) queue_change(row);
   }
   suspected_ = std::move(rows);
 }

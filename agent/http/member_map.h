@@ -1,18 +1,18 @@
-// The topic `map` of the stream: a byte for each member, and then what changes. The web page paints
-// a million members from it without holding a list of them.
+// The stream topic `map`: one byte per member, followed by changes. The web page uses it to render
+// a million members without holding a member list.
 //
 //   event: map          {"rows": 9, "by": "zone", "tags": ["role", "zone"], "groups": ["eu", "us"]}
-//   event: map-rows     "CQkRGQ=="               base64: a byte for each row of the mirror, in
-//   order event: map-changes  [[17, 9, "web-17"], ...]    a row, its new byte, and perhaps a name
+//   event: map-rows     "CQkRGQ=="                base64: one byte per mirror row, in order
+//   event: map-changes  [[17, 9, "web-17"], ...]  row, new byte, optional name
 //
-// Three bits of a byte say the status: 0 for a free row, else as MemberStatus numbers it, or 5 for
-// a member that is suspected. Five bits say the group, by the value that the member has of the tag
-// `by`: the largest groups have a place in "groups", everybody else is in the one behind them. When
-// there are few rows, "names" has the names of all. Without `&by=TAG` a tag is chosen that tells
-// places or roles apart.
+// The low three bits of a byte hold the status: 0 for a free row, 5 for a suspected member, and
+// otherwise the MemberStatus value. The high five bits hold the group, which is determined by the
+// member's value of the tag `by`. The largest groups have an index in "groups"; all other members
+// get the index after the last. For small tables, "names" lists the name in every row. Without
+// `&by=TAG`, the topic picks a tag that distinguishes locations or roles.
 //
-// One for each client, owned by its stream; control thread only. Bounds: a few numbers for each row
-// that changes while the client does not read, values_max values of the tag while they are counted.
+// One instance per client, owned by its stream; control thread only. Bounds: a few numbers per row
+// that changes while the client is not reading, and values_max tag values during counting.
 #pragma once
 
 #include <array>
@@ -34,13 +34,13 @@ namespace starling::agent {
 
 class MemberMap : public StreamTopic {
  public:
-  static constexpr std::uint8_t suspected = 5;  // beside those of MemberStatus
+  static constexpr std::uint8_t suspected = 5;  // follows the values of MemberStatus
   static constexpr std::size_t groups_max = 31;
   static constexpr std::size_t values_max = 2048;
   static constexpr std::size_t named_rows_max = 512;
   static constexpr Duration interval = std::chrono::milliseconds(250);
 
-  // What the topic needs; all outlive it.
+  // All dependencies must outlive the topic.
   struct Parts {
     EventLoop& loop;
     MembersMirror& members;
@@ -56,12 +56,12 @@ class MemberMap : public StreamTopic {
  private:
   enum class Phase : std::uint8_t { looking, counting, telling, following };
 
-  void look_at_tags();  // of some members: by which they can be grouped
-  void choose_tag();    // if the client did not
-  void count_groups();  // a portion
+  void look_at_tags();  // samples members to find the tags that can form groups
+  void choose_tag();    // used if the client specified no tag
+  void count_groups();  // processes one batch
   void tell_head();
-  void tell_rows();  // a portion
-  void note(std::uint32_t row);
+  void tell_rows();  // sends one batch
+  void queue_change(std::uint32_t row);
   void look_at_suspicions();
   void tell_changes();
   std::uint8_t byte_of(std::uint32_t row, const MemberView& member) const;
@@ -71,13 +71,13 @@ class MemberMap : public StreamTopic {
   Phase phase_ = Phase::looking;
   std::optional<std::string> by_;  // empty: no groups
   MembersMirror::Walk walk_;
-  std::map<std::string, std::set<std::string>, std::less<>> seen_;  // tags and some of their values
-  std::map<std::string, std::uint32_t, std::less<>> sizes_;         // members by value of the tag
+  std::map<std::string, std::set<std::string>, std::less<>> seen_;  // sampled values of each tag
+  std::map<std::string, std::uint32_t, std::less<>> sizes_;         // member count per tag value
   std::map<std::string, std::uint8_t, std::less<>> groups_;
-  std::uint32_t rows_ = 0;  // when the head was told
+  std::uint32_t rows_ = 0;  // row count when the header was sent
 
-  std::vector<std::uint32_t> changed_;  // rows to be told
-  std::vector<bool> noted_;             // which rows are among them
+  std::vector<std::uint32_t> changed_;  // changed rows that have not been sent yet
+  std::vector<bool> noted_;             // per row: whether it is in changed_
   std::unordered_set<std::uint32_t> suspected_;
   EventLoop::TimerId timer_ = 0;
   CallbackHandle seat_;

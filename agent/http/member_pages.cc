@@ -44,7 +44,7 @@ class PageBody : public HttpBody {
   bool first_ = true;
 };
 
-// A member a line.
+// Streams one member per line.
 class ListBody : public HttpBody {
  public:
   ListBody(MemberCursor wanted, std::shared_ptr<std::size_t> open)
@@ -69,7 +69,7 @@ class ListBody : public HttpBody {
 };
 
 struct Counts {
-  std::array<std::uint32_t, 8> by_status{};  // as MemberStatus numbers them
+  std::array<std::uint32_t, 8> by_status{};  // indexed by MemberStatus
   std::uint32_t all = 0;
 
   void add(MemberStatus status) {
@@ -135,7 +135,7 @@ class SummaryBody : public HttpBody {
   }
 
   MemberCursor wanted_;
-  const std::string tag_;  // empty: only the sum is wanted
+  const std::string tag_;  // if empty, only the totals are reported
   Counts all_, other_;
   std::map<std::string, Counts, std::less<>> values_;
 };
@@ -152,10 +152,9 @@ void MemberPages::add_to(HttpRoutes& routes) {
                   (this->*handler)(request, done);
                 }});
   };
-  add("/v1/members", "members, a page at a time, or all of them line by line",
-      &MemberPages::members);
-  add("/v1/members/NAME", "a member, and why it is in its state", &MemberPages::member);
-  add("/v1/summary", "members by status, and with ?by=TAG for each value of a tag",
+  add("/v1/members", "Lists members, paginated or as NDJSON.", &MemberPages::members);
+  add("/v1/members/NAME", "Returns a member and the reasons for its status.", &MemberPages::member);
+  add("/v1/summary", "Counts members by status, and by tag value with ?by=TAG.",
       &MemberPages::summary);
 }
 
@@ -171,7 +170,7 @@ void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
         {.body = "{\"members\": [", .rest = std::make_unique<PageBody>(std::move(*wanted), limit)});
   }
   if (*lists_ >= lists_max) {
-    HttpAnswer busy = http_error(503, "too many lists are being read");
+    HttpAnswer busy = http_error(503, "too many member lists in progress");
     busy.headers.emplace_back("Retry-After", "5");
     return done(std::move(busy));
   }

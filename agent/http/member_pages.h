@@ -1,7 +1,8 @@
-// What the HTTP door tells about members: lists, single ones, and how many there are by a tag.
+// HTTP routes for members: lists, single members, and counts by tag.
 //
-// All walk the mirror in portions, so that a million members hold nobody up and take no memory.
-// Owned by Doors, control thread only. Bound: lists_max whole lists at a time.
+// Lists and summaries walk the mirror in batches, so a million members neither block the event loop
+// nor need extra memory. Owned by Servers; control thread only. Bound: lists_max concurrent full
+// lists.
 #pragma once
 
 #include <memory>
@@ -15,12 +16,12 @@ class MemberPages {
  public:
   static constexpr std::size_t page_members_max = 1000;
   static constexpr std::size_t lists_max = 4;
-  // Of a summary: the largest values of the tag are told, the rest together; beyond so many
-  // different ones new ones are counted among the rest.
+  // A summary reports the values_reported_max most common values of a tag and combines the rest. It
+  // tracks at most values_max distinct values; further values count toward the rest.
   static constexpr std::size_t values_told_max = 100;
   static constexpr std::size_t values_max = 8192;
 
-  // `backend` must outlive the pages.
+  // `backend` must outlive this object.
   explicit MemberPages(Backend& backend) : backend_(backend) {}
   void add_to(HttpRoutes& routes);
 
@@ -30,7 +31,8 @@ class MemberPages {
   void summary(const HttpRequest& request, const HttpDone& done);
 
   Backend& backend_;
-  std::shared_ptr<std::size_t> lists_ = std::make_shared<std::size_t>(0);  // open ones
+  // number of full lists in progress
+  std::shared_ptr<std::size_t> lists_ = std::make_shared<std::size_t>(0);
 };
 
 }  // namespace starling::agent

@@ -1,4 +1,4 @@
-# Optional: an agent without it says so when it is to listen for HTTP.
+# Optional: without it, the agent reports an error when it is configured to listen for HTTP.
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))
 http_sources = files(
   'access.cc',

@@ -16,7 +16,7 @@
 namespace starling::agent {
 namespace {
 
-// Nanoseconds that were added up, and how many times: together they are one series.
+// A nanosecond sum and its sample count, exported together as one summary.
 struct Sum {
   std::uint64_t Counters::*nanoseconds;
   std::uint64_t Counters::*count;
@@ -24,9 +24,10 @@ struct Sum {
 };
 constexpr std::array<Sum, 2> sums{{
     {&Counters::push_pull_nanoseconds, &Counters::push_pulls_ended, "push_pull_seconds",
-     "how long push/pull exchanges that we started took"},
+     "Duration of the push/pull exchanges that this agent initiated."},
     {&Counters::coordinate_moved_nanoseconds, &Counters::coordinates_updated,
-     "coordinate_moved_seconds", "how far probes moved our network coordinate"},
+     "coordinate_moved_seconds",
+     "Distance by which probe results moved the local network coordinate."},
 }};
 
 bool is_plain_counter(std::string_view name) {
@@ -56,7 +57,7 @@ void append_counters(std::string& page, const Counters& counters) {
                    static_cast<double>(counters.*sum.nanoseconds) * 1e-9, counters.*sum.count);
   }
   constexpr std::string_view trips = "starling_probe_round_trip_seconds";
-  append_series(page, trips, "histogram", "how long probes took, however they ended");
+  append_series(page, trips, "histogram", "Duration of probes, both successful and failed.");
   for (const ProbeBucket& bucket : probe_buckets) {
     fmt::format_to(std::back_inserter(page), "{}_bucket{{le=\"{}\"}} {}\n", trips,
                    static_cast<double>(bucket.nanoseconds_max) / 1e9, counters.*bucket.counter);
@@ -93,47 +94,52 @@ double seconds(std::uint32_t ms) {
 }
 
 void append_state(std::string& page, const starling::Stats& stats, const MemberChanges& changes) {
-  family(page, "starling_members", "status", "gauge", "members that this agent knows")
+  family(page, "starling_members", "status", "gauge",
+         "Number of members known to this agent, by status.")
       .with("alive", stats.members_alive - stats.members_leaving)
       .with("leaving", stats.members_leaving)
       .with("left", stats.members_left)
       .with("failed", stats.members_failed);
   Family changed = family(page, "starling_member_changes_total", "change", "counter",
-                          "changes of members that this agent has seen");
+                          "Member events seen by this agent, by type.");
   for (std::size_t i = 0; i < changes.times.size(); ++i) {
     std::string_view name = to_text(static_cast<MemberEventKind>(i));
     name.remove_prefix(std::min(name.size(), std::string_view("member-").size()));
     changed.with(name, changes.times[i]);
   }
-  family(page, "starling_queue_messages", "queue", "gauge", "news that waits to be gossiped")
+  family(page, "starling_queue_messages", "queue", "gauge",
+         "Number of messages waiting in each gossip queue.")
       .with("membership", stats.membership_queue)
       .with("intent", stats.intent_queue)
       .with("event", stats.event_queue)
       .with("query", stats.query_queue);
   family(page, "starling_queue_age_seconds", "queue", "gauge",
-         "for how long the oldest news of a queue has waited")
+         "Age of the oldest message in each gossip queue.")
       .with("membership", seconds(stats.membership_age_ms))
       .with("intent", seconds(stats.intent_age_ms))
       .with("event", seconds(stats.event_age_ms))
       .with("query", seconds(stats.query_age_ms));
   one(page, "starling_broadcasts_dropped_total", "counter",
-      "news not gossiped because its queue was full or it was too long",
+      "Messages not gossiped because their queue was full or they were too large.",
       static_cast<double>(stats.broadcasts_dropped));
   family(page, "starling_lamport_time", "clock", "gauge",
-         "Serf's clocks; a jump is somebody's fault")
+         "Current value of each Serf Lamport clock. A sudden jump indicates a faulty peer.")
       .with("member", stats.member_time)
       .with("event", stats.event_time)
       .with("query", stats.query_time);
-  one(page, "starling_incarnation", "gauge", "of the agent's own member", stats.incarnation);
-  one(page, "starling_suspicions", "gauge", "members that are suspected now", stats.suspicions);
+  one(page, "starling_incarnation", "gauge", "Current incarnation number of the local member.",
+      stats.incarnation);
+  one(page, "starling_suspicions", "gauge", "Number of members currently suspected.",
+      stats.suspicions);
   one(page, "starling_health_score", "gauge",
-      "how well this agent keeps up, as memberlist has it: 0 is good", stats.health_score);
-  one(page, "starling_hosted_members", "gauge", "members that this agent hosts, its own among them",
-      stats.hosted);
-  one(page, "starling_streams", "gauge", "open streams with members", stats.streams);
+      "Local health score as defined by memberlist. 0 is healthy; higher is worse.",
+      stats.health_score);
+  one(page, "starling_hosted_members", "gauge",
+      "Number of members hosted by this agent, including the local member.", stats.hosted);
+  one(page, "starling_streams", "gauge", "Number of open TCP streams to peers.", stats.streams);
 }
 
-// The fields of /proc/self/stat behind the name, which may have any characters.
+// Returns the fields of /proc/self/stat after the process name, which may contain any character.
 std::vector<std::string> process_fields() {
   std::ifstream file("/proc/self/stat");
   std::string text;
@@ -145,7 +151,7 @@ std::vector<std::string> process_fields() {
   return fields;
 }
 
-// Seconds since 1970.
+// Returns the system's boot time in seconds since the Unix epoch.
 std::optional<double> boot_time() {
   std::ifstream file("/proc/stat");
   for (std::string key; file >> key;) {
@@ -191,15 +197,16 @@ std::string label_value(std::string_view text) {
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
                          const MetricsFacts& facts) {
   std::string page;
-  append_series(page, "starling_info", "gauge", "what runs here");
+  append_series(page, "starling_info", "gauge",
+                "Version and configuration of this agent, as labels. The value is always 1.");
   fmt::format_to(std::back_inserter(page),
                  "starling_info{{version=\"{}\",io=\"{}\",shards=\"{}\",encrypted=\"{}\"}} 1\n",
                  label_value(facts.version), label_value(facts.io), facts.shards, stats.encrypted);
   append_state(page, stats, changes);
-  one(page, "starling_members_max", "gauge", "room for members",
+  one(page, "starling_members_max", "gauge", "Capacity of the member table, set by -members-max.",
       static_cast<double>(facts.members_max));
   one(page, "starling_memory_reserved_bytes", "gauge",
-      "address space of the engine; pages that nothing touches cost nothing",
+      "Virtual memory reserved by the engine. Untouched pages use no physical memory.",
       static_cast<double>(facts.memory_reserved));
   append_counters(page, stats.counters);
   return page;
@@ -208,26 +215,27 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
 std::string process_metrics() {
   std::string page;
   const std::vector<std::string> fields = process_fields();
-  // Behind the name: 12 and 13 are the processor's ticks, 20 the start, 22 the resident pages.
+  // Indexes of utime and stime (in clock ticks), starttime, and rss (in pages).
   constexpr std::size_t user = 11, system = 12, start = 19, resident = 21;
   if (fields.size() <= resident) return page;
   const auto number = [&](std::size_t field) {
     return std::strtod(fields[field].c_str(), nullptr);
   };
   const auto ticks = static_cast<double>(sysconf(_SC_CLK_TCK));
-  one(page, "process_cpu_seconds_total", "counter", "processor time of this process",
-      (number(user) + number(system)) / ticks);
-  one(page, "process_resident_memory_bytes", "gauge", "memory of this process",
+  one(page, "process_cpu_seconds_total", "counter",
+      "Total user and system CPU time spent in seconds.", (number(user) + number(system)) / ticks);
+  one(page, "process_resident_memory_bytes", "gauge", "Resident memory size in bytes.",
       number(resident) * static_cast<double>(sysconf(_SC_PAGESIZE)));
   if (const auto boot = boot_time()) {
-    append_series(page, "process_start_time_seconds", "gauge", "since 1970");
+    append_series(page, "process_start_time_seconds", "gauge",
+                  "Start time of the process in seconds since the Unix epoch.");
     fmt::format_to(std::back_inserter(page), "process_start_time_seconds {:.2f}\n",
                    *boot + number(start) / ticks);
   }
   std::error_code error;
   const std::filesystem::directory_iterator files("/proc/self/fd", error);
   if (!error) {
-    one(page, "process_open_fds", "gauge", "open files and sockets",
+    one(page, "process_open_fds", "gauge", "Number of open file descriptors.",
         static_cast<double>(std::distance(begin(files), end(files))));
   }
   return page;
@@ -237,14 +245,15 @@ std::string serf_metrics_page(const Metrics& metrics) {
   std::string page;
   metrics.visit_totals([&](const Metrics::Total& total) {
     const std::string name = exporter_name(total.name);
-    constexpr std::string_view help = "of Serf's agent";
+    constexpr std::string_view help = "Serf-compatible metric, also sent to statsd if configured.";
     switch (total.kind) {
       case Metrics::Total::Kind::counter:
         return one(page, name, "counter", help, total.value.sum);
       case Metrics::Total::Kind::gauge:
         return one(page, name, "gauge", help, total.value.sum);
       case Metrics::Total::Kind::sample:
-        // Sent as milliseconds, which the exporter turns into seconds, whatever they were.
+        // Samples are sent as milliseconds whatever their real unit, and the statsd exporter
+        // converts them to seconds.
         append_series(page, name, "summary", help);
         fmt::format_to(std::back_inserter(page), "{0}_sum {1}\n{0}_count {2}\n", name,
                        total.value.sum / 1000, total.value.times);

@@ -1,9 +1,9 @@
-// GET /metrics: what the agent counts, as Prometheus reads it (text format 0.0.4).
+// GET /metrics: the agent's metrics in the Prometheus text format, version 0.0.4.
 //
-// The rule: every line of core/api/counters.def is a series `starling_NAME_total` with its own
-// help, so that a new counter needs no code here. Nanoseconds that were added up become seconds
-// beside their count, and probes a histogram. No label ever has a member's name. Written from the
-// last reading, so a scrape costs no shard anything. Pure functions.
+// Every line of core/api/counters.def becomes a series `starling_NAME_total` with that line's help
+// text, so a new counter needs no code here. Nanosecond sums become summaries in seconds, and probe
+// durations become a histogram. No label contains a member name. The page is built from the latest
+// reading, so a scrape puts no load on the shards. Pure functions.
 #pragma once
 
 #include <array>
@@ -17,7 +17,7 @@
 
 namespace starling::agent {
 
-// Changes of members that this agent has seen, by MemberEventKind.
+// Counts the member events that this agent has seen, indexed by MemberEventKind.
 struct MemberChanges {
   std::array<std::uint64_t, 5> times{};
   void count(MemberEventKind kind) { ++times.at(static_cast<std::size_t>(kind)); }
@@ -32,17 +32,16 @@ struct MetricsFacts {
 
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
                          const MetricsFacts& facts);
-// Resident memory, processor time, open files and the start of this process, with the names that
-// every exporter gives them.
+// Returns the standard process metrics: resident memory, CPU time, open files and start time.
 std::string process_metrics();
-// What the agent sends to statsd, with the names that Prometheus' statsd exporter makes of it: for
-// dashboards of Serf's metrics.
+// Returns the agent's statsd metrics under the names that the Prometheus statsd exporter would give
+// them, for use with existing Serf dashboards.
 std::string serf_metrics_page(const Metrics& metrics);
 
-// For others that have series of their own: "# HELP" and "# TYPE", then lines.
+// Appends the "# HELP" and "# TYPE" lines of a series. The caller appends the samples.
 void append_series(std::string& page, std::string_view name, std::string_view type,
                    std::string_view help);
-// The value of a label, without what would end it.
+// Escapes `text` for use as a label value.
 std::string label_value(std::string_view text);
 
 }  // namespace starling::agent

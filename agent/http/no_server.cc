@@ -1,4 +1,4 @@
-// In the place of server.cc where libmicrohttpd is missing: everything else stays as it is.
+// Replaces server.cc in builds without libmicrohttpd. listen() always fails.
 #include "agent/http/server.h"
 
 namespace starling::agent {
@@ -14,7 +14,7 @@ HttpServer::~HttpServer() = default;
 
 std::expected<std::unique_ptr<HttpServer>, std::string> HttpServer::listen(
     const std::string&, EventLoop&, Log&, const HttpRoutes&, HttpAccess, const Options&) {
-  return std::unexpected("this starling was built without HTTP: libmicrohttpd-dev was missing");
+  return std::unexpected("starling was built without HTTP support: rebuild with libmicrohttpd-dev");
 }
 
 const Endpoint& HttpServer::bound() const {

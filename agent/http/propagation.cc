@@ -12,9 +12,9 @@
 namespace starling::agent {
 namespace {
 
-// What a query has besides the names, and what each name has besides its letters.
+// Encoding overhead of a query, and of each member name in it.
 constexpr std::size_t query_bytes = 200, name_bytes = 5;
-// A query is asked no sooner than this after the one before, whatever is configured.
+// Lower bound for the configured interval.
 constexpr Duration interval_min = std::chrono::seconds(1);
 
 }  // namespace
@@ -72,7 +72,8 @@ std::string Propagation::metrics() const {
   std::string page;
   if (options_.interval <= Duration::zero()) return page;
   constexpr std::string_view name = "starling_propagation_seconds";
-  append_series(page, name, "histogram", "how soon members acked a query, gossip and way back");
+  append_series(page, name, "histogram",
+                "Time from sending a propagation query to receiving a member's ack.");
   for (std::size_t i = 0; i < bounds.size(); ++i) {
     fmt::format_to(std::back_inserter(page), "{}_bucket{{le=\"{}\"}} {}\n", name, bounds[i],
                    found_->within[i]);
@@ -81,7 +82,8 @@ std::string Propagation::metrics() const {
                  "{0}_bucket{{le=\"+Inf\"}} {1}\n{0}_sum {2}\n{0}_count {1}\n", name, found_->acked,
                  found_->seconds);
   constexpr std::string_view missed = "starling_propagation_missed_total";
-  append_series(page, missed, "counter", "members that such a query did not reach in time");
+  append_series(page, missed, "counter",
+                "Members that did not ack a propagation query before it timed out.");
   fmt::format_to(std::back_inserter(page), "{} {}\n", missed, found_->missed);
   return page;
 }

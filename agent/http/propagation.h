@@ -1,9 +1,10 @@
-// How old is what members know? Measured by one clock: ours.
+// Measures gossip propagation latency, using only the local clock.
 //
-// Every so often a query is asked of some random members by name, and the time until each ack is
-// noted: gossip out, one datagram back. Real serf agents ack as well, so it needs nothing new of
-// anybody. Who does not ack in time has missed the news. A query is a broadcast, so a few observers
-// do this, not everybody. Owned by Doors, control thread only.
+// Periodically sends a query addressed to a few random members and records the time until each ack
+// arrives. That time covers the gossip path out and one datagram back. Serf agents also ack, so no
+// protocol extension is needed. A member that does not ack before the query times out counts as
+// missed. Every query is broadcast, so enable this on only a few agents. Owned by Servers; control
+// thread only.
 #pragma once
 
 #include <array>
@@ -20,29 +21,29 @@ class Propagation {
  public:
   static constexpr std::size_t members_asked_max = 32;
   static constexpr std::string_view query_name = "starling-propagation";
-  // Bounds of the histogram, in seconds; each counts the sooner ones, too.
+  // Upper bounds of the cumulative histogram buckets, in seconds.
   static constexpr std::array<double, 10> bounds{0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10};
 
   struct Options {
-    Duration interval{};  // zero: never
+    Duration interval{};  // zero disables the measurement
     std::string own_name;
     std::size_t query_bytes_max = 1024;
     std::uint64_t seed = 0;
   };
-  // `loop` and `backend` must outlive it.
+  // `loop` and `backend` must outlive this object.
   Propagation(EventLoop& loop, Backend& backend, Options options);
   ~Propagation() { loop_.cancel(timer_); }
   Propagation(const Propagation&) = delete;
   Propagation& operator=(const Propagation&) = delete;
 
-  // For GET /metrics; empty when it is off.
+  // Returns the series for GET /metrics, or "" if the measurement is disabled.
   std::string metrics() const;
 
  private:
-  struct Found {
+  struct Results {
     std::array<std::uint64_t, bounds.size()> within{};
     std::uint64_t acked = 0, missed = 0;
-    double seconds = 0;  // together
+    double seconds = 0;  // sum of all latencies
   };
   void measure();
   std::vector<std::string> draw();
@@ -52,7 +53,8 @@ class Propagation {
   const Options options_;
   Rng rng_;
   EventLoop::TimerId timer_ = 0;
-  std::shared_ptr<Found> found_ = std::make_shared<Found>();  // answers may come later than we go
+  // shared with query callbacks, which may outlive this object
+  std::shared_ptr<Results> found_ = std::make_shared<Results>();
 };
 
 }  // namespace starling::agent

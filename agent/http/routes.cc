@@ -8,7 +8,8 @@
 namespace starling::agent {
 namespace {
 
-// What `path` has in the place of the pattern's word in capitals; nullopt: they do not match.
+// Returns the part of `path` that matches the pattern's uppercase placeholder ("" if the pattern
+// has none), or nullopt if the path does not match.
 std::optional<std::string_view> match_path(std::string_view pattern, std::string_view path) {
   const std::size_t slash = pattern.rfind('/');
   const std::string_view last = pattern.substr(slash + 1);
@@ -40,12 +41,12 @@ void HttpRoutes::add_index() {
       body += &route == routes_.data() ? "\n" : ",\n";
       body += "  {\"method\": " + json_quote(route.method) +
               ", \"path\": " + json_quote(route.path) +
-              ", \"answers\": " + json_quote(route.sentence) +
+              ", \"description\": " + json_quote(route.sentence) +
               ", \"token\": " + (route.right == HttpRight::actor ? "true" : "false") + "}";
     }
     done({.body = body + "\n]}\n"});
   };
-  add({.method = "GET", .path = "/v1/", .sentence = "this list of paths", .handler = list});
+  add({.method = "GET", .path = "/v1/", .sentence = "Lists these routes.", .handler = list});
 }
 
 }  // namespace starling::agent

@@ -1,7 +1,7 @@
-// Which path answers what: the table that every part behind the HTTP door hangs its handlers into.
+// The routing table of the HTTP server. Each component registers its handlers here.
 //
-// Filled at the start, read by the server and by GET /v1/; docs/reference/http-api.md has a line
-// for each, and a test compares the two. Control thread only.
+// The table is filled at startup and read by the server and by GET /v1/. A test checks that
+// docs/reference/http-api.md has a matching row for each route. Control thread only.
 #pragma once
 
 #include <string>
@@ -15,9 +15,10 @@ namespace starling::agent {
 
 struct HttpRoute {
   std::string_view method;  // "GET" or "POST"
-  // "/v1/members/NAME": a last part in capitals is the rest of a path, HttpRequest::name.
+  // A final uppercase segment, as in "/v1/members/NAME", captures the rest of the request's path
+  // into HttpRequest::name.
   std::string_view path;
-  std::string_view sentence;  // what it answers, for GET /v1/ and the manual
+  std::string_view sentence;  // shown by GET /v1/ and in the documentation
   HttpRight right = HttpRight::reader;
   HttpHandler handler;
 };
@@ -30,11 +31,11 @@ class HttpRoutes {
   struct Found {
     const HttpRoute* route = nullptr;
     std::string name;          // HttpRequest::name
-    std::string_view allowed;  // no route, but the path has one with this method
+    std::string_view allowed;  // if only the method did not match: the method that the path accepts
   };
   Found find(std::string_view method, std::string_view path) const;
 
-  // GET /v1/: all routes that are there by now and later.
+  // Adds GET /v1/, which lists all routes, including those added later.
   void add_index();
 
  private:

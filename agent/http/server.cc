@@ -22,7 +22,7 @@ namespace starling::agent {
 namespace {
 
 constexpr std::size_t connection_memory = 32 * 1024;
-// How exactly HttpServer::Options::request_time_max is kept.
+// How often HttpServer::Options::request_time_max is checked.
 constexpr Duration check_interval = std::chrono::milliseconds(500);
 
 std::string_view text_or_empty(const char* text) {
@@ -46,7 +46,7 @@ class HttpServer::Inside {
         options_(options),
         acceptor_(loop, log, std::move(listen_socket), {"agent.http", "http-accept-failed"},
                   [this](RpcListenSocket::Connection accepted) { welcome(std::move(accepted)); }) {
-    access_.listens_at(bound().address);
+    access_.set_listen_address(bound().address);
   }
   ~Inside() { shut_down(); }
   Inside(const Inside&) = delete;
@@ -60,9 +60,9 @@ class HttpServer::Inside {
 
  private:
   struct Connection {
-    std::optional<Instant> waits_since;  // for a whole request
+    std::optional<Instant> waits_since;  // set while waiting for a complete request
   };
-  // A request and its answer. The library holds a plain pointer, and says when it lets go.
+  // A request and its response. The library holds a raw pointer until it calls on_completed().
   struct Exchange : std::enable_shared_from_this<Exchange> {
     Exchange(Inside& on, MHD_Connection* at) : server(on), connection(at) {}
 
@@ -70,20 +70,20 @@ class HttpServer::Inside {
     MHD_Connection* const connection;
     HttpRequest request;
     IpAddress from;
-    bool begun = false;      // the request was whole, and has been handed on
-    bool suspended = false;  // the library leaves the connection alone
-    bool queued = false;     // waits for its turn
+    bool begun = false;      // the request is complete and has been dispatched
+    bool suspended = false;  // the library does not poll the connection
+    bool queued = false;     // waiting in queue_ for a time slice
     bool has_turn = false;
     std::optional<HttpAnswer> answer;
     EventLoop::TimerId token_timer = 0;
-    // While the answer is sent.
+    // Used while the response is being sent.
     std::unique_ptr<HttpBody> rest;
     std::string piece;
-    std::size_t taken = 0;  // of the piece
+    std::size_t taken = 0;  // bytes of the current chunk that were already sent
     bool woken = false;
   };
 
-  // What the library calls; `inside` and `exchange` are the pointers that it was given.
+  // libmicrohttpd callbacks. The void pointers are the ones registered with the library.
   static void on_connection(void* inside, MHD_Connection* connection, void** context,
                             MHD_ConnectionNotificationCode what);
   static MHD_Result on_request(void* inside, MHD_Connection* connection, const char* path,
@@ -104,7 +104,7 @@ class HttpServer::Inside {
   }
   Connection* connection_of(MHD_Connection* connection);
 
-  // Whether there is time for its work now; if not, it is suspended, and called again later.
+  // Returns true if the exchange may run now. Otherwise suspends it and queues it for later.
   bool take_turn(Exchange& exchange);
   void give_turns();
   template <class Work>
@@ -125,15 +125,15 @@ class HttpServer::Inside {
   const HttpRoutes& routes_;
   HttpAccess access_;
   const Options options_;
-  Acceptor acceptor_;  // the library is deaf once a process has no descriptors left, or spins
+  Acceptor acceptor_;  // libmicrohttpd stops accepting, or spins, when descriptors run out
   AuthThrottle guesses_;
   MHD_Daemon* daemon_ = nullptr;
   int poll_descriptor_ = -1;
   std::map<int, Connection> connections_;  // by socket
   std::unordered_map<const Exchange*, std::shared_ptr<Exchange>> exchanges_;
   EventLoop::TimerId run_timer_ = 0, check_timer_ = 0;
-  Duration spent_{};                           // on work, in this turn of the loop
-  std::deque<std::weak_ptr<Exchange>> queue_;  // those without a turn yet
+  Duration spent_{};  // time spent in handlers and bodies in this loop iteration
+  std::deque<std::weak_ptr<Exchange>> queue_;  // exchanges waiting for a time slice
   bool closing_ = false;
 };
 
@@ -166,7 +166,7 @@ bool HttpServer::Inside::start() {
   return true;
 }
 
-// The library hangs up on whom it does not take.
+// If the library rejects the connection, it closes the socket.
 void HttpServer::Inside::welcome(RpcListenSocket::Connection accepted) {
   io::SocketAddress from;
   io::to_socket_address({accepted.from, 0}, io::family_of(accepted.from), io::Zone::none, from);
@@ -188,7 +188,7 @@ void HttpServer::Inside::run() {
   if (!queue_.empty()) return run_soon();
   MHD_UNSIGNED_LONG_LONG wait_ms = 0;
   if (MHD_get_timeout(daemon_, &wait_ms) != MHD_YES) return;
-  // What ran may have asked for another turn by itself.
+  // A callback may already have scheduled the next run.
   if (run_timer_ != 0) return;
   run_timer_ = loop_.after(std::chrono::milliseconds(wait_ms), [this] { run(); });
 }
@@ -201,7 +201,7 @@ bool HttpServer::Inside::take_turn(Exchange& exchange) {
   return false;
 }
 
-// To the first in the queue. A piece of work takes well below a millisecond, so two at a time.
+// Resumes the first two queued exchanges. Each takes well under a millisecond.
 void HttpServer::Inside::give_turns() {
   constexpr int turns_at_once = 2;
   for (int given = 0; given < turns_at_once && !queue_.empty();) {
@@ -246,14 +246,15 @@ void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection,
   }
 }
 
-// Ends connections whose request drips in. Those that the library has closed end when it runs.
+// Closes connections that missed the request deadline. The scheduled run also lets the library
+// release connections that it has closed.
 void HttpServer::Inside::check() {
   check_timer_ = 0;
   const Instant now = EventLoop::now();
   for (auto& [socket, connection] : connections_) {
     if (now - connection.waits_since.value_or(now) < options_.request_time_max) continue;
     connection.waits_since.reset();
-    shutdown(socket, SHUT_RDWR);  // the library finds it closed, and tidies up
+    shutdown(socket, SHUT_RDWR);  // the library sees the closed socket and cleans up
   }
   run_soon();
   if (!connections_.empty()) check_timer_ = loop_.after(check_interval, [this] { check(); });
@@ -294,7 +295,8 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   if (*context == nullptr) return self.begin(connection, path, method, context);
   Exchange& exchange = *static_cast<Exchange*>(*context);
   if (*body_bytes > 0) {
-    if (exchange.request.body.size() + *body_bytes > body_bytes_max) return MHD_NO;  // hangs up
+    // closes the connection
+    if (exchange.request.body.size() + *body_bytes > body_bytes_max) return MHD_NO;
     exchange.request.body.append(body, *body_bytes);
     *body_bytes = 0;
     return MHD_YES;
@@ -318,17 +320,17 @@ void HttpServer::Inside::dispatch(Exchange& exchange) {
   HttpRoutes::Found found = routes_.find(request.method, request.path);
   if (found.route == nullptr) {
     if (found.allowed.empty()) {
-      return take(exchange, http_error(404, "no such path; GET /v1/ lists them"));
+      return take(exchange, http_error(404, "unknown path: GET /v1/ lists the routes"));
     }
-    HttpAnswer answer = http_error(405, "this path wants " + std::string(found.allowed));
+    HttpAnswer answer = http_error(405, "method not allowed: use " + std::string(found.allowed));
     answer.headers.emplace_back("Allow", found.allowed);
     return take(exchange, std::move(answer));
   }
   request.name = std::move(found.name);
-  // Other sites' forms cannot send it without being asked whether they may.
+  // CSRF protection: another site cannot send this content type without a CORS preflight.
   if (request.method == "POST" &&
       !to_lower(header(exchange, "Content-Type")).starts_with(json_type)) {
-    return take(exchange, http_error(415, "wants Content-Type: application/json"));
+    return take(exchange, http_error(415, "Content-Type must be application/json"));
   }
   admit(exchange, *found.route);
 }
@@ -348,7 +350,7 @@ void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
     exchange.token_timer = 0;
     if (!access_.is_token(token)) {
       log_.refused("http-token")
-          .warn("agent.http: wrong token from {}", io::to_text(exchange.from));
+          .warn("agent.http: Invalid token: from={}", io::to_text(exchange.from));
       return take(exchange, HttpAccess::wrong_token());
     }
     guesses_.right(exchange.from);
@@ -356,7 +358,7 @@ void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
   };
   const Duration wait = guesses_.came(exchange.from, EventLoop::now());
   if (wait == Duration::zero()) return compare();
-  // The exchange stays while its connection is suspended, or takes the timer along.
+  // The reference stays valid: on_completed() cancels this timer before it destroys the exchange.
   exchange.token_timer = loop_.after(wait, compare);
 }
 
@@ -368,7 +370,7 @@ void HttpServer::Inside::take(Exchange& exchange, HttpAnswer answer) {
 
 MHD_Result HttpServer::Inside::send(Exchange& exchange) {
   HttpAnswer& answer = *exchange.answer;
-  MHD_Response* response = nullptr;
+  MHD_Response* mhd_response = nullptr;
   if (answer.rest) {
     exchange.piece = std::move(answer.body);
     exchange.rest = std::move(answer.rest);
@@ -378,22 +380,22 @@ MHD_Result HttpServer::Inside::send(Exchange& exchange) {
       there->woken = true;
       there->server.resume_soon(*there);
     });
-    response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, connection_memory, &on_space,
-                                                 &exchange, nullptr);
+    mhd_response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, connection_memory, &on_space,
+                                                     &exchange, nullptr);
   } else {
-    response = MHD_create_response_from_buffer(answer.body.size(), answer.body.data(),
-                                               MHD_RESPMEM_MUST_COPY);
+    mhd_response = MHD_create_response_from_buffer(answer.body.size(), answer.body.data(),
+                                                   MHD_RESPMEM_MUST_COPY);
   }
-  if (response == nullptr) return MHD_NO;
+  if (mhd_response == nullptr) return MHD_NO;
   const auto add = [&](const char* name, const std::string& value) {
-    MHD_add_response_header(response, name, value.c_str());
+    MHD_add_response_header(mhd_response, name, value.c_str());
   };
   add("Content-Type", std::string(answer.type));
   add("Cache-Control", "no-store");
   add("X-Content-Type-Options", "nosniff");
   for (const auto& [name, value] : answer.headers) add(name.c_str(), value);
-  const MHD_Result result = MHD_queue_response(exchange.connection, answer.status, response);
-  MHD_destroy_response(response);
+  const MHD_Result result = MHD_queue_response(exchange.connection, answer.status, mhd_response);
+  MHD_destroy_response(mhd_response);
   return result;
 }
 
@@ -401,7 +403,7 @@ ssize_t HttpServer::Inside::on_space(void* of, std::uint64_t, char* buffer, std:
   Exchange& exchange = *static_cast<Exchange*>(of);
   if (exchange.server.closing_) return MHD_CONTENT_READER_END_WITH_ERROR;
   if (exchange.taken == exchange.piece.size()) {
-    exchange.server.loop_.forget(socket_of(exchange.connection));  // of end_with_client()
+    exchange.server.loop_.forget(socket_of(exchange.connection));  // undoes watch_for_disconnect()
     exchange.piece.clear();
     exchange.taken = 0;
     if (!exchange.rest) return MHD_CONTENT_READER_END_OF_STREAM;
@@ -415,7 +417,7 @@ ssize_t HttpServer::Inside::on_space(void* of, std::uint64_t, char* buffer, std:
       suspend(exchange);
       if (then == HttpBody::Then::more || exchange.woken) {
         exchange.server.resume_soon(exchange);
-      } else if (exchange.request.method == "GET") {  // answers to a query end by themselves
+      } else if (exchange.request.method == "GET") {  // a query's response ends at its timeout
         exchange.server.end_with_client(exchange);
       }
       return 0;
@@ -438,7 +440,7 @@ void HttpServer::Inside::on_completed(void* inside, MHD_Connection* connection, 
     }
     *context = nullptr;
   }
-  // The next request may come.
+  // Start the deadline for the next request.
   if (Connection* const here = self.connection_of(connection)) here->waits_since = EventLoop::now();
 }
 
@@ -453,15 +455,16 @@ void HttpServer::Inside::resume(Exchange& exchange) {
   run_soon();
 }
 
-// Not at once: whoever wakes a body may be in the midst of something, and others have their turn.
+// Resumes through the queue: the caller of wake() may be mid-operation, and other requests go
+// first.
 void HttpServer::Inside::resume_soon(Exchange& exchange) {
   if (!exchange.suspended || std::exchange(exchange.queued, true)) return;
   queue_.push_back(exchange.weak_from_this());
   run_soon();
 }
 
-// For a body that waits. The library does not look at a suspended connection, so a client that has
-// hung up would keep its place until something is sent to it.
+// Used while a body waits. The library does not poll a suspended connection, so a disconnected
+// client would otherwise occupy its slot until the next write.
 void HttpServer::Inside::end_with_client(Exchange& exchange) {
   const int socket = socket_of(exchange.connection);
   loop_.watch(socket, POLLRDHUP, [this, socket, weak = exchange.weak_from_this()](short) {
@@ -475,14 +478,14 @@ void HttpServer::Inside::end_with_client(Exchange& exchange) {
 
 void HttpServer::Inside::shut_down() {
   if (daemon_ == nullptr) return;
-  // Answers that are there still go out: the one to a leave, for instance.
+  // Flush completed responses, such as the response to a leave.
   for (int i = 0; i < 3; ++i) MHD_run(daemon_);
   closing_ = true;
   for (const auto& [plain, exchange] : exchanges_) {
     loop_.cancel(exchange->token_timer);
     if (std::exchange(exchange->suspended, false)) MHD_resume_connection(exchange->connection);
   }
-  MHD_run(daemon_);  // those that were resumed end
+  MHD_run(daemon_);  // closes the resumed connections
   loop_.cancel(run_timer_);
   loop_.cancel(check_timer_);
   loop_.forget(poll_descriptor_);
@@ -495,14 +498,15 @@ HttpServer::~HttpServer() = default;
 std::expected<std::unique_ptr<HttpServer>, std::string> HttpServer::listen(
     const std::string& address, EventLoop& loop, Log& log, const HttpRoutes& routes,
     HttpAccess access, const Options& options) {
-  if (!unix_path_of(address).empty()) return std::unexpected("http_addr wants host:port");
+  if (!unix_path_of(address).empty()) return std::unexpected("http_addr must be host:port");
   auto listen_socket = RpcListenSocket::open(address);
   if (!listen_socket) return std::unexpected(listen_socket.error());
   auto inside = std::make_unique<Inside>(loop, log, routes, std::move(access), options,
                                          std::move(*listen_socket));
   if (!inside->start()) {
-    return std::unexpected(options.tls_key.empty() ? "libmicrohttpd does not start"
-                                                   : "http_tls_cert and http_tls_key do not work");
+    return std::unexpected(options.tls_key.empty()
+                               ? "failed to start libmicrohttpd"
+                               : "failed to start TLS: check http_tls_cert and http_tls_key");
   }
   return std::unique_ptr<HttpServer>(new HttpServer(std::move(inside)));
 }

@@ -1,9 +1,10 @@
-// The HTTP server: libmicrohttpd, driven by the control thread's loop.
+// The HTTP server: libmicrohttpd, driven by the control thread's event loop.
 //
-// Parsing, chunks, keep-alive and encryption are the library's work; it has no thread. This class
-// finds the route, looks at rights, and holds requests until their handlers answer. Owned by Doors,
-// control thread only. Bounds: Options; 32 KiB of memory and 64 KiB of body a connection. A client
-// has little time to finish a request, however steadily its bytes drip in.
+// The library handles parsing, chunked encoding, keep-alive and TLS, and starts no thread. This
+// class routes requests, checks permissions, and suspends each request until its handler responds.
+// Owned by Servers; control thread only. Bounds: Options, and 32 KiB of memory and a 64 KiB body
+// per connection. A request must arrive in full before a deadline, even if its bytes keep trickling
+// in.
 #pragma once
 
 #include <expected>
@@ -20,21 +21,22 @@ namespace starling::agent {
 class HttpServer {
  public:
   static constexpr std::size_t body_bytes_max = 64 * 1024;
-  // What handlers and bodies may take of a turn of the loop; whoever comes later has the next ones.
+  // Time budget for handlers and bodies per loop iteration. Further requests wait for a later one.
   static constexpr Duration turn_time_max = std::chrono::milliseconds(1);
 
   struct Options {
     std::size_t clients_max = 128;
     std::size_t clients_of_source_max = 32;
-    // From the moment that the server is ready for a request to its last byte; kept to a second.
+    // Deadline for a complete request, from when the server is ready for it. Accurate to one
+    // second.
     Duration request_time_max = std::chrono::seconds(10);
     std::string tls_certificate, tls_key;  // PEM; empty: plain HTTP
-    // While an answer waits to be sent and the client takes none of it.
+    // The connection is closed if the client reads none of a pending response for this long.
     Duration stall_time_max = std::chrono::seconds(30);
   };
 
-  // `address` is host:port. `routes` must outlive the server. The error is Go's, e.g.
-  // "listen tcp 127.0.0.1:7380: bind: address already in use", or says that this build has no HTTP.
+  // `address` is host:port. `routes` must outlive the server. Socket errors use Go's wording, e.g.
+  // "listen tcp 127.0.0.1:7380: bind: address already in use". Also fails in builds without HTTP.
   static std::expected<std::unique_ptr<HttpServer>, std::string> listen(const std::string& address,
                                                                         EventLoop& loop, Log& log,
                                                                         const HttpRoutes& routes,
@@ -44,13 +46,13 @@ class HttpServer {
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // The port is known even when 0 was asked for.
+  // The bound address, with the actual port if port 0 was requested.
   const Endpoint& bound() const;
   std::size_t clients() const;
   HttpAccess& access();
 
  private:
-  class Inside;  // what knows the library
+  class Inside;  // hides libmicrohttpd
   explicit HttpServer(std::unique_ptr<Inside> inside);
   std::unique_ptr<Inside> inside_;
 };

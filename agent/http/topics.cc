@@ -14,11 +14,11 @@ namespace starling::agent {
 namespace {
 
 constexpr std::size_t listed_bytes_max = 16 * 1024;
-// For the expressions of a stream: so much, and a hundredth of the time that it is open.
+// A stream's time budget for filter matching: this allowance plus 1% of the time it has been open.
 constexpr Duration judging_time_max = std::chrono::milliseconds(50);
 constexpr int judging_share = 100;
 
-// A topic that has no beginning: its seat is all there is.
+// A topic without initial state. It only holds a subscription.
 class News : public StreamTopic {
  public:
   explicit News(CallbackHandle seat) : seat_(std::move(seat)) {}
@@ -27,16 +27,17 @@ class News : public StreamTopic {
   CallbackHandle seat_;
 };
 
-// Members by status, once a second if something has changed, and at once.
+// Sends member counts by status: immediately, then once per second if they have changed.
 class CountsTopic : public StreamTopic {
  public:
   CountsTopic(StatsHistory& readings, StreamOutput& out)
-      : out_(out), seat_(readings.news().add([this](const auto& reading) { tell(reading); })) {
-    if (readings.last()) tell(*readings.last());
+      : out_(out),
+        seat_(readings.news().add([this](const auto& reading) { send_update(reading); })) {
+    if (readings.last()) send_update(*readings.last());
   }
 
  private:
-  void tell(const StatsHistory::Reading& reading) {
+  void send_update(const StatsHistory::Reading& reading) {
     const starling::Stats& stats = reading.stats;
     std::string counts = fmt::format(
         "{{\"alive\": {}, \"leaving\": {}, \"left\": {}, \"failed\": {}, \"suspicions\": {}}}",
@@ -52,17 +53,17 @@ class CountsTopic : public StreamTopic {
   CallbackHandle seat_;
 };
 
-// Changes of members, and with &list=true everybody first. The change by which a member ceases to
-// match is told as well, or who follows the living would never hear of a failure. So it remembers
-// who matches: a bit for each row.
+// Sends member changes, preceded by all matching members if &list=true. A change that makes a
+// member stop matching is also sent; otherwise a client that filters on status=alive would never
+// see a failure. The topic therefore keeps one bit per row that records whether the row matches.
 class MembersTopic : public StreamTopic {
  public:
-  MembersTopic(MemberCursor wanted, bool list, MembersMirror& members, StreamOutput& out)
-      : wanted_(std::move(wanted)),
+  MembersTopic(MemberCursor cursor, bool list, MembersMirror& members, StreamOutput& out)
+      : wanted_(std::move(cursor)),
         listing_(list),
         members_(members),
         out_(out),
-        seat_(members.changes().add([this](const auto& change) { tell(change); })) {}
+        seat_(members.changes().add([this](const auto& change) { send_update(change); })) {}
 
   bool begin_more() override {
     std::size_t bytes = 0;
@@ -81,10 +82,10 @@ class MembersTopic : public StreamTopic {
   }
 
  private:
-  void tell(const MembersMirror::Change& change) {
+  void send_update(const MembersMirror::Change& change) {
     if (!out_.open()) return;
     const events::Member& event = change.event;
-    // Of a member that is forgotten the row is gone.
+    // Build the view from the event, because a reaped member no longer has a row.
     const MemberInfo info = member_of(event);
     const std::string tags = encode_tags(info.tags);
     const MemberView member{.name = event.name,
@@ -96,7 +97,7 @@ class MembersTopic : public StreamTopic {
     const bool matched = change.row < matching_.size() && matching_[change.row];
     remember(change.row, matches && event.change != MemberEventKind::reap);
     if (!matches && !matched) return;
-    // Without a change Serf's handlers are told nothing; the status may be new all the same.
+    // The status can change without a Serf member event; that is reported as "status".
     std::string_view what = event.change ? to_text(*event.change) : "member-status";
     what.remove_prefix(std::string_view("member-").size());
     line_ = fmt::format("{{\"change\": \"{}\", \"member\": ", what);
@@ -110,14 +111,14 @@ class MembersTopic : public StreamTopic {
     matching_[row] = matches;
   }
 
-  // An expression may take milliseconds for each member, and many members may change at a time.
+  // Enforces the time budget: one match may take milliseconds, and many members may change at once.
   bool wants(const MemberView& member) {
     const Instant start = EventLoop::now();
-    const bool wanted = wanted_.wants(member);
+    const bool accepted = wanted_.wants(member);
     const Instant end = EventLoop::now();
     judged_ += end - start;
     if (judged_ > judging_time_max + (end - opened_) / judging_share) out_.is_overloaded();
-    return wanted && out_.open();
+    return accepted && out_.open();
   }
 
   MemberCursor wanted_;
@@ -136,14 +137,14 @@ class StatsTopic : public StreamTopic {
   StatsTopic(const TopicSources& sources, StreamOutput& out)
       : pages_(sources.pages),
         out_(out),
-        seat_(sources.readings.news().add([this](const auto&) { tell(); })) {
-    tell();
+        seat_(sources.readings.news().add([this](const auto&) { send_update(); })) {
+    send_update();
   }
 
  private:
-  void tell() {
+  void send_update() {
     if (!out_.open()) return;
-    // The answer may come when the client has gone.
+    // The callback may run after the client has disconnected.
     pages_.stats([this, weak = std::weak_ptr(here_)](const std::string& json) {
       if (!weak.expired()) out_.send("stats", json);
     });
@@ -176,7 +177,8 @@ EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,
                                      HandlerEvent::Kind kind, std::string_view name) {
   return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<News>(events.add([&out, kind, name](const HandlerEvent& event) {
-      if (event.place && event.place->told) return;  // it came without its place before
+      if (event.place && event.place->already_delivered)
+        return;  // already sent, before its position was known
       if (event.kind == kind && out.open()) out.send(name, event_line(event));
     }));
   };
@@ -192,10 +194,10 @@ void add_topics(EventStreams& streams, const TopicSources& sources) {
       "members",
       [sources](const HttpRequest& request,
                 StreamOutput& out) -> std::expected<std::unique_ptr<StreamTopic>, std::string> {
-        auto wanted = MemberCursor::from(request, sources.members);
-        if (!wanted) return std::unexpected(wanted.error());
+        auto cursor = MemberCursor::from(request, sources.members);
+        if (!cursor) return std::unexpected(cursor.error());
         return std::make_unique<MembersTopic>(
-            std::move(*wanted), request.argument("list") == "true", sources.members, out);
+            std::move(*cursor), request.argument("list") == "true", sources.members, out);
       });
   streams.add("events", events_topic(sources.events, HandlerEvent::Kind::user, "event"));
   streams.add("queries", events_topic(sources.events, HandlerEvent::Kind::query, "query"));

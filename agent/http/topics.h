@@ -1,7 +1,6 @@
-// The topics of the stream that tell what an agent sees: counts, members, events, queries,
-// suspicions and stats.
+// The stream topics counts, members, events, queries, suspicions and stats.
 //
-// docs/reference/http-api.md says what each sends. Control thread only.
+// docs/reference/http-api.md describes the events of each topic. Control thread only.
 #pragma once
 
 #include "agent/base/callback_list.h"
@@ -18,7 +17,7 @@ struct TopicSources {
   MembersMirror& members;
   StatsHistory& readings;
   Accusations& accusations;
-  CallbackList<const HandlerEvent&>& events;  // as handlers are told them
+  CallbackList<const HandlerEvent&>& events;  // the events that are delivered to handlers
   const AgentPages& pages;
 };
 // All sources must outlive the streams.

@@ -20,26 +20,26 @@ using sim::lab::Curve;
 using sim::lab::Mean;
 using sim::lab::Outcome;
 
-constexpr double false_alarms = 0.01;  // of whole checks
+constexpr double false_alarms = 0.01;  // false positive rate of a whole check
 constexpr double share_that_matters = 0.03;
 constexpr double round_that_matters = 0.3;
 constexpr std::size_t telling_points = 50;
-constexpr double missed_to_count = 10;  // members a run; the law says nothing about fewer
-constexpr double died_out = 0.1;  // of the members; gossip ended with its sender's first words
+constexpr double missed_to_count = 10;  // missed members per run; theory does not apply to fewer
+constexpr double died_out = 0.1;  // gossip that reached at most this share died out at the start
 
-constexpr std::array<std::string_view, 7> names{"copies",   "ids",    "half_s",    "most_s",
+constexpr std::array<std::string_view, 7> names{"copies",   "ids",    "p50_s",     "p999_s",
                                                 "arrivals", "missed", "last_round"};
 
 bool is_theory(const Comparison& comparison) {
   return comparison.measure >= Measure::missed;
 }
 
-// The mean of what `figure` gives for each run; runs without it are left out.
-template <class Figure>
-Mean mean_over(const Series& series, Figure&& figure) {
+// The mean of `metric` over the runs that have a value for it.
+template <class Metric>
+Mean mean_over(const Series& series, Metric&& metric) {
   std::vector<double> values;
   for (const RunFigures& run : series.runs) {
-    if (const std::optional<double> value = figure(run)) values.push_back(*value);
+    if (const std::optional<double> value = metric(run)) values.push_back(*value);
   }
   return sim::lab::mean_of(values);
 }
@@ -53,7 +53,7 @@ double chance_of_arrivals(const Series& model, const Series& engines, std::uint6
   std::vector<Outcome> outcomes;
   for (const Series* const series : {&model, &engines}) {
     for (const RunFigures& run : series->runs) {
-      outcomes.push_back({.judged = run.judged, .arrivals_us = run.arrivals_us});
+      outcomes.push_back({.eligible = run.eligible, .arrivals_us = run.arrivals_us});
     }
   }
   const std::vector<std::uint32_t> times = sim::lab::telling_times(outcomes, telling_points);
@@ -75,8 +75,8 @@ Comparison about(const Experiment& experiment, Measure measure) {
 
 std::string figure_text(Measure measure, double value) {
   switch (measure) {
-    case Measure::half:
-    case Measure::most:
+    case Measure::p50:
+    case Measure::p999:
       return time_text(std::chrono::duration_cast<Duration>(std::chrono::duration<double>(value)));
     case Measure::missed:
       return fmt::format("{:.{}f} %", 100 * value, value < 0.01 ? 3 : 2);
@@ -87,27 +87,27 @@ std::string figure_text(Measure measure, double value) {
   }
 }
 
-std::string mark(bool good, const Colorizer& pencil) {
+std::string status_icon(bool good, const Colorizer& pencil) {
   return good ? pencil.green("✓") : pencil.red("✗");
 }
 
-// One line for all that was compared of an experiment.
+// Formats all comparisons of one experiment as one line.
 std::string engines_line(std::span<const Comparison> row, double allowed, const Colorizer& pencil) {
   std::string line = "  " + fitted(to_text(row.front().rule), 11);
   bool good = true;
   for (const Comparison& each : row) {
-    const bool fits = each.chance >= allowed;
+    const bool fits = each.p_value >= allowed;
     good = good && fits;
     std::string cell;
     if (each.measure == Measure::arrivals) {
-      cell = at_right(fmt::format("{:.2g} %", 100 * each.chance), 10);
+      cell = at_right(fmt::format("{:.2g} %", 100 * each.p_value), 10);
     } else {
       cell = at_right(figure_text(each.measure, each.model), 9) +
              at_right(figure_text(each.measure, each.expected), 8);
     }
     line += fits ? cell : pencil.red(cell);
   }
-  return line + "  " + mark(good, pencil) + "\n";
+  return line + "  " + status_icon(good, pencil) + "\n";
 }
 
 std::string engines_part(std::span<const Comparison> all, double allowed, const Colorizer& pencil) {
@@ -137,7 +137,7 @@ std::string theory_line(const Comparison& comparison, double allowed, const Colo
                                              to_text(comparison.rule), grouped(comparison.members));
   return "  " + fitted(what, 36) + at_right(figure_text(comparison.measure, comparison.model), 9) +
          at_right(figure_text(comparison.measure, comparison.expected), 9) + "  " +
-         mark(comparison.chance >= allowed, pencil) + "\n";
+         status_icon(comparison.p_value >= allowed, pencil) + "\n";
 }
 
 }  // namespace
@@ -147,14 +147,15 @@ std::vector<Comparison> compare_with_engines(std::span<const Series> model,
   CHECK(model.size() == engines.size());
   std::vector<Comparison> all;
   for (std::size_t i = 0; i < model.size(); ++i) {
-    const auto compare = [&](Measure measure, auto&& figure) {
-      const Mean ours = mean_over(model[i], figure);
-      const Mean theirs = mean_over(engines[i], figure);
+    const auto compare = [&](Measure measure, auto&& metric) {
+      const Mean model_mean = mean_over(model[i], metric);
+      const Mean engines_mean = mean_over(engines[i], metric);
       Comparison comparison = about(model[i].experiment, measure);
-      comparison.model = ours.value;
-      comparison.expected = theirs.value;
-      comparison.chance =
-          chance_between(ours, theirs, share_that_matters * std::max(ours.value, theirs.value));
+      comparison.model = model_mean.value;
+      comparison.expected = engines_mean.value;
+      comparison.p_value =
+          chance_between(model_mean, engines_mean,
+                         share_that_matters * std::max(model_mean.value, engines_mean.value));
       all.push_back(comparison);
     };
     const auto seconds = [](std::optional<Duration> time) {
@@ -162,10 +163,10 @@ std::vector<Comparison> compare_with_engines(std::span<const Series> model,
     };
     compare(Measure::copies, [](const RunFigures& run) { return std::optional(run.copies); });
     compare(Measure::ids, [](const RunFigures& run) { return std::optional(run.ids); });
-    compare(Measure::half, [&](const RunFigures& run) { return seconds(run.half); });
-    compare(Measure::most, [&](const RunFigures& run) { return seconds(run.most); });
+    compare(Measure::p50, [&](const RunFigures& run) { return seconds(run.p50); });
+    compare(Measure::p999, [&](const RunFigures& run) { return seconds(run.p999); });
     all.push_back(about(model[i].experiment, Measure::arrivals));
-    all.back().chance = chance_of_arrivals(model[i], engines[i], seed);
+    all.back().p_value = chance_of_arrivals(model[i], engines[i], seed);
   }
   return all;
 }
@@ -195,7 +196,7 @@ std::vector<Comparison> compare_with_theory(std::span<const Series> model) {
       });
       const Mean expected{.value = sim::lab::last_round_of_count(experiment.members)};
       all.push_back(about(experiment, Measure::last_round));
-      all.back().chance = chance_between(last, expected, round_that_matters);
+      all.back().p_value = chance_between(last, expected, round_that_matters);
       all.back().model = last.value;
       all.back().expected = expected.value;
       continue;
@@ -205,12 +206,12 @@ std::vector<Comparison> compare_with_theory(std::span<const Series> model) {
       return lives(run) ? std::optional(run.missed()) : std::nullopt;
     });
     const Mean expected = mean_over(series, [&](const RunFigures& run) {
-      return lives(run) ? std::optional(sim::lab::missed_share(run.told, experiment.loss))
+      return lives(run) ? std::optional(sim::lab::missed_share(run.pushed, experiment.loss))
                         : std::nullopt;
     });
     if (missed.value * experiment.members < missed_to_count) continue;
     all.push_back(about(experiment, Measure::missed));
-    all.back().chance = chance_between(missed, expected, share_that_matters * expected.value);
+    all.back().p_value = chance_between(missed, expected, share_that_matters * expected.value);
     all.back().model = missed.value;
     all.back().expected = expected.value;
   }
@@ -221,9 +222,9 @@ double chance_allowed(std::size_t comparisons) {
   return false_alarms / static_cast<double>(std::max<std::size_t>(comparisons, 1));
 }
 
-bool same(std::span<const Comparison> all) {
+bool check_passed(std::span<const Comparison> all) {
   const double allowed = chance_allowed(all.size());
-  return std::ranges::all_of(all, [&](const Comparison& each) { return each.chance >= allowed; });
+  return std::ranges::all_of(all, [&](const Comparison& each) { return each.p_value >= allowed; });
 }
 
 std::string check_table(std::span<const Comparison> all, std::string_view title, bool coloured) {
@@ -231,40 +232,42 @@ std::string check_table(std::span<const Comparison> all, std::string_view title,
   const double allowed = chance_allowed(all.size());
   const auto theory = std::ranges::find_if(all, is_theory);
   const auto with_engines = static_cast<std::size_t>(theory - all.begin());
-  std::string text = pencil.bold("The model, and production engines") + "; " + std::string(title) +
+  std::string text = pencil.bold("Model vs. production engines") + "; " + std::string(title) +
                      "\n" + engines_part(all.first(with_engines), allowed, pencil) + "\n" +
-                     pencil.bold("The model, and theory") + "\n\n";
+                     pencil.bold("Model vs. theory") + "\n\n";
   for (const Comparison& each : all.subspan(with_engines)) {
     text += theory_line(each, allowed, pencil);
   }
   const auto differing =
-      std::ranges::count_if(all, [&](const Comparison& each) { return each.chance < allowed; });
+      std::ranges::count_if(all, [&](const Comparison& each) { return each.p_value < allowed; });
   text += "\n";
   if (differing == 0) {
-    text += fmt::format("{}: none of {} comparisons differs by more than chance explains.\n",
-                        pencil.green("The model is right"), all.size());
+    text += fmt::format("{}: none of {} comparisons differs significantly.\n",
+                        pencil.green("Check passed"), all.size());
   } else {
-    text += fmt::format("{}: {} of {} comparisons differ by more than chance explains.\n",
-                        pencil.red("The model is wrong"), differing, all.size());
+    text += fmt::format("{}: {} of {} comparisons differ significantly.\n",
+                        pencil.red("Check failed"), differing, all.size());
   }
-  return text + fmt::format("By chance alone one check in {:.0f} says so.\n", 1 / false_alarms);
+  return text + fmt::format("About one check in {:.0f} fails by chance.\n", 1 / false_alarms);
 }
 
 nlohmann::ordered_json check_json(std::span<const Comparison> all) {
   const double allowed = chance_allowed(all.size());
   auto list = nlohmann::ordered_json::array();
   for (const Comparison& each : all) {
-    list.push_back({{"with", is_theory(each) ? "theory" : "engines"},
+    list.push_back({{"reference", is_theory(each) ? "theory" : "engines"},
                     {"gossip", to_text(each.rule)},
                     {"members", each.members},
                     {"loss", each.loss},
                     {"measure", names[static_cast<std::size_t>(each.measure)]},
                     {"model", each.model},
                     {"expected", each.expected},
-                    {"chance", each.chance},
-                    {"same", each.chance >= allowed}});
+                    {"p_value", each.p_value},
+                    {"passed", each.p_value >= allowed}});
   }
-  return {{"same", same(all)}, {"chance_allowed", allowed}, {"comparisons", std::move(list)}};
+  return {{"passed", check_passed(all)},
+          {"significance_level", allowed},
+          {"comparisons", std::move(list)}};
 }
 
 }  // namespace starling::agent::lab

@@ -1,8 +1,7 @@
-// Check: does the model of the laboratory do what production engines do, and what theory promises?
+// Validation of the lab's model against production engines and against theory (`lab -check`).
 //
-// Pure functions of runs that were made before. Of a hundred comparisons one would fail by chance
-// if each were as strict as is usual for one; so the more there are, the more each may differ,
-// until by chance alone one whole check in a hundred fails.
+// Pure functions of completed runs. A check makes many comparisons, so the significance level is
+// divided by their number (Bonferroni correction). One whole check in 100 then fails by chance.
 #pragma once
 
 #include <span>
@@ -18,12 +17,12 @@ namespace starling::agent::lab {
 enum class Measure : std::uint8_t {
   copies,
   ids,
-  half,      // seconds until 50 % had it
-  most,      // and 99.9 %
-  arrivals,  // all of their times together: no figures, only a chance
-  // Theory's:
-  missed,      // share of the members
-  last_round,  // in which the last member heard of it
+  p50,       // seconds until 50 % of the members have the event
+  p999,      // seconds until 99.9 % of the members have the event
+  arrivals,  // the distribution of all arrival times; yields only a p-value
+  // Compared with theory:
+  missed,      // share of the members that never receive the event
+  last_round,  // the round in which the last member receives the event
 };
 
 struct Comparison {
@@ -32,24 +31,25 @@ struct Comparison {
   double loss = 0;
   Measure measure{};
   double model = 0;
-  double expected = 0;  // of engines, or of theory
-  double chance =
-      1;  // to lie so far apart by chance; 1 where the difference is too small to matter
+  double expected = 0;  // measured with engines, or predicted by theory
+  // The p-value of the difference; 1 if the difference is too small to matter.
+  double p_value = 1;
 };
 
-// Five for each experiment. Both must have kept the arrivals, for the same experiments.
+// Returns five comparisons per experiment. Both arguments must hold the same experiments, run with
+// Keep::arrivals.
 std::vector<Comparison> compare_with_engines(std::span<const Series> model,
                                              std::span<const Series> engines, std::uint64_t seed);
 
-// What theory says something about, in the textbook's model; and how it compares.
+// The experiments in synchronous rounds for which theory has a prediction, and their comparison.
 std::vector<Experiment> theory_experiments();
 std::vector<Comparison> compare_with_theory(std::span<const Series> model);
 
-// One comparison differs if its chance is below this.
+// A comparison fails if its p-value is below this level.
 double chance_allowed(std::size_t comparisons);
-bool same(std::span<const Comparison> all);
+bool check_passed(std::span<const Comparison> all);
 
-// `title` says what was run. The first comparisons are those with engines.
+// `title` describes the runs. In `all`, the comparisons with engines must come first.
 std::string check_table(std::span<const Comparison> all, std::string_view title, bool coloured);
 nlohmann::ordered_json check_json(std::span<const Comparison> all);
 

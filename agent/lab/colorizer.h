@@ -1,4 +1,4 @@
-// Pencil: text with colours where there is a terminal for them, and as it is elsewhere.
+// Colorizer: wraps text in ANSI color codes, or returns it unchanged if color is disabled.
 #pragma once
 
 #include <string>
@@ -11,14 +11,14 @@ namespace starling::agent::lab {
 class Colorizer {
  public:
   explicit Colorizer(bool coloured) : coloured_(coloured) {}
-  std::string grey(std::string_view text) const { return draw("90", text); }
-  std::string bold(std::string_view text) const { return draw("1", text); }
-  std::string green(std::string_view text) const { return draw("32", text); }
-  std::string red(std::string_view text) const { return draw("31", text); }
-  std::string blue(std::string_view text) const { return draw("36", text); }
+  std::string grey(std::string_view text) const { return paint("90", text); }
+  std::string bold(std::string_view text) const { return paint("1", text); }
+  std::string green(std::string_view text) const { return paint("32", text); }
+  std::string red(std::string_view text) const { return paint("31", text); }
+  std::string blue(std::string_view text) const { return paint("36", text); }
 
  private:
-  std::string draw(std::string_view code, std::string_view text) const {
+  std::string paint(std::string_view code, std::string_view text) const {
     return coloured_ ? fmt::format("\x1b[{}m{}\x1b[0m", code, text) : std::string(text);
   }
   bool coloured_;

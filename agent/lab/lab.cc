@@ -15,9 +15,9 @@
 namespace starling::agent::lab {
 namespace {
 
-constexpr double share_to_judge = 0.02;  // what is left is guessed from so much on
+constexpr double share_to_judge = 0.02;  // progress needed before the remaining time is estimated
 
-// Draws how far the runs are on one line, again and again.
+// Redraws a progress bar on one terminal line.
 class ProgressLine {
  public:
   explicit ProgressLine(const LabConsole& console) : console_(console) {}
@@ -43,7 +43,7 @@ class ProgressLine {
   Instant begin_ = io::MonotonicClock::now();
 };
 
-// Opens the file of a flag; none where the flag was not given.
+// Opens the result file at `path`. Returns nullopt if `path` is empty.
 std::expected<std::optional<ResultFile>, std::string> open_results(const std::string& path) {
   if (path.empty()) return std::nullopt;
   auto file = ResultFile::open(path);
@@ -79,7 +79,7 @@ bool run_check(const LabOptions& options, unsigned threads, const LabConsole& co
   } else {
     console.out << check_table(compared, runs_text(options), console.coloured) << std::flush;
   }
-  return same(compared);
+  return check_passed(compared);
 }
 
 }  // namespace
@@ -100,7 +100,7 @@ std::expected<bool, std::string> run_lab(const LabOptions& options, const LabCon
                                                 {.runs = options.runs,
                                                  .seed = options.seed,
                                                  .threads = *threads,
-                                                 .keep = wants_json ? Keep::curves : Keep::figures,
+                                                 .keep = wants_json ? Keep::curves : Keep::summary,
                                                  .engines = options.engines},
                                                 console);
   const std::string json = wants_json ? report_json(results, options).dump(1) + "\n" : "";

@@ -1,5 +1,4 @@
-// The laboratory: runs the experiments that the options ask for, shows how far it is, and reports
-// what came of them.
+// `starling lab`: runs the configured experiments, shows progress and reports the results.
 #pragma once
 
 #include <expected>
@@ -13,13 +12,13 @@ namespace starling::agent::lab {
 struct LabConsole {
   std::ostream& out;
   std::ostream& progress;
-  bool json = false;            // `out` gets the results as JSON instead of a table
-  bool coloured = false;        // `out`
-  bool shows_progress = false;  // `progress` is a terminal, which a line may be drawn on again
-  std::size_t columns = 80;     // of that terminal
+  bool json = false;            // write JSON to `out` instead of a table
+  bool coloured = false;        // use ANSI colors on `out`
+  bool shows_progress = false;  // `progress` is a terminal, so a line can be redrawn
+  std::size_t columns = 80;     // width of that terminal
 };
 
-// Whether all is as it should be; or what went wrong, as a sentence.
+// Returns false if -check finds a significant difference, true otherwise, or an error message.
 std::expected<bool, std::string> run_lab(const LabOptions& options, const LabConsole& console);
 
 }  // namespace starling::agent::lab

@@ -19,12 +19,12 @@ constexpr unsigned lab_threads_max = 1'024;
 constexpr double loss_max = 0.9;
 constexpr Duration latency_max = std::chrono::seconds(10);
 constexpr Duration interval_max = std::chrono::seconds(60);
-// Above it members live so far apart that agents use the profile `wan`.
+// Above this mean latency, the experiment uses the timings of the `wan` profile.
 constexpr Duration lan_latency_max = std::chrono::milliseconds(10);
 
-using Problem = std::optional<std::string>;
+using ParseError = std::optional<std::string>;
 
-// Without a remainder; nothing when it is no number.
+// Parses all of `text` as a finite number. Returns nullopt on failure.
 std::optional<double> number_in(std::string_view text) {
   double value = 0;
   const char* const end = text.data() + text.size();
@@ -44,34 +44,34 @@ std::optional<double> count_in(std::string_view text) {
   return *number * unit;
 }
 
-// The same without a fraction: 2.5k, but not 2.5.
+// Like count_in(), but the result must be an integer: accepts 2.5k, rejects 2.5.
 std::optional<double> whole_in(std::string_view text) {
   const auto number = count_in(text);
   if (!number || std::abs(*number - std::round(*number)) > 1e-6) return std::nullopt;
   return std::round(*number);
 }
 
-// "5%", "0.05" and "0"; "5" could be either.
-Problem read_share(std::string_view text, double most, double& target) {
+// Accepts "5%", "0.05" and "0". Rejects "5" as ambiguous.
+ParseError read_share(std::string_view text, double max, double& target) {
   const bool percent = text.ends_with('%');
   if (percent) text.remove_suffix(1);
   const auto number = number_in(text);
   if (!number) return "parse error";
   if (!percent && *number >= 1) return "write a share as 5% or 0.05";
   const double share = percent ? *number / 100 : *number;
-  if (!(share >= 0 && share <= most)) {
-    return "must be at most " + std::to_string(static_cast<int>(most * 100)) + "%";
+  if (!(share >= 0 && share <= max)) {
+    return "must be at most " + std::to_string(static_cast<int>(max * 100)) + "%";
   }
   target = share;
   return std::nullopt;
 }
 
-// Calls `take` for each part between commas; the first problem ends it.
+// Calls `take` for each comma-separated part. Stops at the first error and returns it.
 template <class Take>
-Problem each_part(std::string_view text, Take&& take) {
+ParseError each_part(std::string_view text, Take&& take) {
   while (true) {
     const std::size_t comma = std::min(text.find(','), text.size());
-    if (Problem problem = take(text.substr(0, comma))) return problem;
+    if (ParseError error = take(text.substr(0, comma))) return error;
     if (comma == text.size()) return std::nullopt;
     text.remove_prefix(comma + 1);
   }
@@ -80,7 +80,7 @@ Problem each_part(std::string_view text, Take&& take) {
 FlagSet::Setter member_counts(std::vector<std::uint32_t>& target) {
   return [&target](std::string_view text) {
     target.clear();
-    return each_part(text, [&](std::string_view part) -> Problem {
+    return each_part(text, [&](std::string_view part) -> ParseError {
       const auto count = whole_in(part);
       if (!count) return "parse error";
       if (!(*count >= 1 && *count <= sim::lab::model_members_max)) {
@@ -97,26 +97,26 @@ FlagSet::Setter stop_rules(std::vector<StopRule>& target) {
     target.clear();
     if (text == "all") {
       target = all_rules();
-      return Problem();
+      return ParseError();
     }
     std::string whole;
-    const auto finish = [&]() -> Problem {
+    const auto finish = [&]() -> ParseError {
       const auto rule = parse_gossip(whole);
       if (!rule) return rule.error();
       target.push_back(*rule);
       return std::nullopt;
     };
-    // A comma also stands inside a rule, before its fanout: hops:7,10.
-    Problem problem = each_part(text, [&](std::string_view part) -> Problem {
+    // A comma followed by a digit is part of a rule and gives its fanout: hops:7,10.
+    ParseError error = each_part(text, [&](std::string_view part) -> ParseError {
       const bool fanout = !part.empty() && part[0] >= '0' && part[0] <= '9';
       if (!whole.empty() && !fanout) {
-        if (Problem wrong = finish()) return wrong;
+        if (ParseError rule_error = finish()) return rule_error;
         whole.clear();
       }
       whole += (whole.empty() ? "" : ",") + std::string(part);
       return std::nullopt;
     });
-    return problem ? problem : finish();
+    return error ? error : finish();
   };
 }
 
@@ -130,29 +130,29 @@ FlagSet::Setter shares(std::vector<double>& target) {
 }
 
 template <class Number>
-FlagSet::Setter whole_number(Number& target, std::uint64_t least, std::uint64_t most) {
-  return [&target, least, most](std::string_view text) -> Problem {
+FlagSet::Setter whole_number(Number& target, std::uint64_t min, std::uint64_t max) {
+  return [&target, min, max](std::string_view text) -> ParseError {
     const auto number = whole_in(text);
     if (!number) return "parse error";
-    if (*number < static_cast<double>(least) || *number > static_cast<double>(most)) {
-      return "must be " + std::to_string(least) + " to " + std::to_string(most);
+    if (*number < static_cast<double>(min) || *number > static_cast<double>(max)) {
+      return "must be " + std::to_string(min) + " to " + std::to_string(max);
     }
     target = static_cast<Number>(*number);
     return std::nullopt;
   };
 }
 
-Problem read_time(std::string_view text, Duration most, std::optional<Duration>& target) {
+ParseError read_time(std::string_view text, Duration max, std::optional<Duration>& target) {
   const auto value = parse_duration(text);
   if (!value) return value.error();
-  if (*value <= Duration::zero() || *value > most) {
-    return "must be above 0 and at most " + format_duration(most);
+  if (*value <= Duration::zero() || *value > max) {
+    return "must be greater than 0 and at most " + format_duration(max);
   }
   target = *value;
   return std::nullopt;
 }
 
-// Where the dots of "20ms..120ms" are; nothing in the path of a file, as in "./../times".
+// Returns the position of the dots in "20ms..120ms", or nullopt for a path such as "./../times".
 std::optional<std::size_t> dots_of_range(std::string_view text) {
   const auto digit = [&](std::size_t at) {
     return at < text.size() && text[at] >= '0' && text[at] <= '9';
@@ -162,8 +162,8 @@ std::optional<std::size_t> dots_of_range(std::string_view text) {
   return dots;
 }
 
-// "lan", "wan", "20ms..120ms" or a file. The protocol's own times follow from it.
-Problem read_network(std::string_view text, LabOptions& options) {
+// Parses "lan", "wan", "20ms..120ms" or a file name, and selects the matching protocol timings.
+ParseError read_network(std::string_view text, LabOptions& options) {
   using sim::lab::Latency;
   const auto use = [&](Latency latency, Profile profile) {
     options.network = text;
@@ -177,13 +177,14 @@ Problem read_network(std::string_view text, LabOptions& options) {
   std::optional<Latency> latency;
   if (const auto dots = dots_of_range(text)) {
     std::optional<Duration> low, high;
-    if (Problem problem = read_time(text.substr(0, *dots), latency_max, low)) return problem;
-    if (Problem problem = read_time(text.substr(*dots + 2), latency_max, high)) return problem;
-    if (*low > *high) return "the shorter time comes first";
+    if (ParseError error = read_time(text.substr(0, *dots), latency_max, low)) return error;
+    if (ParseError error = read_time(text.substr(*dots + 2), latency_max, high)) return error;
+    if (*low > *high) return "the minimum must not exceed the maximum";
     latency = Latency::between(*low, *high);
   } else {
     const auto table = read_text_file(std::string(text));
-    if (!table) return "neither lan, wan, a range like 20ms..120ms, nor a file: " + table.error();
+    if (!table)
+      return "expected lan, wan, a range such as 20ms..120ms, or a file: " + table.error();
     auto measured = Latency::measured(*table);
     if (!measured) return measured.error();
     latency = *std::move(measured);
@@ -212,7 +213,7 @@ std::vector<sim::lab::Experiment> experiments(const LabOptions& options) {
       for (StopRule rule : options.rules) {
         sim::lab::Timing timing = options.timing;
         if (options.fanout > 0) {
-          // For `count` it is an option of memberlist's, and no part of the rule.
+          // For `count`, the fanout is memberlist's gossip_nodes, not a rule parameter.
           const bool counts = rule.kind == StopKind::count;
           if (counts) timing.gossip_nodes = options.fanout;
           rule.fanout = static_cast<std::uint8_t>(counts ? 0 : options.fanout);
@@ -222,7 +223,7 @@ std::vector<sim::lab::Experiment> experiments(const LabOptions& options) {
                        .loss = loss,
                        .latency = options.latency,
                        .timing = timing,
-                       .strangers = options.strangers,
+                       .serf_share = options.serf_share,
                        .churn = options.churn,
                        .event_bytes = options.event_bytes,
                        .repair = options.repair && rule.kind != StopKind::count,
@@ -242,23 +243,24 @@ LabFlags::LabFlags() {
 
 FlagSet LabFlags::flags() {
   FlagSet set;
-  set.custom({"members", "1k,10k,...", "Members of the cluster, 1000 by default, at most 10m."},
+  set.custom({"members", "1k,10k,...", "Cluster sizes to test, at most 10m. Default: 1000."},
              member_counts(options_.members));
   set.custom({"gossip", "all|rule,...",
-              "Which rules, with their numbers or without: auto,hops:7.\n"
-              "starling event -h explains them."},
+              "Stop rules to compare, with optional parameters, such as\n"
+              "auto,hops:7. See 'starling event -h' for the rules."},
              stop_rules(options_.rules));
-  set.custom({"loss", "0,1%,...", "Share of the messages that are lost."}, shares(options_.losses));
+  set.custom({"loss", "0,1%,...", "Packet loss rates to test."}, shares(options_.losses));
   set.custom({"latency", "lan|wan|range|file",
-              "How long a message takes: 0.1 to 0.5 ms, 20 to 120 ms, a\n"
-              "range like 5ms..20ms, or a file of round trips in\n"
-              "milliseconds, as a list or a table of places."},
+              "One-way latency: lan (0.1 to 0.5 ms), wan (20 to 120 ms),\n"
+              "a range such as 5ms..20ms, or a file of round-trip times\n"
+              "in milliseconds, as a list or a matrix of sites."},
              [this](std::string_view text) { return read_network(text, options_); });
-  set.custom({"bytes", "100", "Name and payload of the event."},
+  set.custom({"bytes", "100", "Size of the event's name and payload in bytes."},
              whole_number(options_.event_bytes, 1, user_event_bytes_sane));
-  set.custom({"strangers", "10%", "Members that are Serf's, which know memberlist's rule only."},
-             [this](std::string_view text) { return read_share(text, 1, options_.strangers); });
-  set.custom({"churn", "R/s", "Members that end in a second; as many come back."},
+  set.custom(
+      {"serf-share", "10%", "Share of members that run Serf, which has only the rule count."},
+      [this](std::string_view text) { return read_share(text, 1, options_.serf_share); });
+  set.custom({"churn", "R/s", "Members that crash per second; as many restart."},
              [this](std::string_view text) -> std::optional<std::string> {
                if (text.ends_with("/s")) text.remove_suffix(2);
                const auto rate = count_in(text);
@@ -268,38 +270,40 @@ FlagSet LabFlags::flags() {
              });
   set.custom(
       {"interval", "duration",
-       "Between two ticks of gossip; rounds of events take half of it.\n"
-       "Default: as agents have it."},
+       "Gossip interval. Event rounds run at half this interval.\n"
+       "Default: the agent's value for the network."},
       [this](std::string_view text) { return read_time(text, interval_max, options_.interval); });
   set.custom({"fanout", "N",
-              "Members told in a round. Default: as the rule has it. auto\n"
-              "takes no other."},
+              "Number of peers that a member sends to per round. Not\n"
+              "allowed with the rule auto. Default: the rule's fanout."},
              whole_number(options_.fanout, 1, stop_fanout_max));
-  set.boolean({"no-repair", "", "Nobody looks for what gossip has missed."}, no_repair_);
-  set.boolean({"busy", "", "Events wait for the next round, as where there are many."},
+  set.boolean({"no-repair", "", "Disable the repair of events that gossip missed."}, no_repair_);
+  set.boolean({"busy", "", "Delay events until the next round, as under heavy load."},
               options_.busy);
   set.boolean({"engines", "",
-               "Run production engines under a virtual clock instead of the\n"
-               "model: up to 4096 members, hundreds of times slower."},
+               "Run production engines under a virtual clock instead of\n"
+               "the model. At most 4096 members; hundreds of times slower."},
               options_.engines);
   set.boolean({"check", "",
-               "Compare the model with production engines, and with theory.\n"
-               "Exits with 1 if they differ."},
+               "Compare the model with production engines and with theory.\n"
+               "Exits with 1 if they differ significantly."},
               options_.check);
   set.custom({"within", "duration",
-              "Say which rules have reached 99.9 % of all members by then\n"
-              "in 95 of 100 runs, the cheapest first."},
+              "List the rules that reach 99.9 % of the members within\n"
+              "this time in 95 % of the runs, cheapest first."},
              [this](std::string_view text) {
                return read_time(text, std::chrono::hours(1), options_.within);
              });
-  set.custom({"runs", "20", "Runs of each combination."}, whole_number(options_.runs, 1, runs_max));
-  set.custom({"seed", "1", "Of every random choice; the same seed gives the same figures."},
+  set.custom({"runs", "20", "Number of runs per combination."},
+             whole_number(options_.runs, 1, runs_max));
+  set.custom({"seed", "1", "Random seed. The same seed gives the same results."},
              whole_number(options_.seed, 0, std::uint64_t{1} << 53));
-  set.custom({"threads", "cores", "Runs at a time. Default: one a core."},
+  set.custom({"threads", "cores", "Number of parallel runs. Default: one per core."},
              whole_number(options_.threads, 1, lab_threads_max));
-  set.text({"json", "file", "Write the results there; docs/reference/lab-json.md explains them."},
-           options_.json_path);
-  set.text({"csv", "file", "Write a line for each run there."}, options_.csv_path);
+  set.text(
+      {"json", "file", "Write the results to this file as JSON.\nSee docs/reference/lab-json.md."},
+      options_.json_path);
+  set.text({"csv", "file", "Write one CSV line per run to this file."}, options_.csv_path);
   return set;
 }
 
@@ -312,7 +316,7 @@ std::expected<LabOptions, std::string> LabFlags::finish() {
   if (options_.losses.empty()) options_.losses = {check ? 0.01 : 0};
   if (options_.runs == 0) options_.runs = check ? 100 : 20;
   if (check && !(options_.json_path + options_.csv_path).empty()) {
-    return std::unexpected("-check writes no files; with -format json it prints JSON");
+    return std::unexpected("-check cannot be combined with -json or -csv; use -format json");
   }
   if (options_.interval) {
     options_.timing.gossip_interval = *options_.interval;
@@ -321,21 +325,22 @@ std::expected<LabOptions, std::string> LabFlags::finish() {
   for (const StopRule rule : options_.rules) {
     if (options_.fanout == 0) break;
     if (rule.kind == StopKind::automatic) {
-      return std::unexpected("-fanout: auto has its own; name other rules with -gossip");
+      return std::unexpected("-fanout: auto has a fixed fanout; select other rules with -gossip");
     }
-    if (rule.fanout > 0) return std::unexpected("-fanout: " + to_text(rule) + " names its own");
+    if (rule.fanout > 0)
+      return std::unexpected("-fanout: " + to_text(rule) + " already sets a fanout");
   }
   const double smallest = *std::ranges::min_element(options_.members);
   const double away = options_.churn * 5 * in_seconds(options_.timing.probe_interval);
   if (away > smallest / 2) {
     return std::unexpected("-churn: more than half of " +
                            std::to_string(static_cast<std::uint32_t>(smallest)) +
-                           " members would be away at a time");
+                           " members would be down at the same time");
   }
   if (options_.engines || check) {
     for (const sim::lab::Experiment& experiment : experiments(options_)) {
-      if (const auto problem = sim::lab::problem_for_engines(experiment)) {
-        return std::unexpected(*problem);
+      if (const auto error = sim::lab::problem_for_engines(experiment)) {
+        return std::unexpected(*error);
       }
     }
   }

@@ -1,6 +1,6 @@
-// LabOptions: what `starling lab` can be told, its flags, and the experiments that follow.
+// LabOptions: the options of `starling lab`, their flags, and the experiments that they define.
 //
-// A value; filled by the command line or a test.
+// A value type, filled from the command line or by a test.
 #pragma once
 
 #include <expected>
@@ -17,31 +17,31 @@ struct LabOptions {
   std::vector<std::uint32_t> members{1'000};
   std::vector<StopRule> rules;
   std::vector<double> losses{0};
-  std::string network = "lan";  // as it was asked for
+  std::string network = "lan";  // the value of -latency
   sim::lab::Latency latency = sim::lab::Latency::of(Profile::lan);
   sim::lab::Timing timing = sim::lab::Timing::of(Profile::lan);
   std::uint32_t event_bytes = 100;
-  double strangers = 0;
+  double serf_share = 0;
   double churn = 0;
-  std::uint32_t fanout = 0;          // members told in a round; 0: as each rule has it
-  std::optional<Duration> interval;  // of memberlist's gossip, as it was asked for
+  std::uint32_t fanout = 0;          // peers to send to per round; 0: each rule's default
+  std::optional<Duration> interval;  // memberlist's gossip interval, if set with -interval
   bool repair = true;
   bool busy = false;
-  bool engines = false;  // production engines instead of the model
-  bool check = false;    // both, compared with each other and with theory
+  bool engines = false;  // run production engines instead of the model
+  bool check = false;    // compare the model with engines and with theory
 
   std::uint32_t runs = 20;
   std::uint64_t seed = 1;
-  unsigned threads = 0;  // 0: one a core
+  unsigned threads = 0;  // 0: one per core
   std::optional<Duration> within;
-  std::string json_path, csv_path;  // empty: none
+  std::string json_path, csv_path;  // empty: write no file
 };
 
-// Every rule at its default.
+// Every stop rule, with its default parameters.
 std::vector<StopRule> all_rules();
 
-// Every combination of members, loss and rule, in this order: what is compared stands together.
-// `count` is memberlist as it is, whose members do not look for what gossip has missed.
+// Every combination of members, loss and rule. The rule varies fastest, so the experiments to
+// compare are adjacent. `count` models unmodified memberlist and therefore runs without repair.
 std::vector<sim::lab::Experiment> experiments(const LabOptions& options);
 
 // The flags of the command. Call finish() after parsing.
@@ -49,11 +49,11 @@ class LabFlags {
  public:
   LabFlags();
   FlagSet flags();
-  // The options, or what is wrong with them as a sentence.
+  // Returns the validated options or an error message.
   std::expected<LabOptions, std::string> finish();
 
  private:
-  LabOptions options_;  // members, losses and runs are empty until somebody names them
+  LabOptions options_;  // members, losses and runs stay empty or 0 unless a flag sets them
   bool no_repair_ = false;
 };
 

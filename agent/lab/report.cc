@@ -36,7 +36,7 @@ Json lab_options_json(const LabOptions& options) {
           {"gossip_interval_s", seconds_json(timing.gossip_interval)},
           {"probe_interval_s", seconds_json(timing.probe_interval)},
           {"event_bytes", options.event_bytes},
-          {"strangers", options.strangers},
+          {"serf_share", options.serf_share},
           {"churn_per_s", options.churn},
           {"fanout", options.fanout},
           {"repair", options.repair},
@@ -46,19 +46,19 @@ Json lab_options_json(const LabOptions& options) {
           {"seed", options.seed}};
 }
 
-// The median over all runs, between those that the fastest and the slowest twentieth kept to.
-Json band_json(const Series& series, std::optional<Duration> RunFigures::*figure) {
-  return {seconds_json(series.time(figure, low_band)), seconds_json(series.time(figure)),
-          seconds_json(series.time(figure, high_band))};
+// The 5th percentile, median and 95th percentile of a time over all runs.
+Json band_json(const Series& series, std::optional<Duration> RunFigures::*metric) {
+  return {seconds_json(series.time(metric, low_band)), seconds_json(series.time(metric)),
+          seconds_json(series.time(metric, high_band))};
 }
 
 Json curve_json(const Series& series) {
   Json curve = Json::array();
-  const std::uint32_t judged = series.runs.front().judged;
+  const std::uint32_t eligible = series.runs.front().eligible;
   for (std::size_t point = 0; point < curve_points; ++point) {
     const auto median = series.time_at(point, 0.5);
-    if (!median) break;  // most runs never came so far
-    curve.push_back({rounded(missing_at(point, judged)),
+    if (!median) break;  // most runs never reached this point
+    curve.push_back({rounded(missing_at(point, eligible)),
                      seconds_json(series.time_at(point, low_band)), seconds_json(median),
                      seconds_json(series.time_at(point, high_band))});
   }
@@ -70,13 +70,14 @@ Json series_json(const Series& series) {
   const StopRule whole = completed(experiment.rule, experiment.members);
   const double repaired = [&] {
     double sum = 0;
-    for (const RunFigures& run : series.runs) sum += static_cast<double>(run.repaired) / run.judged;
+    for (const RunFigures& run : series.runs)
+      sum += static_cast<double>(run.repaired) / run.eligible;
     return sum / static_cast<double>(series.runs.size());
   }();
-  // Whom a probe has found tells others, too, but not as one of those that gossip reached.
-  const double told = series.mean(&RunFigures::told);
-  const double missed = experiment.repair ? sim::lab::residue(told, experiment.loss)
-                                          : sim::lab::missed_share(told, experiment.loss);
+  // Members repaired by a probe forward the event too, so repair needs a different formula.
+  const double pushed = series.mean(&RunFigures::pushed);
+  const double missed = experiment.repair ? sim::lab::residue(pushed, experiment.loss)
+                                          : sim::lab::missed_share(pushed, experiment.loss);
   return {{"gossip", to_text(experiment.rule)},
           {"rule", to_text(whole)},
           {"members", experiment.members},
@@ -84,14 +85,14 @@ Json series_json(const Series& series) {
           {"missed", rounded(series.missed())},
           {"missed_in_theory", rounded(missed)},
           {"repaired", rounded(repaired)},
-          {"told", rounded(told)},
+          {"pushed", rounded(pushed)},
           {"copies", rounded(series.mean(&RunFigures::copies))},
           {"ids", rounded(series.mean(&RunFigures::ids))},
           {"packets", rounded(series.mean(&RunFigures::packets))},
           {"bytes", rounded(series.mean(&RunFigures::bytes))},
-          {"half_s", band_json(series, &RunFigures::half)},
-          {"most_s", band_json(series, &RunFigures::most)},
-          {"last_s", band_json(series, &RunFigures::last)},
+          {"p50_s", band_json(series, &RunFigures::p50)},
+          {"p999_s", band_json(series, &RunFigures::p999)},
+          {"max_s", band_json(series, &RunFigures::last)},
           {"curve", curve_json(series)}};
 }
 
@@ -112,17 +113,17 @@ Json report_json(std::span<const Series> all, const LabOptions& options) {
 
 std::string report_csv(std::span<const Series> all, const LabOptions& options) {
   std::string text =
-      "gossip,members,loss,latency,run,judged,reached,repaired,half_s,most_s,last_s,copies,ids,"
+      "gossip,members,loss,latency,run,eligible,reached,repaired,p50_s,p999_s,max_s,copies,ids,"
       "packets,bytes\n";
   for (const Series& series : all) {
     const Experiment& experiment = series.experiment;
     std::uint32_t number = 0;
     for (const RunFigures& run : series.runs) {
-      // A rule may have a comma in it, and so may a file's name.
+      // The rule and the latency file name are quoted because they can contain commas.
       text += fmt::format(
           "\"{}\",{},{:g},\"{}\",{},{},{},{},{},{},{},{:.6g},{:.6g},{:.6g},{:.6g}\n",
           to_text(experiment.rule), experiment.members, experiment.loss, options.network, ++number,
-          run.judged, run.reached, run.repaired, cell(run.half), cell(run.most), cell(run.last),
+          run.eligible, run.reached, run.repaired, cell(run.p50), cell(run.p999), cell(run.last),
           run.copies, run.ids, run.packets, run.bytes);
     }
   }

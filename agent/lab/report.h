@@ -1,6 +1,6 @@
-// Report: a laboratory's results for programs, as JSON (docs/reference/lab-json.md) and as CSV.
+// The lab's results as JSON (docs/reference/lab-json.md) and as CSV.
 //
-// Pure functions. The JSON has curves: Keep::curves.
+// Pure functions. report_json() requires runs made with Keep::curves.
 #pragma once
 
 #include <span>
@@ -13,11 +13,11 @@
 
 namespace starling::agent::lab {
 
-// Raised when a field changes its meaning or goes; new fields do not count.
-inline constexpr int lab_schema = 1;
+// Incremented when a field is removed, renamed or changes its meaning, but not when one is added.
+inline constexpr int lab_schema = 2;
 
 nlohmann::ordered_json report_json(std::span<const Series> all, const LabOptions& options);
-// A line for each run, after one with the names.
+// Returns a header line followed by one line per run.
 std::string report_csv(std::span<const Series> all, const LabOptions& options);
 
 }  // namespace starling::agent::lab

@@ -19,8 +19,8 @@ namespace {
 
 constexpr Duration watch_interval = std::chrono::milliseconds(200);
 
-// What makes two experiments different draws: all that is not the same in every line of a table.
-// The rule is left out, so that rules are compared on the same seeds.
+// Derives a run's seed from the cluster size, the loss and the run number. The rule is excluded, so
+// that all rules are compared on the same seeds.
 std::uint64_t seed_of(const Experiment& experiment, const RunPlan& plan, std::uint32_t run) {
   const auto loss = static_cast<std::uint64_t>(std::llround(experiment.loss * 1e6));
   return sim::Random(plan.seed)
@@ -34,7 +34,7 @@ double work_of(const Experiment& experiment) {
   return static_cast<double>(experiment.members) + 1'000;
 }
 
-// The value that `share` of all do not exceed. Nothing is more than everything.
+// Returns the `share` quantile of `values`. nullopt sorts after every duration.
 std::optional<Duration> quantile(std::vector<std::optional<Duration>> values, double share) {
   if (values.empty()) return std::nullopt;
   const auto later = [](const auto& a, const auto& b) {
@@ -50,8 +50,8 @@ bool counts(const Series& series) {
   return series.experiment.rule.kind == StopKind::count;
 }
 
-// Series that the same engines can serve: neighbours that differ in their rules only. The members
-// of `count` are others, since they act as Serf's.
+// Groups adjacent series that differ only in their rule, so that they can share one cluster of
+// engines. `count` needs its own cluster, whose members behave like Serf.
 std::vector<std::span<Series>> clusters_of(std::span<Series> all) {
   std::vector<std::span<Series>> clusters;
   while (!all.empty()) {
@@ -87,19 +87,19 @@ double missing_at(std::size_t point, std::uint32_t members) {
 }
 
 RunFigures run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Keep keep) {
-  RunFigures run{.judged = outcome.judged,
+  RunFigures run{.eligible = outcome.eligible,
                  .reached = static_cast<std::uint32_t>(outcome.arrivals_us.size()),
                  .repaired = outcome.repaired,
-                 .half = outcome.time_until(0.5),
-                 .most = outcome.time_until(0.999),
+                 .p50 = outcome.time_until(0.5),
+                 .p999 = outcome.time_until(0.999),
                  .last = outcome.time_until(1)};
   for (std::size_t point = 0; keep == Keep::curves && point < curve_points; ++point) {
-    run.curve.push_back(outcome.time_until(1 - missing_at(point, outcome.judged)));
+    run.curve.push_back(outcome.time_until(1 - missing_at(point, outcome.eligible)));
   }
   const auto each = [&](std::uint64_t sum) {
     return static_cast<double>(sum) / experiment.members;
   };
-  run.told = each(outcome.told);
+  run.pushed = each(outcome.told);
   run.copies = each(outcome.copies);
   run.ids = each(outcome.ids);
   run.packets = each(outcome.packets);
@@ -108,9 +108,9 @@ RunFigures run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Kee
   return run;
 }
 
-double Series::mean(double RunFigures::*figure) const {
+double Series::mean(double RunFigures::*metric) const {
   double sum = 0;
-  for (const RunFigures& run : runs) sum += run.*figure;
+  for (const RunFigures& run : runs) sum += run.*metric;
   return sum / static_cast<double>(runs.size());
 }
 
@@ -120,10 +120,10 @@ double Series::missed() const {
   return sum / static_cast<double>(runs.size());
 }
 
-std::optional<Duration> Series::time(std::optional<Duration> RunFigures::*figure,
+std::optional<Duration> Series::time(std::optional<Duration> RunFigures::*metric,
                                      double share) const {
   std::vector<std::optional<Duration>> times;
-  for (const RunFigures& run : runs) times.push_back(run.*figure);
+  for (const RunFigures& run : runs) times.push_back(run.*metric);
   return quantile(std::move(times), share);
 }
 
@@ -134,7 +134,7 @@ std::optional<Duration> Series::time_at(std::size_t point, double share) const {
 }
 
 std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPlan& plan,
-                            const std::function<void(const Progress&)>& watch) {
+                            const std::function<void(const Progress&)>& on_progress) {
   std::vector<Series> all;
   double work = 0;
   for (const Experiment& experiment : experiments) {
@@ -144,7 +144,7 @@ std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPl
   const std::vector<std::span<Series>> clusters = clusters_of(all);
   const std::size_t jobs = plan.engines ? clusters.size() : experiments.size() * plan.runs;
   std::atomic<std::size_t> begun = 0;
-  std::mutex mutex;  // of what follows
+  std::mutex mutex;  // guards the variables below
   std::condition_variable changed;
   double done = 0;
   std::size_t finished = 0;
@@ -177,34 +177,35 @@ std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPl
     while (threads.size() < std::min<std::size_t>(plan.threads, jobs))
       threads.emplace_back(work_on);
   } catch (const std::system_error&) {
-    if (threads.empty()) work_on();  // the system has no thread for us
+    if (threads.empty()) work_on();  // no thread could be created: run on the calling thread
   }
   std::unique_lock lock(mutex);
   while (!changed.wait_for(lock, watch_interval, [&] { return finished == jobs; })) {
     const Progress progress{.share = done / work, .newest = newest};
     lock.unlock();
-    if (watch) watch(progress);
+    if (on_progress) on_progress(progress);
     lock.lock();
   }
   return all;
 }
 
 std::expected<unsigned, std::string> threads_for(std::span<const Experiment> experiments,
-                                                 bool engines, unsigned wanted,
+                                                 bool engines, unsigned requested,
                                                  std::uint64_t memory_bytes) {
-  if (memory_bytes == 0) return wanted;
+  if (memory_bytes == 0) return requested;
   const auto needed_by = [&](const Experiment& experiment) {
     return engines ? sim::lab::engines_memory(experiment) : sim::lab::memory_needed(experiment);
   };
   const auto largest = std::ranges::max_element(experiments, {}, needed_by);
-  if (largest == experiments.end()) return wanted;
+  if (largest == experiments.end()) return requested;
   const std::uint64_t needed = needed_by(*largest);
   const std::uint64_t space = memory_bytes / 10 * 9;
   if (needed <= space)
-    return static_cast<unsigned>(std::min<std::uint64_t>(space / needed, wanted));
-  return std::unexpected(fmt::format(
-      "{} members need about {}; nine tenths of what is free are {}", grouped(largest->members),
-      bytes_text(static_cast<double>(needed)), bytes_text(static_cast<double>(space))));
+    return static_cast<unsigned>(std::min<std::uint64_t>(space / needed, requested));
+  return std::unexpected(
+      fmt::format("{} members need about {}, but the limit is {} (90 % of free memory)",
+                  grouped(largest->members), bytes_text(static_cast<double>(needed)),
+                  bytes_text(static_cast<double>(space))));
 }
 
 }  // namespace starling::agent::lab

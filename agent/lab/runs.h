@@ -1,8 +1,8 @@
-// Runs: every experiment as often as asked for, on all cores, and what came of them.
+// Runs each experiment repeatedly on a thread pool and collects the statistics.
 //
-// Run i of an experiment has a seed that follows from the seed, the experiment and i alone, so the
-// results depend neither on the threads nor on what else is run. Engines that know each other serve
-// one event after the other; there the experiment is what has a seed.
+// The seed of run i depends only on the plan's seed, the experiment and i, so results do not depend
+// on the thread count or on other experiments. With production engines, one cluster handles all
+// events in sequence and has a single seed.
 #pragma once
 
 #include <expected>
@@ -18,67 +18,67 @@ namespace starling::agent::lab {
 
 using sim::lab::Experiment;
 
-// How many of all members had not heard of the event yet, at the points of a curve: evenly over the
-// orders of magnitude, from nearly all down to one.
+// missing_at() returns the share of members that lack the event at a point of the curve. The points
+// are spaced logarithmically, from all members but one down to one member.
 inline constexpr std::size_t curve_points = 200;
 double missing_at(std::size_t point, std::uint32_t members);
 
-// What a run leaves behind besides a few numbers.
+// The data to keep from each run in addition to the summary statistics.
 enum class Keep : std::uint8_t {
-  figures,
-  curves,    // `curve`, of 200 points however many members there are
-  arrivals,  // `arrivals_us`, of all members
+  summary,
+  curves,    // `curve`: 200 points, regardless of the cluster size
+  arrivals,  // `arrivals_us`: one time per member
 };
 
 struct RunFigures {
-  std::uint32_t judged = 0;    // members that were there all the time
-  std::uint32_t reached = 0;   // of those
-  std::uint32_t repaired = 0;  // found by a probe
-  // Until so many had it; nothing when they never did.
-  std::optional<Duration> half, most, last;  // 50 %, 99.9 %, everybody
+  std::uint32_t eligible = 0;  // members that were up during the whole run
+  std::uint32_t reached = 0;   // such members that received the event
+  std::uint32_t repaired = 0;  // members that received the event through a probe
+  // Time until a share of the members had the event; nullopt if that share was never reached.
+  std::optional<Duration> p50, p999, last;  // 50 %, 99.9 %, 100 %
   std::vector<std::optional<Duration>> curve;
   std::vector<std::uint32_t> arrivals_us;
-  // Sent by each member, on average.
-  double told = 0, copies = 0, ids = 0, packets = 0, bytes = 0;
+  // Mean amounts sent per member.
+  double pushed = 0, copies = 0, ids = 0, packets = 0, bytes = 0;
 
-  double missed() const { return 1 - static_cast<double>(reached) / judged; }
+  double missed() const { return 1 - static_cast<double>(reached) / eligible; }
 };
 RunFigures run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Keep keep);
 
-// An experiment and its runs, in the order of their numbers.
+// An experiment and its runs, ordered by run number.
 struct Series {
   Experiment experiment;
   std::vector<RunFigures> runs;
 
-  double mean(double RunFigures::*figure) const;
+  double mean(double RunFigures::*metric) const;
   double missed() const;
-  // The time that `share` of the runs kept to; nothing when fewer of them got there at all.
-  std::optional<Duration> time(std::optional<Duration> RunFigures::*figure,
+  // The `share` quantile of a time over the runs; nullopt if too few runs have that time.
+  std::optional<Duration> time(std::optional<Duration> RunFigures::*metric,
                                double share = 0.5) const;
   std::optional<Duration> time_at(std::size_t point, double share) const;
 };
 
 struct Progress {
-  double share = 0;          // 0..1, by the work that runs are expected to take
-  const Experiment* newest;  // of those begun
+  double share = 0;          // 0..1, weighted by the estimated work per run
+  const Experiment* newest;  // the experiment of the most recently completed run
 };
 
 struct RunPlan {
   std::uint32_t runs = 20;
   std::uint64_t seed = 1;
   unsigned threads = 1;
-  Keep keep = Keep::figures;
+  Keep keep = Keep::summary;
   bool engines = false;  // production engines instead of the model: sim/lab/engines.h
 };
 
-// `watch` is called on this thread, a few times a second.
+// Calls `on_progress` on the calling thread a few times per second.
 std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPlan& plan,
-                            const std::function<void(const Progress&)>& watch);
+                            const std::function<void(const Progress&)>& on_progress);
 
-// At most `wanted` threads, and not more than there is memory for; an error when there is too
-// little for one. 0 bytes: nobody knows.
+// Returns the number of threads, at most `requested`, whose runs fit into memory, or an error if
+// not even one run fits. `memory_bytes` is 0 if the available memory is unknown.
 std::expected<unsigned, std::string> threads_for(std::span<const Experiment> experiments,
-                                                 bool engines, unsigned wanted,
+                                                 bool engines, unsigned requested,
                                                  std::uint64_t memory_bytes);
 
 }  // namespace starling::agent::lab

@@ -22,9 +22,9 @@ std::string title_of(const Experiment& experiment, const LabOptions& options) {
   std::string text =
       fmt::format("{} members, loss {}, {}, an event of {} bytes", grouped(experiment.members),
                   percent(experiment.loss), options.network, grouped(experiment.event_bytes));
-  if (experiment.strangers > 0) text += fmt::format(", {} Serf", percent(experiment.strangers));
-  if (experiment.churn > 0) text += fmt::format(", {:g}/s come and go", experiment.churn);
-  if (options.fanout > 0) text += fmt::format(", {} told in a round", options.fanout);
+  if (experiment.serf_share > 0) text += fmt::format(", {} Serf", percent(experiment.serf_share));
+  if (experiment.churn > 0) text += fmt::format(", churn {:g}/s", experiment.churn);
+  if (options.fanout > 0) text += fmt::format(", fanout {}", options.fanout);
   if (options.interval) text += fmt::format(", gossip every {}", time_text(*options.interval));
   if (experiment.busy) text += ", busy";
   if (!options.repair) text += ", no repair";
@@ -36,9 +36,9 @@ std::string when(std::optional<Duration> time) {
   return time ? time_text(*time) : "–";
 }
 
-// Until when 95 of 100 runs had reached 99.9 % of all members.
+// The time within which 95 % of the runs reached 99.9 % of the members.
 std::optional<Duration> kept_to(const Series& series) {
-  return series.time(&RunFigures::most, runs_in_time);
+  return series.time(&RunFigures::p999, runs_in_time);
 }
 
 bool in_time(const Series& series, const LabOptions& options) {
@@ -58,22 +58,22 @@ std::string line_of(const Series& series, double most_bytes, const LabOptions& o
   const bool good = in_time(series, options);
   std::string line = good ? pencil.green("✓ " + rule) : (options.within ? "  " : "") + rule;
   line += at_right(reached_text(series.missed()), 9);
-  line += at_right(when(series.time(&RunFigures::half)), 9);
-  line += at_right(when(series.time(&RunFigures::most)), 9);
+  line += at_right(when(series.time(&RunFigures::p50)), 9);
+  line += at_right(when(series.time(&RunFigures::p999)), 9);
   if (options.within) line += at_right(when(kept_to(series)), 12);
   line += at_right(when(series.time(&RunFigures::last)), 9);
   line += at_right(sent_text(series.mean(&RunFigures::copies)), 9);
   line += at_right(sent_text(series.mean(&RunFigures::ids)), 7);
   line += at_right(grouped(static_cast<std::uint64_t>(std::llround(bytes))), 9);
-  std::string drawn = bar(most_bytes > 0 ? bytes / most_bytes : 0, bar_columns);
-  drawn.erase(drawn.find_last_not_of(' ') + 1);
-  return line + "  " + pencil.blue(drawn) + "\n";
+  std::string bar_text = bar(most_bytes > 0 ? bytes / most_bytes : 0, bar_columns);
+  bar_text.erase(bar_text.find_last_not_of(' ') + 1);
+  return line + "  " + pencil.blue(bar_text) + "\n";
 }
 
 std::string head_of(const LabOptions& options, const Colorizer& pencil) {
   std::string head = options.within ? "  " : "";
   head += fitted("rule", 13) + at_right("reached", 9) + at_right("50 %", 9) + at_right("99.9 %", 9);
-  if (options.within) head += at_right("in 95 runs", 12);
+  if (options.within) head += at_right("p95 of runs", 12);
   head += at_right("last", 9) + at_right("copies", 9) + at_right("ids", 7) + at_right("bytes", 9);
   return pencil.grey(head + "  sent by each member") + "\n";
 }
@@ -83,14 +83,14 @@ std::string advice(std::span<const Series* const> rows, const LabOptions& option
   const Series& first = *rows.front();
   const std::string limit = time_text(*options.within);
   if (in_time(first, options)) {
-    return fmt::format("{} costs the least of those that are done within {}.\n",
+    return fmt::format("{} is the cheapest rule that finishes within {}.\n",
                        pencil.bold(to_text(first.experiment.rule)), limit);
   }
   const std::string rule = pencil.bold(to_text(first.experiment.rule));
   if (kept_to(first)) {
-    return fmt::format("None of them is done within {}; {} comes nearest.\n", limit, rule);
+    return fmt::format("No rule finishes within {}; {} is the fastest.\n", limit, rule);
   }
-  return fmt::format("None of them reaches 99.9 % in 95 of 100 runs; {} misses the fewest.\n",
+  return fmt::format("No rule reaches 99.9 % in 95 % of the runs; {} misses the fewest members.\n",
                      rule);
 }
 
@@ -123,7 +123,7 @@ std::string block(std::span<const Series> cluster, const LabOptions& options,
 
 std::string reached_text(double missed) {
   if (missed <= 0) return "100 %";
-  // Two digits of what is missing, cut and not rounded.
+  // Show two significant digits of the missed share. Truncate instead of rounding.
   const int digits = std::clamp(1 - static_cast<int>(std::floor(std::log10(100 * missed))), 1, 4);
   const double scale = std::pow(10, digits);
   return fmt::format("{:.{}f} %", std::floor(100 * (1 - missed) * scale + 1e-6) / scale, digits);

@@ -1,6 +1,6 @@
-// Table: what came of a laboratory's runs, for people.
+// Formats the lab's results as a human-readable table.
 //
-// Pure functions; the text is UTF-8, one column a character.
+// Pure functions. The text is UTF-8, and each character takes one column.
 #pragma once
 
 #include <span>
@@ -11,17 +11,17 @@
 
 namespace starling::agent::lab {
 
-// "100 %", "94.1 %", "99.996 %": never rounded to everybody.
+// Formats the share reached: "100 %", "94.1 %", "99.996 %". Never rounds up to 100 %.
 std::string reached_text(double missed);
 
-// A block for each cluster, a line for each rule. With LabOptions::within those in time come first,
-// the cheapest first, and a sentence says which to take.
+// Returns one block per cluster and one line per rule. With LabOptions::within, the rules that meet
+// the deadline come first, ordered by cost, and a recommendation follows.
 std::string table(std::span<const Series> all, const LabOptions& options, bool coloured);
 
-// What the title of a block says of how it was run, for -check.
+// Describes the run count, network and seed for the title of the -check table.
 std::string runs_text(const LabOptions& options);
 
-// One line that is drawn over the last one, `columns` wide.
+// Returns a progress line that is exactly `columns` wide, so it overwrites the previous one.
 std::string progress_line(const Progress& progress, std::optional<Duration> left,
                           std::size_t columns);
 

@@ -14,8 +14,8 @@
 namespace starling::agent {
 namespace {
 
-// Of one write: a pipe or a terminal returns when it has taken all, and who reads slowly would look
-// like nobody.
+// The size limit of one write. A write to a pipe or terminal blocks until it is complete, so with
+// large writes a slow reader would look stalled.
 constexpr std::size_t write_bytes_max = 4096;
 
 }  // namespace
@@ -25,25 +25,25 @@ struct AsyncOutput::Shared {
   Options options;
 
   std::mutex mutex;                 // guards everything below
-  std::condition_variable changed;  // something is to be written, or the end has come
-  std::condition_variable moved;    // something was written
+  std::condition_variable changed;  // signals new output or shutdown
+  std::condition_variable moved;    // signals write progress
   std::string waiting;
   std::size_t being_written = 0;  // bytes that the thread has taken out of `waiting`
-  std::uint64_t lost_lines = 0;   // after what is in `waiting`
+  std::uint64_t lost_lines = 0;   // lines dropped after the content of `waiting`
   bool ending = false;
-  bool given_up = false;  // nobody waits for the last words any longer
+  bool given_up = false;  // the destructor has stopped waiting
 
   bool idle() const { return waiting.empty() && being_written == 0 && lost_lines == 0; }
   void write_all(std::string_view text);
 };
 
-// Returns when everything is written, or when nobody waits for it any longer.
+// Returns when all of `text` is written, or when the destructor has given up.
 void AsyncOutput::Shared::write_all(std::string_view text) {
   while (!text.empty()) {
     const ssize_t count = write(descriptor, text.data(), std::min(text.size(), write_bytes_max));
     const int problem = count < 0 ? errno : 0;
     if (problem == EINTR) continue;
-    if (problem == EAGAIN) {  // somebody else has made the descriptor so
+    if (problem == EAGAIN) {  // another process has made the descriptor non-blocking
       const auto wait = std::chrono::ceil<std::chrono::milliseconds>(options.retry_interval);
       pollfd entry{.fd = descriptor, .events = POLLOUT, .revents = 0};
       poll(&entry, 1, static_cast<int>(wait.count()));
@@ -78,14 +78,14 @@ void AsyncOutput::work(const std::shared_ptr<Shared>& shared) {
 AsyncOutput::AsyncOutput(int descriptor, Options options) : shared_(std::make_shared<Shared>()) {
   shared_->descriptor = descriptor;
   shared_->options = std::move(options);
-  // Signals are for other threads.
+  // Block all signals in the background thread.
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
   try {
     writer_ = std::thread([shared = shared_] { work(shared); });
   } catch (const std::system_error&) {
-    // sync() does without.
+    // sync() falls back to synchronous writes.
   }
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
@@ -110,7 +110,7 @@ AsyncOutput::~AsyncOutput() {
   if (done) {
     writer_.join();
   } else {
-    writer_.detach();  // it may stand in write(2) for ever
+    writer_.detach();  // it may be blocked in write(2) forever
   }
 }
 
@@ -136,7 +136,8 @@ int AsyncOutput::sync() {
   const std::lock_guard lock(shared_->mutex);
   const std::size_t waiting = shared_->waiting.size() + shared_->being_written;
   const bool full = waiting > 0 && waiting + text.size() > shared_->options.waiting_bytes_max;
-  // After a loss nothing is taken until the thread has noted it: what is missing stands together.
+  // After a drop, keep dropping until the thread has taken the count, so that the gap is
+  // contiguous.
   if (shared_->lost_lines > 0 || full) {
     shared_->lost_lines += static_cast<std::uint64_t>(std::ranges::count(text, '\n'));
   } else {

@@ -1,11 +1,11 @@
-// The agent's output: a stream that never waits and never fails for whoever writes to it.
+// The agent's output: a stream buffer that never blocks and never fails.
 //
-// A thread of its own writes to the descriptor. A full disk, a terminal that is stopped or a reader
-// that does not read holds up that thread and nobody else; it goes on when it can again. What comes
-// while `waiting_bytes_max` wait is left out, and a line says how much that was. Each flush hands
-// over what was written since the last: all of it is kept, or nothing; when nothing waits it is
-// kept whatever its length. Written to by one thread. At the end it waits for the last lines, as
-// long as some of them go out, but not for ever: nobody can interrupt that.
+// A background thread writes to the descriptor. A full disk, a stopped terminal or a stalled reader
+// blocks only that thread, which resumes when it can. Output beyond `waiting_bytes_max` is dropped,
+// and a line reports the number of dropped lines. Each flush is queued or dropped as a whole; an
+// empty queue accepts a flush of any size. Write from one thread only. The destructor waits for
+// queued output while it makes progress, but with a time limit, because the wait cannot be
+// interrupted.
 #pragma once
 
 #include <cstdint>
@@ -23,13 +23,13 @@ class AsyncOutput : public std::streambuf {
  public:
   struct Options {
     std::size_t waiting_bytes_max = 1U << 20;
-    Duration retry_interval = std::chrono::milliseconds(500);  // after an error
-    // At the end, without any progress; and ten times as long in all.
+    Duration retry_interval = std::chrono::milliseconds(500);  // after a write error
+    // How long the destructor waits without progress. It waits ten times as long in total.
     Duration last_words_max = std::chrono::seconds(1);
-    // What is written where so many lines are missing. Called on the writing thread.
+    // Returns the text that replaces `lines` dropped lines. Called on the background thread.
     std::function<std::string(std::uint64_t lines)> loss_text;
   };
-  // `descriptor` must stay open. Where no thread can be had, everything is written at once.
+  // `descriptor` must stay open. If no thread can be started, writes are synchronous.
   AsyncOutput(int descriptor, Options options);
   ~AsyncOutput() override;
   AsyncOutput(const AsyncOutput&) = delete;
@@ -41,7 +41,7 @@ class AsyncOutput : public std::streambuf {
   int sync() override;
 
  private:
-  struct Shared;  // outlives this object when the thread cannot be ended
+  struct Shared;  // outlives this object if the thread is detached
   static void work(const std::shared_ptr<Shared>& shared);
 
   std::shared_ptr<Shared> shared_;

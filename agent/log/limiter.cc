@@ -20,7 +20,7 @@ bool LogLimiter::admit(std::string_view kind, Instant now, unsigned lines_per_se
   return false;
 }
 
-void LogLimiter::settle(
+void LogLimiter::report_suppressed(
     const std::function<void(std::string_view kind, std::uint64_t lines)>& tell) {
   owing_ = false;
   for (auto& [kind, known] : kinds_) {

@@ -1,8 +1,8 @@
-// Keeps what outsiders cause from flooding the log: so many lines of a kind a second, and then
-// their number.
+// Rate-limits the log lines that peers and clients can trigger. Allows a fixed number of lines per
+// kind and second, and counts the rest.
 //
-// Owned by the agent, control thread only. Bound: a row for each kind, and kinds are names in the
-// program, never text from outside.
+// Owned by the agent; control thread only. Keeps one entry per kind, so kinds must be constants in
+// the program, never external text.
 #pragma once
 
 #include <cstdint>
@@ -16,20 +16,21 @@ namespace starling::agent {
 
 class LogLimiter {
  public:
-  // Of what is refused: enough to see who sends what, and a flood stays readable.
+  // Lines per second for rejected input: enough to identify the sender, and still readable.
   static constexpr unsigned refused_lines_max = 10;
-  // Of what peers and clients may say as often as they like, but which a large cluster that comes
-  // up says as well.
+  // Lines per second for valid input, which peers and clients can send at any rate but which is
+  // also frequent while a large cluster starts.
   static constexpr unsigned told_lines_max = 1'000;
 
-  // `on_owing` is called when a line is left out and nothing was owing before: somebody must call
-  // settle() in a second or so.
+  // `on_suppressed` is called for the first suppressed line since the last report. It must schedule
+  // report_suppressed() for about a second later.
   explicit LogLimiter(std::function<void()> on_owing = {}) : on_owing_(std::move(on_owing)) {}
 
-  // True: write the line. `kind` must outlive the limiter.
+  // Returns true if the line may be written. `kind` must outlive the limiter.
   bool admit(std::string_view kind, Instant now, unsigned lines_per_second = refused_lines_max);
-  // Tells of each kind how many lines were left out since the last time.
-  void settle(const std::function<void(std::string_view kind, std::uint64_t lines)>& tell);
+  // Reports, per kind, the number of lines suppressed since the last call.
+  void report_suppressed(
+      const std::function<void(std::string_view kind, std::uint64_t lines)>& tell);
 
  private:
   struct Kind {

@@ -33,7 +33,7 @@ std::optional<LogLevel> log_level_from(std::string_view text) {
 void Log::write(LogLevel level, std::string_view text) {
   if (writing_) return;
   writing_ = true;
-  if (text.ends_with('\n')) text.remove_suffix(1);  // the sink ends the line
+  if (text.ends_with('\n')) text.remove_suffix(1);  // the sink adds the newline
   LogLine line{level, log_line(level, text)};
   if (level >= threshold_ && gate_open_) {
     sink_(line.text);

@@ -1,12 +1,10 @@
-// The agent's log: levels, the gate before start-up has ended, and the ring that `monitor` begins
-// with.
+// The agent's log: levels, buffering during startup, and the ring of recent lines for `monitor`.
 //
 // protocol/serf section 16.2. Lines are `YYYY/MM/DD HH:MM:SS [LEVEL] subsystem: text` in local
-// time. Much of the text comes from strangers: control characters are written as escapes, and where
-// a text has several lines the further ones begin with a tab, so that none looks like a line of its
-// own. Until open_gate() nothing is printed; a start that fails never shows its lines. Every line,
-// whatever its level, enters the ring and is offered to the listeners. Owned by the agent, called
-// by the control thread only. Bounds: 512 lines in the ring, 512 behind the gate.
+// time. Much of the text is untrusted, so control characters are escaped and continuation lines
+// start with a tab to prevent forged lines. Nothing is printed until open_gate(), so a failed start
+// prints no log. Every line, at any level, enters the ring and is passed to the listeners. Owned by
+// the agent; control thread only. The ring and the startup buffer hold 512 lines each.
 #pragma once
 
 #include <array>
@@ -27,10 +25,10 @@ namespace starling::agent {
 enum class LogLevel : std::uint8_t { trace, debug, info, warn, err };
 inline constexpr std::array<std::string_view, 5> log_level_names{"TRACE", "DEBUG", "INFO", "WARN",
                                                                  "ERR"};
-// Any case; nullopt for an unknown name.
+// Case-insensitive. Returns nullopt for an unknown name.
 std::optional<LogLevel> log_level_from(std::string_view text);
 
-// A line as the log has it: with time and level.
+// Formats a log line with time and level.
 std::string log_line(LogLevel level, std::string_view text);
 
 struct LogLine {
@@ -43,7 +41,7 @@ class Log {
   static constexpr std::size_t lines_max = 512;
   using Sink = std::function<void(std::string_view line)>;
 
-  // `sink` prints the lines that pass the threshold, once the gate is open.
+  // `sink` prints the lines at or above `threshold`, once the gate is open.
   Log(LogLevel threshold, Sink sink) : threshold_(threshold), sink_(std::move(sink)) {}
 
   void write(LogLevel level, std::string_view text);
@@ -64,11 +62,11 @@ class Log {
     write(LogLevel::err, fmt::format(format, std::forward<Arguments>(arguments)...));
   }
 
-  // A line that is left out, and counted, where there are too many of its kind.
+  // A rate-limited log handle. Discards the line if its kind has exceeded the limit.
   class Limited {
    public:
     explicit Limited(Log* log) : log_(log) {}
-    // For a text that is worth making only if it is written.
+    // Returns false if the line is suppressed, so that the caller can skip expensive formatting.
     bool admitted() const { return log_ != nullptr; }
     void write(LogLevel level, std::string_view text) const {
       if (log_ != nullptr) log_->write(level, text);
@@ -91,25 +89,25 @@ class Log {
     }
 
    private:
-    Log* log_;  // none: the line is left out
+    Log* log_;  // null if the line is suppressed
   };
-  // For every line that a peer or a client can cause: of what was refused or went wrong, and of
-  // what they may say. `kind` is a name in the program, never text from outside.
+  // Use these for every line that a peer or client can trigger: the first for rejected input and
+  // errors, the second for valid input. `kind` must be a constant, never external text.
   Limited refused(std::string_view kind) { return limited(kind, LogLimiter::refused_lines_max); }
   Limited told(std::string_view kind) { return limited(kind, LogLimiter::told_lines_max); }
   Limited limited(std::string_view kind, unsigned lines_per_second);
-  // Without one, which must outlive its use, every such line is written.
+  // `limiter` must outlive its use. Without a limiter, no line is suppressed.
   void limit_by(LogLimiter* limiter) { limiter_ = limiter; }
 
   void open_gate();
   void set_threshold(LogLevel threshold) { threshold_ = threshold; }
   LogLevel threshold() const { return threshold_; }
 
-  // The last lines, oldest first.
+  // The most recent lines, oldest first.
   const std::deque<LogLine>& ring() const { return ring_; }
 
-  // `listener` sees every later line of any level, until forgotten. Listeners must not write to the
-  // log themselves: such a line is dropped.
+  // `listener` receives every later line, at any level, until forget(). Lines that a listener logs
+  // are dropped.
   using ListenerId = std::uint64_t;
   ListenerId listen(std::function<void(const LogLine&)> listener);
   void forget(ListenerId id) { listeners_.erase(id); }

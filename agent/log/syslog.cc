@@ -92,7 +92,7 @@ bool Syslog::connect() {
 }
 
 void Syslog::write(const LogLine& line) {
-  // "2026/01/02 03:04:05 [INFO] agent: text": only what follows the level.
+  // Strip the time and level from "2026/01/02 03:04:05 [INFO] agent: text".
   const std::size_t bracket = line.text.find("] ");
   const std::string_view text = bracket == std::string::npos
                                     ? std::string_view(line.text)
@@ -105,7 +105,7 @@ void Syslog::write(const LogLine& line) {
                                   MSG_NOSIGNAL) == static_cast<ssize_t>(message.size());
   };
   if (send_once()) return;
-  // The daemon may have been started anew; a full socket is lost as it is.
+  // Reconnect in case the daemon has restarted. If the socket is full, drop the message.
   if (errno == EAGAIN || !connect() || !send_once()) ++lost_;
 }
 

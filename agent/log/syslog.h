@@ -1,8 +1,8 @@
-// The log's way to the system's log. protocol/serf section 16.6.
+// Sends log lines to syslog. protocol/serf section 16.6.
 //
-// Speaks the local syslog protocol itself, so that the tag and the facility are this agent's and a
-// missing daemon is told at start. Messages are sent without waiting; one that the daemon does not
-// take is counted, and the next one connects again. Owned by the agent, control thread only.
+// Implements the local syslog protocol directly, to control the tag and facility and to report a
+// missing daemon at startup. Sends never block. A message that the daemon does not accept is
+// counted as lost, and a broken connection is reopened. Owned by the agent; control thread only.
 #pragma once
 
 #include <cstdint>
@@ -17,20 +17,20 @@
 
 namespace starling::agent {
 
-// "LOCAL0", "DAEMON", ... in any case; its number, not shifted.
+// Returns the unshifted number of a facility such as "LOCAL0" or "DAEMON". Case-insensitive.
 std::optional<int> syslog_facility_from(std::string_view text);
-// What a log level is to syslog: TRACE 7, DEBUG 6, INFO 5, WARN 4, ERR 3.
+// Maps a log level to a syslog severity: TRACE 7, DEBUG 6, INFO 5, WARN 4, ERR 3.
 int syslog_severity(LogLevel level);
 
 class Syslog {
  public:
-  // The sockets to try, in order. The error is Serf's.
+  // Tries `sockets` in order. The error is Serf's.
   static std::expected<Syslog, std::string> open(std::string_view facility,
                                                  std::vector<std::string> sockets = {
                                                      "/dev/log", "/var/run/syslog",
                                                      "/var/run/log"});
 
-  // The text of a log line after its level.
+  // Sends the text that follows the line's level.
   void write(const LogLine& line);
   std::uint64_t lost() const { return lost_; }
 

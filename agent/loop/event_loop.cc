@@ -83,7 +83,7 @@ void EventLoop::turn(Duration at_most) {
     entries.push_back({.fd = descriptor, .events = watched.events, .revents = 0});
     generations.push_back(watched.generation);
   }
-  // Rounded up, so that a timer is due when we wake.
+  // Round up, so that the timer is due when poll returns.
   const auto wait = std::chrono::ceil<std::chrono::milliseconds>(at_most);
   const int ready = poll(entries.data(), entries.size(), static_cast<int>(wait.count()));
   if (ready > 0) {
@@ -91,7 +91,7 @@ void EventLoop::turn(Duration at_most) {
       if (entries[i].revents == 0) continue;
       const auto at = watched_.find(entries[i].fd);
       if (at == watched_.end() || at->second.generation != generations[i]) continue;
-      const auto on_ready = at->second.on_ready;  // survives being forgotten by its own call
+      const auto on_ready = at->second.on_ready;  // a copy, because the callback may remove itself
       (*on_ready)(entries[i].revents);
     }
   }

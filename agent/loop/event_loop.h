@@ -1,8 +1,8 @@
-// The control thread's loop: file descriptors, timers, and calls from other threads.
+// The control thread's event loop: file descriptors, timers, and calls from other threads.
 //
-// Owned by the agent and run by one thread, the control thread; post() alone may be called by any
-// thread. Callbacks run on the control thread, one at a time, and may add or forget descriptors and
-// timers, also their own. poll(2) is enough: a few hundred descriptors at most.
+// Owned by the agent. Only post() may be called from other threads. Callbacks run one at a time on
+// the control thread, and may add or remove descriptors and timers, including their own. poll(2) is
+// sufficient because there are at most a few hundred descriptors.
 #pragma once
 
 #include <poll.h>
@@ -21,15 +21,15 @@ namespace starling::agent {
 class EventLoop {
  public:
   using Callback = std::function<void()>;
-  using TimerId = std::uint64_t;  // 0 names no timer
+  using TimerId = std::uint64_t;  // 0 is never a valid id
 
   EventLoop();
-  // False when the system had no descriptor left: post() is not heard then.
+  // Returns false if the wakeup descriptor could not be created. post() then has no effect.
   bool open() const { return bell_.open(); }
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
 
-  // Calls on_ready with what poll(2) reported; POLLERR and POLLHUP come unasked.
+  // Calls `on_ready` with the events from poll(2). POLLERR and POLLHUP are always reported.
   void watch(int descriptor, short events, std::function<void(short)> on_ready);
   void change(int descriptor, short events);
   void forget(int descriptor) { watched_.erase(descriptor); }
@@ -40,13 +40,13 @@ class EventLoop {
   }
   void cancel(TimerId timer);
 
-  // From any thread: runs `callback` on the control thread soon.
+  // Schedules `callback` on the control thread. Thread-safe.
   void post(Callback callback);
 
   // Runs until stop().
   void run();
   void stop() { stopped_ = true; }
-  // One round of waiting, for at most `at_most`, and of callbacks.
+  // Runs one iteration: waits for up to `at_most`, then runs the ready callbacks and due timers.
   void turn(Duration at_most);
 
   static Instant now();
@@ -54,7 +54,7 @@ class EventLoop {
  private:
   struct Watched {
     short events = 0;
-    std::uint64_t generation = 0;  // tells a descriptor number used again from its predecessor
+    std::uint64_t generation = 0;  // distinguishes a reused descriptor number from its previous use
     std::shared_ptr<std::function<void(short)>> on_ready;
   };
   void run_posted();

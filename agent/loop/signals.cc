@@ -7,14 +7,14 @@
 namespace starling::agent {
 
 Signals::Signals() {
-  // Whoever started us may have ignored it; then nobody would tell us how a handler ended.
+  // If the parent process ignored SIGCHLD, the exit status of handlers would be lost.
   std::signal(SIGCHLD, SIG_DFL);
   std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGXFSZ, SIG_IGN);  // a file that may not grow is an error like a full disk
+  std::signal(SIGXFSZ, SIG_IGN);  // exceeding the file size limit becomes a write error
   sigset_t signals;
   sigemptyset(&signals);
   for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) sigaddset(&signals, signal);
-  pthread_sigmask(SIG_SETMASK, &signals, nullptr);  // nothing is blocked that we inherited
+  pthread_sigmask(SIG_SETMASK, &signals, nullptr);  // also clears the inherited mask
   file_ = io::File(signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 

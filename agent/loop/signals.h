@@ -1,8 +1,8 @@
-// Signals as a file descriptor, so that the loop takes them like everything else.
+// Delivers signals through a file descriptor (signalfd), so that the event loop can poll them.
 //
-// Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 and ignores SIGPIPE for the calling thread and every
-// thread that it starts later: create one before any other thread. What the process has inherited
-// of blocked signals, and an ignored SIGCHLD, is undone. Owned by the agent.
+// Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 in the calling thread and in the threads that it
+// starts later, so create this object before any other thread. Ignores SIGPIPE. Resets the
+// inherited signal mask and an inherited ignored SIGCHLD. Owned by the agent.
 #pragma once
 
 #include <optional>
@@ -16,14 +16,14 @@ class Signals {
  public:
   Signals();
   int descriptor() const { return file_.descriptor(); }
-  // The next signal that came; nullopt when there is none.
+  // Returns the next pending signal, or nullopt if there is none.
   std::optional<int> take();
 
  private:
   io::File file_;
 };
 
-// Go's words: "interrupt", "terminated", "hangup".
+// Returns Go's name for a signal: "interrupt", "terminated", "hangup".
 std::string_view signal_text(int signal);
 
 }  // namespace starling::agent

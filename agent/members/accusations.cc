@@ -25,7 +25,7 @@ void Accusations::apply(const Event& event) {
   }
 }
 
-void Accusations::turn(Instant now) {
+void Accusations::rotate_window(Instant now) {
   const Duration passed = now - window_began_;
   if (passed < window) return;
   for (auto at = accusers_.begin(); at != accusers_.end();) {
@@ -36,25 +36,25 @@ void Accusations::turn(Instant now) {
 }
 
 void Accusations::accuse(Instant at, const Change& change) {
-  turn(at);
+  rotate_window(at);
   if (const auto known = accusers_.find(change.by); known != accusers_.end()) {
     ++known->second.now;
   } else if (accusers_.size() < names_max) {
     accusers_[std::string(change.by)].now = 1;
   }
   if (suspected_.size() < names_max) suspected_.emplace(change.name);
-  changes_.tell(change);
+  changes_.notify(change);
 }
 
 void Accusations::end(const Change& change) {
   const auto at = suspected_.find(change.name);
   if (at == suspected_.end()) return;
   suspected_.erase(at);
-  changes_.tell(change);
+  changes_.notify(change);
 }
 
 std::vector<Accusations::Accuser> Accusations::accusers(Instant now, std::size_t most) const {
-  // Of the window before counts the part that still lies within the last hour.
+  // Weight the previous window by its overlap with the last hour.
   const double part = std::clamp(1 - std::chrono::duration<double>(now - window_began_) /
                                          std::chrono::duration<double>(window),
                                  0.0, 1.0);

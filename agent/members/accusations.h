@@ -1,8 +1,8 @@
-// Who accuses whom: the suspicions that begin and end here, and who accuses most.
+// Tracks the suspicions that this agent observes, and counts accusations per accuser.
 //
-// One member that accuses many is most often ill itself. Fed by the engine's traces, as far as they
-// come. Owned by Doors, control thread only. Bounds: names_max accusers and as many suspicions;
-// further ones are not counted.
+// A member that accuses many others is usually unhealthy itself. Fed by engine traces, which may be
+// dropped. Owned by Servers; control thread only. Tracks at most names_max accusers and names_max
+// suspicions.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,9 @@ class Accusations {
   struct Change {
     std::string_view what;  // "suspected", "confirmed", "refuted", "dead", "gone"
     std::string_view name;
-    std::string_view by;  // who says so; empty: nobody, or itself
+    std::string_view by;  // the accuser; empty if there is none or it is the member itself
   };
-  // Takes note of traces.
+  // Records the event if it is a relevant trace.
   void apply(const Event& event);
   CallbackList<const Change&>& changes() { return changes_; }
 
@@ -35,15 +35,15 @@ class Accusations {
     std::string_view name;
     std::uint64_t times = 0;  // in about the last hour
   };
-  // The most frequent first; valid until the next apply().
+  // Returns the most frequent accusers first. The names are valid until the next apply().
   std::vector<Accuser> accusers(Instant now, std::size_t most) const;
 
  private:
   void accuse(Instant at, const Change& change);
   void end(const Change& change);
-  void turn(Instant now);
+  void rotate_window(Instant now);
 
-  // What was counted in the window before and in this one.
+  // Accusations in the previous and the current window.
   struct Count {
     std::uint64_t before = 0, now = 0;
   };

@@ -34,11 +34,11 @@ std::string_view leave_text(LeaveStage stage) {
     case LeaveStage::none:
       return "none";
     case LeaveStage::intent:
-      return "its leave intent is being sent";
+      return "broadcasting leave intent";
     case LeaveStage::dead:
-      return "its end is being sent";
+      return "broadcasting dead message";
     case LeaveStage::propagate:
-      return "waits until its leave has spread";
+      return "waiting for leave to propagate";
     case LeaveStage::left:
       return "has left";
   }
@@ -78,9 +78,9 @@ Tags member_section(std::string_view name, const Explanation& explanation) {
               {"state", std::string(state_text(explanation.state))},
               {"incarnation", std::to_string(to_number(explanation.incarnation))},
               {"changed_s", age_text(explanation.now, explanation.state_changed)},
-              {"listed", truth(explanation.listed)},
+              {"in_node_list", truth(explanation.listed)},
               {"hosted", truth(explanation.hosted)},
-              {"event_ids", truth(explanation.event_ids)}};
+              {"supports_extensions", truth(explanation.event_ids)}};
   if (explanation.status == MemberStatus::none) {
     member["status"] = "unknown to Serf";
     return member;
@@ -99,18 +99,18 @@ std::string milliseconds_text(Duration time) {
 
 Tags detection_section(const Explanation& explanation, const std::vector<std::string>& observers) {
   Tags section{{"time", format_duration(explanation.detect.within)},
-               {"trial", truth(explanation.detect.dry_run)},
-               {"watchers", fmt::format("{}", fmt::join(observers, ", "))}};
+               {"dry_run", truth(explanation.detect.dry_run)},
+               {"observers", fmt::format("{}", fmt::join(observers, ", "))}};
   if (!explanation.watched) return section;
   if (explanation.answered != Instant{}) {
-    section["answered_s"] = age_text(explanation.now, explanation.answered);
+    section["last_ack_ago_s"] = age_text(explanation.now, explanation.answered);
     section["round_trip_ms"] = milliseconds_text(explanation.round_trip);
-    section["longest_silence_ms"] = milliseconds_text(explanation.longest_silence);
+    section["longest_heartbeat_gap_ms"] = milliseconds_text(explanation.longest_silence);
   }
   if (explanation.verdict != Instant{}) {
-    section["verdict_s"] = age_text(explanation.now, explanation.verdict);
-    section["jurors"] = std::to_string(explanation.voters);
-    section["jurors_there"] = std::to_string(explanation.voters_responded);
+    section["decided_ago_s"] = age_text(explanation.now, explanation.verdict);
+    section["voters_asked"] = std::to_string(explanation.voters);
+    section["voters_responded"] = std::to_string(explanation.voters_responded);
   }
   return section;
 }
@@ -138,19 +138,20 @@ void add_history(Stats& answer, Instant now, const MemberHistory::Member& histor
   }
 }
 
-// Keys whose texts are numbers.
+// Returns whether the key has a numeric value.
 bool is_number(std::string_view key) {
   constexpr std::array<std::string_view, 9> counts{
-      "jurors",      "jurors_there",  "incarnation",
-      "status_time", "health_score",  "confirmations_needed",
-      "time",        "confirmations", "dropped"};
+      "voters_asked", "voters_responded", "incarnation",
+      "status_time",  "health_score",     "confirmations_needed",
+      "time",         "confirmations",    "dropped"};
   return key.ends_with("_s") || key.ends_with("_ms") ||
          std::ranges::find(counts, key) != counts.end();
 }
 
 nlohmann::ordered_json json_value(std::string_view key, const std::string& text) {
   if (text == "true" || text == "false") {
-    if (key == "listed" || key == "hosted" || key == "trial" || key == "event_ids")
+    if (key == "in_node_list" || key == "hosted" || key == "dry_run" ||
+        key == "supports_extensions")
       return text == "true";
   }
   if (!is_number(key)) return text;
@@ -193,10 +194,9 @@ nlohmann::ordered_json explanation_json(const Stats& answer) {
     if (section == "history") {
       nlohmann::ordered_json& history = shown[section] = nlohmann::ordered_json::array();
       for (const auto& [number, line] : values) {
-        const std::size_t tx_buffer = line.find(' ');
-        history.push_back(
-            {{"ago_s", json_value("ago_s", line.substr(0, tx_buffer))},
-             {"what", tx_buffer == std::string::npos ? "" : line.substr(tx_buffer + 1)}});
+        const std::size_t space = line.find(' ');
+        history.push_back({{"ago_s", json_value("ago_s", line.substr(0, space))},
+                           {"message", space == std::string::npos ? "" : line.substr(space + 1)}});
       }
       continue;
     }

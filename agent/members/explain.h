@@ -1,19 +1,20 @@
-// Why a member is in its state: the engine's explanation and the agent's history put together.
+// Explains a member's state by combining the engine's Explanation with the agent's history.
 //
-// The answer of the RPC command `explain`, in sections of keys and texts as `stats` has them.
-// Ages end in `_s` and are seconds with milliseconds, round trips end in `_ms`; what is not known
-// or does not apply is left out. Sections:
-//   member     name, status, address, state, incarnation, status_time, listed, hosted, changed_s,
-//              gone_s
-//   suspicion  since_s, ends_in_s, confirmations, confirmations_needed, accusers
-//   probe      ago_s, result, round_trip_ms
-//   detection  time, trial, watchers; of our own watching answered_s, round_trip_ms,
-//              longest_silence_ms; after a verdict verdict_s, jurors, voters_responded
-//   death      ago_s, by, incarnation
-//   intent     kind, time        heard of a name that is no member
-//   host       health_score, leave   of a member that this agent hosts
-//   history    01, 02, ...: "12.345 suspected by b, incarnation 3", age first, oldest first
-//   history_limit  dropped       how many older ones are no longer kept, if any
+// The result is the response to the RPC command `explain`: sections of string keys and values, as
+// in `stats`. Keys ending in `_s` are seconds and keys ending in `_ms` are milliseconds, both with
+// three decimals. Unknown or inapplicable values are omitted. Sections:
+//   member         name, status, address, state, incarnation, status_time, in_node_list, hosted,
+//                  supports_extensions, changed_s, gone_s
+//   suspicion      since_s, ends_in_s, confirmations, confirmations_needed, accusers
+//   probe          ago_s, result, round_trip_ms
+//   detection      time, dry_run, observers
+//                  on an observer: last_ack_ago_s, round_trip_ms, longest_heartbeat_gap_ms
+//                  after a decision: decided_ago_s, voters_asked, voters_responded
+//   death          ago_s, by, incarnation
+//   intent         kind, time (an intent received for a name that is not a member)
+//   host           health_score, leave (a member that this agent hosts)
+//   history        01, 02, ...: age and message, oldest first, e.g. "12.345 joined"
+//   history_limit  dropped (the number of older entries discarded, if any)
 #pragma once
 
 #include <functional>
@@ -29,21 +30,21 @@
 
 namespace starling::agent {
 
-// The name of the member with this hash; empty when there is none.
+// Returns the name of the member with this hash, or an empty string.
 using NameOf = std::function<std::string(NameHash)>;
 
-// `history` may be nullptr. Accusers that neither the history nor `name_of` can name are "?".
-// Empty when nothing at all is known.
+// `history` may be nullptr. Accusers that neither the history nor `name_of` can resolve appear as
+// "?". Returns an empty result if the name is unknown.
 Stats explain(std::string_view name, const Explanation& explanation,
               const MemberHistory::Member* history, const NameOf& name_of,
               const std::vector<std::string>& observers = {});
 
-// An answer of explain() for scripts, by command and by HTTP: numbers and truths have their types,
-// and `history` is an array of {"ago_s", "what"}, oldest first. Texts keep the bytes that strangers
-// chose, so whoever dumps it must replace what is not UTF-8.
+// Converts a result of explain() to JSON for the CLI and HTTP. Numbers and booleans are typed, and
+// `history` is an array of {"ago_s", "message"}, oldest first. Strings may contain arbitrary bytes
+// from untrusted senders, so the caller must replace invalid UTF-8 when serializing.
 nlohmann::ordered_json explanation_json(const Stats& answer);
 
-// "2.123", of a time that has passed.
+// Returns the seconds elapsed since `then`, e.g. "2.123".
 std::string age_text(Instant now, Instant then);
 
 }  // namespace starling::agent

@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-// Of all expressions of a request: hundreds of names, one after the other, fit.
+// Budget for all expressions of one request; enough for an alternation of hundreds of names.
 constexpr std::size_t filter_instructions_max = 16'384;
 
 }  // namespace
@@ -37,7 +37,7 @@ std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& req
 bool MemberFilter::matches(const MemberView& member) {
   if (status_ && !status_->is_in(to_text(member.status))) return false;
   if (!tags_.empty()) {
-    // Sets of tags lie at least 64 bytes apart.
+    // Tag sets are stored at least 64 bytes apart.
     const auto address = reinterpret_cast<std::uintptr_t>(member.tags.data());
     Judged& judged = judged_[(address >> 6) % judged_.size()];
     if (judged.tags != member.tags.data()) {

@@ -1,7 +1,7 @@
-// Which members a members-filtered request wants. protocol/serf section 17.
+// Selects the members that match a members-filtered request. protocol/serf section 17.
 //
-// Each expression is anchored as ^EXPR$ without a group, as Serf does: `a|b` means `^a|b$`. What is
-// too large is not valid, see ExpressionBudget. One filter is for one walk over the members.
+// As in Serf, each expression is anchored as ^EXPR$ without a group: `a|b` means `^a|b$`.
+// Expressions that exceed the ExpressionBudget are invalid. Use one filter per scan of the members.
 #pragma once
 
 #include <array>
@@ -17,12 +17,12 @@ namespace starling::agent {
 
 class MemberFilter {
  public:
-  // nullopt when an expression is not valid.
+  // Returns nullopt if an expression is invalid.
   static std::optional<MemberFilter> from(const MembersFilteredRequest& request);
 
-  // Equal tags are looked at once, as long as they are the same bytes in memory.
+  // Caches the result for each tag set by the address of its bytes.
   bool matches(const MemberView& member);
-  // Members may have changed since the last call: their tags are looked at again.
+  // Clears the tag cache. Call it whenever members may have changed since the last match.
   void go_on() { judged_.fill({}); }
 
  private:
@@ -32,9 +32,9 @@ class MemberFilter {
   };
   bool match_tags(std::string_view encoded) const;
 
-  std::array<Judged, 256> judged_{};    // by address; who falls on another's place replaces it
-  std::optional<BoundedRegex> name_;    // none: any
-  std::optional<BoundedRegex> status_;  // none: any
+  std::array<Judged, 256> judged_{};    // direct-mapped by address; a collision evicts
+  std::optional<BoundedRegex> name_;    // unset matches any name
+  std::optional<BoundedRegex> status_;  // unset matches any status
   std::vector<std::pair<std::string, BoundedRegex>> tags_;
 };
 

@@ -31,9 +31,9 @@ std::string change_text(MemberEventKind change) {
     case MemberEventKind::failed:
       return "failed";
     case MemberEventKind::update:
-      return "changed its tags or address";
+      return "updated its tags or address";
     case MemberEventKind::reap:
-      return "was forgotten";
+      return "reaped";
   }
   return "";
 }
@@ -42,7 +42,7 @@ std::string change_text(MemberEventKind change) {
 
 MemberHistory::Member& MemberHistory::touch(std::string_view name) {
   if (const auto at = members_.find(name); at != members_.end()) {
-    names_.splice(names_.begin(), names_, at->second.place);
+    names_.splice(names_.begin(), names_, at->second.lru_position);
     return at->second.member;
   }
   if (members_.size() == names_max) {
@@ -51,7 +51,7 @@ MemberHistory::Member& MemberHistory::touch(std::string_view name) {
   }
   names_.emplace_front(name);
   Entry& entry = members_[std::string(name)];
-  entry.place = names_.begin();
+  entry.lru_position = names_.begin();
   return entry.member;
 }
 
@@ -72,7 +72,7 @@ std::vector<std::pair<std::string_view, const MemberHistory::Suspicion*>> Member
 
 namespace {
 
-// Keeps the longest silence of each member, and of those the longest.
+// Keeps each member's longest gap, and only the silences_max longest overall.
 void add_silence(std::vector<MemberHistory::Silence>& silences,
                  const MemberHistory::Silence& silence) {
   const auto same = std::ranges::find(silences, silence.name, &MemberHistory::Silence::name);
@@ -90,7 +90,7 @@ void add_silence(std::vector<MemberHistory::Silence>& silences,
 void MemberHistory::note_silence(Instant at, const events::Trace& trace) {
   constexpr std::size_t hours = 24;
   if (silences_.empty() || at - hour_ >= std::chrono::hours(1)) {
-    // Hours without any are gone over at once.
+    // Add an empty bucket for each elapsed hour.
     const std::int64_t passed =
         silences_.empty() ? 1 : std::min<std::int64_t>(hours, (at - hour_) / std::chrono::hours(1));
     for (std::int64_t i = 0; i < passed; ++i) silences_.emplace_back();
@@ -120,14 +120,14 @@ void MemberHistory::apply(const Event& event) {
     note(touch(member->name), event.at, change_text(*member->change));
   } else if (member->status == MemberStatus::leaving) {
     note(touch(member->name), event.at,
-         fmt::format("said that it leaves, at time {}", to_number(member->time)));
+         fmt::format("announced leave intent, Lamport time {}", to_number(member->time)));
   } else if (member->status == MemberStatus::alive) {
-    note(touch(member->name), event.at, "is alive after it said that it leaves");
+    note(touch(member->name), event.at, "alive again after leave intent");
   }
 }
 
 void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
-  // Only those below say something about the member that they name.
+  // Only these trace kinds describe the member that they name.
   switch (trace.kind) {
     case TraceKind::probe_acked: {
       const Duration trip(static_cast<std::int64_t>(trace.number));
@@ -136,16 +136,16 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     }
     case TraceKind::probe_indirect:
       return note(touch(trace.name), at,
-                  fmt::format("did not ack a probe in time, {} others asked", trace.number));
+                  fmt::format("direct probe timed out, indirect probes sent: {}", trace.number));
     case TraceKind::probe_stream_acked: {
       Member& member = touch(trace.name);
-      member.probe = Probe{at, "acked over a stream", std::nullopt};
-      return note(member, at, "acked a probe only over a stream");
+      member.probe = Probe{at, "acked over TCP", std::nullopt};
+      return note(member, at, "probe acked only over TCP");
     }
     case TraceKind::probe_failed: {
       Member& member = touch(trace.name);
       member.probe = Probe{at, "unanswered", std::nullopt};
-      return note(member, at, "a probe was not answered");
+      return note(member, at, "probe failed: no ack");
     }
     case TraceKind::suspect_started: {
       Member& member = touch(trace.name);
@@ -156,7 +156,7 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     }
     case TraceKind::suspect_confirmed: {
       Member& member = touch(trace.name);
-      // The beginning may have been lost.
+      // The suspect_started trace may have been dropped.
       if (!member.suspicion) member.suspicion = Suspicion{at, 0, {}};
       accuse(*member.suspicion, trace.from);
       return note(member, at, fmt::format("also suspected by {}", trace.from));
@@ -164,25 +164,23 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     case TraceKind::suspect_timed_out: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
-      return note(member, at,
-                  fmt::format("the suspicion has run out, {} others confirmed", trace.number));
+      return note(member, at, fmt::format("suspicion timed out, confirmations: {}", trace.number));
     }
     case TraceKind::quorum_result:
       return note(touch(trace.name), at,
-                  fmt::format("{} others were asked about it: {}", trace.number, trace.text));
+                  fmt::format("quorum probe: responded={} result={}", trace.number, trace.text));
     case TraceKind::silence_ended:
     case TraceKind::dry_run_failure:
       return note_silence(at, trace);
     case TraceKind::host_failed:
-      return note(touch(trace.name), at, "nobody answers any more where it lives");
+      return note(touch(trace.name), at, "host unreachable");
     case TraceKind::silence_failed:
-      return note(
-          touch(trace.name), at,
-          trace.number == 1
-              ? "does not answer, and the one other does not reach it either"
-              : fmt::format("does not answer, and none of {} others reaches it", trace.number));
+      return note(touch(trace.name), at,
+                  trace.number == 1
+                      ? "heartbeat timeout, unreachable from 1 peer"
+                      : fmt::format("heartbeat timeout, unreachable from {} peers", trace.number));
     case TraceKind::process_ended:
-      return note(touch(trace.name), at, "its process has ended");
+      return note(touch(trace.name), at, "process exited");
     case TraceKind::refuted: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
@@ -208,14 +206,14 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     case TraceKind::member_reaped: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
-      return note(member, at, "dropped from the node list");
+      return note(member, at, "removed from the node list");
     }
     case TraceKind::conflict:
-      return note(touch(trace.name), at, "its name was also claimed at another address");
+      return note(touch(trace.name), at, "name conflict: also claimed at another address");
     case TraceKind::flap:
-      return note(touch(trace.name), at, "came back shortly after it failed");
+      return note(touch(trace.name), at, "flapped: rejoined shortly after failing");
     case TraceKind::reconnect:
-      return note(touch(trace.name), at, "a connection was tried again");
+      return note(touch(trace.name), at, "reconnect attempted");
     default:
       return;
   }

@@ -1,10 +1,10 @@
-// What this agent has seen happen to each member lately: for `explain` and `top`.
+// Recent history of each member as observed by this agent, for `explain` and `top`.
 //
-// Fed by the engine's traces and member events, as far as they come: traces may be lost, and what
-// other shards or other agents saw is not here. Owned by the agent, control thread only.
+// Fed by engine traces and member events. Traces may be dropped, and observations of other shards
+// or agents are not included. Owned by the agent; control thread only.
 //
-// Bounds: the names_max members of whom something was heard last, events_max events of each, the
-// newest over the oldest; accusers_max accusers of a running suspicion.
+// Keeps the names_max most recently updated members, the newest events_max entries of each, and
+// accusers_max accusers per active suspicion.
 #pragma once
 
 #include <cstdint>
@@ -30,31 +30,31 @@ class MemberHistory {
     Instant at{};
     std::string text;  // "suspected by b, incarnation 3"
   };
-  // The last probe of the member that came to an end, from here.
+  // This node's last completed probe of the member.
   struct Probe {
     Instant at{};
-    std::string result;  // "acked", "acked over a stream", "unanswered"
+    std::string result;  // "acked", "acked over TCP", "unanswered"
     std::optional<Duration> round_trip;
   };
   struct Suspicion {
     Instant since{};
     std::uint64_t incarnation = 0;
-    std::vector<std::string> accusers;  // in order; the first began it
+    std::vector<std::string> accusers;  // in order; the first started the suspicion
   };
   struct Death {
     Instant at{};
-    std::string from;  // who said so
+    std::string from;  // the member that declared the death
     std::uint64_t incarnation = 0;
   };
   struct Member {
     std::deque<Happening> happenings;  // oldest first
-    std::uint64_t dropped = 0;         // happenings before these that are no longer kept
+    std::uint64_t dropped = 0;         // number of older entries discarded
     std::optional<Probe> probe;
-    std::optional<Suspicion> suspicion;  // running
-    std::optional<Death> death;          // the last, while it has not come back
+    std::optional<Suspicion> suspicion;  // the active suspicion
+    std::optional<Death> death;          // the last death; cleared when the member is alive again
   };
 
-  // A member that we look after did not answer for so long, and then it did.
+  // A period in which a member that this node observes did not ack heartbeats.
   struct Silence {
     std::string name;
     Instant ended{};
@@ -62,22 +62,23 @@ class MemberHistory {
   };
   static constexpr std::size_t silences_max = 5;
 
-  // Takes note of traces and changes of members.
+  // Records traces and member events.
   void apply(const Event& event);
 
-  // nullptr: nothing was heard of it, or too long ago. Valid until the next apply().
+  // Returns nullptr if the member has no history or was evicted. Valid until the next apply().
   const Member* find(std::string_view name) const;
   std::size_t size() const { return members_.size(); }
-  // Running suspicions, in no particular order, `most` at most.
+  // Returns up to `limit` active suspicions, in no particular order.
   std::vector<std::pair<std::string_view, const Suspicion*>> suspicions(std::size_t most) const;
 
-  // The longest of the last day, the longest first; one for each member, silences_max at most.
+  // Returns the longest heartbeat gaps of the last 24 hours, longest first: at most one per member
+  // and silences_max in total.
   std::vector<Silence> silences(Instant now) const;
 
  private:
   struct Entry {
     Member member;
-    std::list<std::string>::iterator place;
+    std::list<std::string>::iterator lru_position;
   };
   struct Hash {
     using is_transparent = void;
@@ -89,9 +90,9 @@ class MemberHistory {
   void note_silence(Instant at, const events::Trace& trace);
   void on_trace(Instant at, const events::Trace& trace);
 
-  std::deque<std::vector<Silence>> silences_;  // by hour, the newest last: the longest of each
-  Instant hour_{};                             // when the newest began
-  std::list<std::string> names_;               // the one heard of last in front
+  std::deque<std::vector<Silence>> silences_;  // the longest gaps of each hour, newest last
+  Instant hour_{};                             // start of the newest hour
+  std::list<std::string> names_;               // LRU order, most recent first
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> members_;
 };
 

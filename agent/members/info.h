@@ -12,7 +12,7 @@ namespace starling::agent {
 
 using Tags = std::map<std::string, std::string>;
 
-// One of memberlist's living members: alive, or leaving and still there.
+// Returns whether memberlist counts the member as live: alive, or leaving but still present.
 constexpr bool lives(MemberStatus status) {
   return status == MemberStatus::alive || status == MemberStatus::leaving;
 }
@@ -23,12 +23,12 @@ struct MemberInfo {
   IpAddress address;
   std::uint16_t port = 0;
   Tags tags;
-  std::string status;  // Serf's word: none, alive, leaving, left, failed
+  std::string status;  // Serf's status name: none, alive, leaving, left, failed
   Versions versions;
   friend bool operator==(const MemberInfo&, const MemberInfo&) = default;
 };
 
-// A row where it lies, with its tags encoded as RPC answers carry them (tag_sets.h).
+// A non-owning view of a row, with its tags encoded as in RPC responses (tag_sets.h).
 struct MemberView {
   std::string_view name;
   Endpoint endpoint;

@@ -48,7 +48,7 @@ std::size_t MembersMirror::place_of(std::string_view name) const {
   return place;
 }
 
-void MembersMirror::note(std::string_view name, std::uint32_t slot) {
+void MembersMirror::index_insert(std::string_view name, std::uint32_t slot) {
   if ((size_ + 1) * 2 > index_.size()) {
     const std::vector<std::uint32_t> before = std::move(index_);
     index_.assign(before.size() * 2, 0);
@@ -60,13 +60,13 @@ void MembersMirror::note(std::string_view name, std::uint32_t slot) {
   ++size_;
 }
 
-// Moves back what stands behind the gap and would not be found across it.
+// Backward-shift deletion: moves back later entries that the gap would make unreachable.
 void MembersMirror::take_note_away(std::size_t place) {
   const std::size_t mask = index_.size() - 1;
   std::size_t gap = place;
   for (std::size_t next = (gap + 1) & mask; index_[next] != 0; next = (next + 1) & mask) {
-    const std::size_t wanted = home(rows_[index_[next] - 1].name);
-    if (((next - wanted) & mask) < ((next - gap) & mask)) continue;
+    const std::size_t ideal = home(rows_[index_[next] - 1].name);
+    if (((next - ideal) & mask) < ((next - gap) & mask)) continue;
     index_[gap] = index_[next];
     gap = next;
   }
@@ -88,11 +88,11 @@ std::uint32_t MembersMirror::new_row() {
 void MembersMirror::apply(const events::Member& event) {
   if (event.change != MemberEventKind::reap) {
     const std::uint32_t row = put(event);
-    return changes_.tell({.row = row, .event = event});
+    return changes_.notify({.row = row, .event = event});
   }
   const std::uint32_t number = changes_.empty() ? 0 : index_[place_of(event.name)];
   remove(event.name);
-  if (number != 0) changes_.tell({.row = number - 1, .event = event});
+  if (number != 0) changes_.notify({.row = number - 1, .event = event});
 }
 
 std::uint32_t MembersMirror::put(const events::Member& event) {
@@ -101,7 +101,7 @@ std::uint32_t MembersMirror::put(const events::Member& event) {
     const std::uint32_t slot = new_row();
     rows_[slot].name = event.name;
     rows_[slot].listed = true;
-    note(event.name, slot);
+    index_insert(event.name, slot);
     number = slot + 1;
   }
   Row& row = rows_[number - 1];

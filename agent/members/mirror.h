@@ -1,15 +1,14 @@
-// The member list as the control thread knows it: a copy kept from the engine's member events.
+// The control thread's copy of the member list, maintained from the engine's member events.
 //
-// Every member event carries the whole row, so the mirror needs no other source. An event costs a
-// hash look-up whatever the size; a row costs about 100 bytes (a name beyond 15 bytes 32 more), and
-// equal tags are stored once. Owned by the agent, used by the control thread only. Bounded by the
-// engine's member table.
+// Every member event carries the whole row, so the mirror needs no other source. An event costs one
+// hash lookup. A row takes about 100 bytes (32 more if the name exceeds 15 bytes), and equal tags
+// are stored once. Owned by the agent; control thread only. Bounded by the engine's member table.
 //
-// A listing is how a long list is read while members come and go. It holds the rows that were
-// wanted when it was opened, 4 bytes each: exactly those come, each once, with the name and status
-// of that moment and the newest address, tags and versions. Rows that were reaped meanwhile stay
-// until no listing needs them. The bound on those: as many as there are members (and 1024); beyond
-// it all are let go, and the listings that are open then are lost.
+// A Listing reads a long list while membership changes. It references the rows that matched when it
+// was opened, at 4 bytes each, and returns each exactly once, with its name and status at that time
+// and its latest address, tags and versions. Reaped rows are retained while listings are open. If
+// retained rows exceed both the member count and 1024, all are freed and the open listings are
+// lost.
 #pragma once
 
 #include <optional>
@@ -26,71 +25,73 @@
 
 namespace starling::agent {
 
-// An owning copy of the row of a member event.
+// Returns an owning copy of the row in a member event.
 MemberInfo member_of(const events::Member& event);
 
 class MembersMirror {
  public:
   class Listing;
-  // How far a visit of all members has come; see visit_more().
+  // The cursor of a scan over all members; see visit_more().
   class Walk {
    public:
     Walk() = default;
     explicit Walk(std::uint32_t row) : next_(row) {}
-    std::uint32_t row() const { return next_; }  // the next one to be looked at
+    std::uint32_t row() const { return next_; }  // the next row to visit
 
    private:
     friend class MembersMirror;
     std::uint32_t next_ = 0;
   };
-  // Lists of at most so many are in the order of names; longer ones are not worth the time that
-  // sorting would keep the control thread from everything else.
+  // Lists up to this size are sorted by name. Sorting longer lists would block the control thread
+  // for too long.
   static constexpr std::size_t sorted_max = 16'384;
 
-  // Makes room for `members_max` rows; more are taken, with a pause now and then to make room.
+  // Reserves capacity for `members_max` rows. More rows are accepted, but cause reallocation
+  // pauses.
   explicit MembersMirror(std::uint32_t members_max = 0);
   MembersMirror(const MembersMirror&) = delete;
   MembersMirror& operator=(const MembersMirror&) = delete;
 
-  // A reap removes the row, everything else replaces it.
+  // A reap removes the row; any other event replaces it.
   void apply(const events::Member& event);
 
-  // What apply() has done to a row; after a reap the row is free, and perhaps another member's
-  // soon.
+  // A change made by apply(). After a reap, the row is free and may be reused for another member.
   struct Change {
-    std::uint32_t row = 0;  // the member's place while it is one
+    std::uint32_t row = 0;  // row index, stable until the member is reaped
     const events::Member& event;
   };
   CallbackList<const Change&>& changes() { return changes_; }
-  // Rows that there are, free ones among them: numbers below it.
+  // Returns the number of rows, including free ones. All row indexes are below it.
   std::uint32_t rows() const { return static_cast<std::uint32_t>(rows_.size()); }
 
   std::optional<std::uint32_t> row_of(std::string_view name) const;
 
   // Valid until the next apply().
   std::optional<MemberView> find(std::string_view name) const;
-  // The name with this hash; empty when no member has it. Looks through the rows, since strangers
-  // can make many names with one hash and the index must not put those side by side.
+  // Returns the name with this hash, or an empty string. Scans the rows: untrusted senders can
+  // craft many names with one NameHash, so the index does not use it.
   std::string_view name_of(NameHash hash) const;
   std::size_t size() const { return size_; }
-  // memberlist's living members: alive, or leaving and still there.
+  // Returns the number of members that are alive or leaving.
   std::size_t living() const { return living_; }
-  // Different tags among all members.
+  // Returns the number of distinct tag sets.
   std::size_t tag_sets() const { return tag_sets_.size(); }
 
-  // The members for which wanted(const MemberView&) is true. The mirror must outlive the listing.
+  // Lists the members for which predicate(const MemberView&) is true. The mirror must outlive the
+  // listing.
   template <class Wanted>
   Listing list(Wanted&& wanted);
   Listing list();
 
-  // Visits all members in portions, in no order, so that a million hold nothing up. Rows may come
-  // and go in between: who is here all the while is visited once, the others perhaps, as they are
-  // then. At most `rows_max` rows a time, free ones among them; false: that was all.
+  // Visits all members in batches, in no particular order, so that a large cluster does not block
+  // the thread. Rows may change between calls: a member that is present throughout is visited once,
+  // and others may be. Examines at most `rows_max` rows, including free ones. Returns false at the
+  // end.
   template <class Visit>
   bool visit_more(Walk& walk, std::size_t rows_max, Visit&& visit) const;
 
  private:
-  // Names a row: slot << status_bits | the status that a listing has seen.
+  // A row reference: slot << status_bits | the status when the listing was opened.
   using Entry = std::uint32_t;
   static constexpr unsigned status_bits = 3;
 
@@ -100,7 +101,7 @@ class MembersMirror {
     Endpoint endpoint;
     Versions versions;
     MemberStatus status = MemberStatus::none;
-    bool listed = false;  // false: free, or kept for listings
+    bool listed = false;  // false if free or retained only for listings
   };
   static MemberView view_of(const Row& row) {
     return {.name = row.name,
@@ -111,31 +112,31 @@ class MembersMirror {
   }
 
   std::size_t home(std::string_view name) const;
-  // Where the name's row is noted, or the empty place where it would be.
+  // Returns the name's position in index_, or the empty position where it would be inserted.
   std::size_t place_of(std::string_view name) const;
-  void note(std::string_view name, std::uint32_t slot);
+  void index_insert(std::string_view name, std::uint32_t slot);
   void take_note_away(std::size_t place);
   std::uint32_t new_row();
-  std::uint32_t put(const events::Member& event);  // the row
+  std::uint32_t put(const events::Member& event);  // returns the row index
   void remove(std::string_view name);
   void release(std::uint32_t slot);
   void release_kept();
   Listing open(std::vector<Entry> entries);
-  // By name, unless there are too many.
+  // Sorts by name, unless there are more than sorted_max entries.
   void sort(std::vector<Entry>& entries) const;
 
   std::vector<Row> rows_;
   std::vector<std::uint32_t> free_;
-  std::vector<std::uint32_t> kept_;  // reaped, but in an open listing perhaps
+  std::vector<std::uint32_t> kept_;  // reaped rows that an open listing may reference
   const HashKey key_ = random_place_key();
   std::vector<std::uint32_t> index_;  // slot + 1, open addressing by name; 0: empty
   std::size_t size_ = 0, living_ = 0;
   TagSets tag_sets_;
   CallbackList<const Change&> changes_;
-  std::string encoded_;  // room for the tags of the row that is being applied
+  std::string encoded_;  // scratch buffer for the tags of the row being applied
 
-  std::uint64_t generation_ = 0;   // of the listings that are not lost
-  std::size_t open_listings_ = 0;  // of this generation
+  std::uint64_t generation_ = 0;   // listings of older generations are lost
+  std::size_t open_listings_ = 0;  // in the current generation
 };
 
 // Move-only. Rows may be applied to the mirror between calls.
@@ -145,18 +146,18 @@ class MembersMirror::Listing {
   Listing& operator=(Listing&& other) noexcept;
   ~Listing();
 
-  // Drops those members for which wanted(const MemberView&) is false, from where the last call
-  // stopped, until `enough()` or the end; true: there are more to be looked at. Nothing else may be
-  // called before it was false, but for lost().
+  // Removes the members for which predicate(const MemberView&) is false, resuming from the previous
+  // call, until `should_yield()` or the end. Returns true if members remain to be examined; until
+  // it returns false, only lost() may be called.
   template <class Wanted, class Enough>
   bool select(Wanted&& wanted, Enough&& enough);
 
-  // How many next() gives in all.
+  // Returns the total number of members that next() yields.
   std::size_t size() const { return entries_.size(); }
   std::size_t left() const { return entries_.size() - given_; }
-  // The rest is not there any more; next() must not be called.
+  // Returns true if the remaining rows were freed; next() must not be called then.
   bool lost() const { return mirror_->generation_ != generation_; }
-  // Wants left() > 0. Valid until the mirror's next apply().
+  // Requires left() > 0. The view is valid until the mirror's next apply().
   MemberView next();
 
  private:
@@ -170,7 +171,7 @@ class MembersMirror::Listing {
   std::uint64_t generation_;
   std::vector<Entry> entries_;
   std::size_t given_ = 0;
-  std::size_t looked_at_ = 0, selected_ = 0;  // by select()
+  std::size_t looked_at_ = 0, selected_ = 0;  // progress of select()
 };
 
 template <class Wanted, class Enough>

@@ -20,7 +20,7 @@ bool NameSearch::look_on(const MembersMirror& members, std::size_t rows) {
     }
     const bool watches =
         (member.versions.abilities & ability_heartbeats) != 0 && lives(member.status);
-    // Who lives where it lives would fail with it, and does not count.
+    // Skip members at the same endpoint, which would fail together with this one.
     const bool with_it = self && self->endpoint == member.endpoint;
     if (!watches || member.name == member_ || with_it) return;
     const std::uint64_t distance = place_ - to_number(hash);

@@ -1,7 +1,8 @@
-// Names that only a look at every member finds: who looks after a member, and whose a hash is.
+// Finds names that require a scan of all members: a member's observers, and the names of given
+// hashes.
 //
-// For `explain`. The look goes on in portions, so that a million members hold nobody up; members
-// may come and go meanwhile. Owned by who asks; control thread only.
+// Used by `explain`. The scan runs in batches, so that a large cluster does not block the thread;
+// membership may change in between. Owned by the caller; control thread only.
 #pragma once
 
 #include <array>
@@ -19,23 +20,23 @@ namespace starling::agent {
 
 class NameSearch {
  public:
-  // `hashes`: a few, of names that are wanted.
+  // `hashes` is a short list of name hashes to resolve.
   NameSearch(std::string_view member, std::span<const NameHash> hashes);
 
-  // Looks at so many further rows; false: that was all.
+  // Scans up to `rows` further rows. Returns false at the end.
   bool look_on(const MembersMirror& members, std::size_t rows);
 
-  // The starlings that look after the member, as those that we know let expect: those before it in
-  // the order of their names' hashes, the nearest first.
+  // Returns the member's expected observers according to the local member list: the starling peers
+  // that precede it on the hash ring, nearest first.
   std::vector<std::string> observers() const;
-  // Empty when no member has it.
+  // Returns an empty string if no member has this hash.
   std::string name_of(NameHash hash) const;
 
  private:
   std::string member_;
   std::uint64_t place_;
   MembersMirror::Walk walk_;
-  // How far each is before the member.
+  // The nearest predecessors, as (ring distance, name).
   std::array<std::pair<std::uint64_t, std::string>, observers_per_member> nearest_;
   std::vector<std::pair<NameHash, std::string>> names_;
 };

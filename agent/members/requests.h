@@ -1,6 +1,6 @@
-// What clients may ask of an agent, and what they are told: plain values, without a protocol.
+// Protocol-independent requests to an agent, and their responses.
 //
-// RPC is one way in which they travel (agent/rpc/messages.h). Control thread.
+// agent/rpc/messages.h defines their RPC encoding. Control thread.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ struct EventRequest {
   std::string name;
   std::optional<std::string> payload;
   bool coalesce = false;
-  std::string gossip = {};  // by which rule it travels; empty: as the agent's configuration says
+  std::string gossip = {};  // the stop rule; empty uses the agent's configured rule
 };
 
 // An ordered event: docs/guides/ordered-events.md.
@@ -28,22 +28,22 @@ struct PublishRequest {
   std::string order;   // "fifo", "causal", "time" or "total"
   std::string gossip;  // as EventRequest::gossip
   std::int64_t timeout_ns = 0;
-  bool fallback = false;  // in order of its sender when no sequencer answers
-  bool early = false;     // total: shown as tentative until a sequencer has given it its place
+  bool fallback = false;  // fall back to FIFO order if no sequencer responds
+  bool early = false;     // total order: deliver as tentative until the event is sequenced
 };
 struct Published {
   std::uint64_t id = 0;
-  std::string order;  // as it was sent
+  std::string order;  // the order actually used
   bool verified = false;
 };
 struct FollowRequest {
   static constexpr std::uint64_t all = 1;
   std::string topic;        // empty: all
-  std::uint64_t after = 0;  // what is still known behind this id comes first; 0: nothing
-  bool early = false;       // with what is tentative or void
+  std::uint64_t after = 0;  // first replay retained events after this id; 0: no replay
+  bool early = false;       // include tentative and void events
 };
 struct TopicsRequest {
-  std::optional<std::string> skip;  // a topic that is to go on without what it waits for
+  std::optional<std::string> skip;  // a topic that should skip the events it is waiting for
 };
 
 struct ForceLeaveRequest {
@@ -70,8 +70,8 @@ struct TagsRequest {
 struct HostMemberRequest {
   std::string name;
   Tags tags;
-  std::string advertise;  // ip or ip:port; empty: as the agent's own
-  std::uint64_t pid = 0;  // the process that it stands for, and fails with; 0: none
+  std::string advertise;  // ip or ip:port; empty: the agent's address
+  std::uint64_t pid = 0;  // the member fails when this process exits; 0: none
 };
 
 struct UnhostMemberRequest {
@@ -103,53 +103,53 @@ struct ExplainRequest {
 };
 
 struct TraceEventRequest {
-  std::string name;          // of an event; empty: the newest ones, as this agent knows them
-  std::uint64_t sample = 0;  // members to ask, or events to list
+  std::string name;          // event name; empty lists the newest events on this agent
+  std::uint64_t sample = 0;  // number of members to query, or of events to list
 };
 
-// What one member has seen and done of an event. Counts stop at 255.
+// How one member received and forwarded an event. Counts saturate at 255.
 struct MemberDelivery {
-  std::string member;  // empty: nobody here knows who is at that address
-  bool has = false;    // the event; otherwise nothing else is known
+  std::string member;  // empty if no known member has the responding address
+  bool has = false;    // whether the event was received; if not, the other fields are unset
   std::int64_t age_us = 0;
-  std::uint64_t within_us = 0;  // how far the age may be wrong
-  std::string source;           // how it came: "sent" there, "told", "asked" for, "push/pull"
+  std::uint64_t within_us = 0;  // uncertainty of the age
+  std::string source;           // how it arrived: sent locally, pushed, requested, or by push/pull
   std::uint8_t hops = 0, copies = 0, ids = 0;
-  std::uint8_t answers = 0;  // times that the member sent it to who asked
-  std::uint8_t sent = 0;     // messages about it that nobody had asked for
+  std::uint8_t answers = 0;  // times the member sent the event on request
+  std::uint8_t sent = 0;     // unsolicited messages sent about the event
 };
 struct TracedEvent {
   std::string name;
   std::uint64_t time = 0, payload_bytes = 0;
-  std::string gossip;  // its rule
-  MemberDelivery own;  // of this agent
+  std::string gossip;  // the stop rule
+  MemberDelivery own;  // this agent's own report
 };
 struct EventTrace {
-  std::vector<TracedEvent> events;      // one, or the newest first
-  std::uint64_t members = 0;            // living starlings, with this one
-  std::uint64_t asked = 0;              // of them, without this one
-  std::vector<MemberDelivery> reports;  // of those who answered
+  std::vector<TracedEvent> events;      // the traced event, or a list with the newest first
+  std::uint64_t members = 0;            // live starling members, including this agent
+  std::uint64_t asked = 0;              // members queried, excluding this agent
+  std::vector<MemberDelivery> reports;  // one per member that responded
 };
 
-// About the map of keys and values that all members share.
+// A request to the KV store.
 struct KvRequest {
-  std::string operation;  // "get", "set" or "delete" a key, "list" or "sum" all that begin so
+  std::string operation;  // "get", "set" or "delete" a key; "list" or "sum" a key prefix
   std::string key;
   std::string value = {};  // for set
 };
 struct KvEntry {
   std::string key;
   std::string value;
-  std::string writer;    // the member
-  std::uint64_t id = 0;  // its time in microseconds since 1970, made unique; later ones are greater
+  std::string writer;    // member name
+  std::uint64_t id = 0;  // unique, increasing write time in microseconds since 1970
 };
 struct KvAnswer {
   std::vector<KvEntry> entries;
-  // Of sum: all values that are whole numbers, how many they are, and how many are not.
+  // For sum: the total of the integer values, their count, and the count of other values.
   std::int64_t total = 0;
   std::uint64_t numbers = 0, others = 0;
 };
-// An entry is new or gone.
+// An entry was written or deleted.
 struct KvChange {
   std::string key;
   std::string value;
@@ -158,14 +158,14 @@ struct KvChange {
   bool deleted = false;
 };
 
-// What the members said to a change of keys or to list-keys; sent beside an error, too.
+// The members' responses to a key change or list-keys. Also sent together with an error.
 struct KeyOutcome {
   std::optional<std::map<std::string, std::uint64_t>> keys;  // base64 -> members; list-keys only
   Tags messages;                                             // by member
   std::uint64_t num_err = 0, num_nodes = 0, num_resp = 0;
 };
 
-// Sections of keys and texts.
+// Sections of string keys and values.
 using Stats = std::map<std::string, Tags>;
 
 }  // namespace starling::agent

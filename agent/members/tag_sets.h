@@ -1,8 +1,7 @@
-// Tags as the member mirror keeps them: encoded, and equal ones only once.
+// Interned, encoded tag sets for the member mirror.
 //
-// Large clusters have few kinds of members, so most rows share their tags. The encoded form is the
-// one that RPC answers carry, so that a row is answered with a copy. Owned by the mirror; control
-// thread only.
+// Large clusters have few kinds of members, so most rows share their tags. The encoding is that of
+// RPC responses, so a response only copies the bytes. Owned by the mirror; control thread only.
 #pragma once
 
 #include <cstdint>
@@ -16,18 +15,18 @@
 
 namespace starling::agent {
 
-// A msgpack map in the RPC dialect, by key.
+// Returns a msgpack map in the RPC encoding, sorted by key.
 std::string encode_tags(const Tags& tags);
-// What encode_tags has written.
+// Decodes the output of encode_tags.
 Tags decode_tags(std::string_view encoded);
 
 class TagSets {
  public:
-  // Stays where it is while it is held; encoded() of it stays valid, too.
+  // An interned set. Its address and encoded() remain valid while it is held.
   using Held = std::pair<const std::string, std::uint32_t>;
   static std::string_view encoded(const Held& set) { return set.first; }
 
-  // Each take() wants one release().
+  // Each take() must be paired with one release().
   Held& take(std::string_view encoded);
   void release(Held& set);
   std::size_t size() const { return sets_.size(); }
@@ -41,7 +40,7 @@ class TagSets {
     }
     HashKey key;
   };
-  std::unordered_map<std::string, std::uint32_t, Hash, std::equal_to<>> sets_;  // how often held
+  std::unordered_map<std::string, std::uint32_t, Hash, std::equal_to<>> sets_;  // reference counts
 };
 
 }  // namespace starling::agent

@@ -1,4 +1,4 @@
-// Tags as the command line writes them, and as the engine wants them.
+// Converts tags from their command-line form and to the engine's metadata.
 #pragma once
 
 #include <expected>
@@ -9,11 +9,11 @@
 
 namespace starling::agent {
 
-// "k=v" at the first '='; the error is Serf's "Invalid tag: 'x'".
+// Splits each "k=v" at the first '='. The error is Serf's "Invalid tag: 'x'".
 std::expected<Tags, std::string> parse_tags(const std::vector<std::string>& pairs);
 
-// The metadata that a member of Serf protocol `protocol` advertises. The error is "Encoded length
-// of tags exceeds limit of 512 bytes".
+// Returns the metadata that a member with Serf protocol version `protocol` advertises. The error is
+// "Encoded length of tags exceeds limit of 512 bytes".
 std::expected<std::string, std::string> metadata_of(const Tags& tags, std::uint8_t protocol);
 
 }  // namespace starling::agent

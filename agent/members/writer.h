@@ -1,6 +1,6 @@
-// Writes msgpack in the RPC dialect into a growing string. protocol/serf section 17.
+// Appends msgpack in the RPC encoding to a string. protocol/serf section 17.
 //
-// A thin shell around wire/msgpack: that one writes into fixed room, this one makes the room.
+// A thin wrapper that grows the string for wire/msgpack, which writes into fixed buffers.
 #pragma once
 
 #include <array>
@@ -50,7 +50,7 @@ class RpcWriter {
       text(value);
     }
   }
-  // A value that is msgpack already.
+  // Appends a value that is already encoded as msgpack.
   void encoded(std::string_view value) { out_ += value; }
 
  private:

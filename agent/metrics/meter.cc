@@ -8,7 +8,7 @@
 namespace starling::agent {
 namespace {
 
-// The C library walks its lists of free memory to say how much is in use.
+// mallinfo2() walks the allocator's free lists, so it is called only on every tenth reading.
 constexpr unsigned readings_between_walks = 10;
 
 double number(std::uint64_t value) {

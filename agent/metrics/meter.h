@@ -1,8 +1,8 @@
-// Reads once a second what others add up, and hands on what has come since as Serf's metrics.
+// Converts cumulative counters into Serf's metrics once per second.
 //
-// Serf calls its metrics for every message, probe and line. Here nothing on the way of a packet
-// knows of metrics: the engine and the snapshot's writer add up counts and sums, and this is the
-// difference to the last reading. Owned by the agent, control thread only.
+// Serf emits a metric for every message, probe and snapshot line. Here the packet path has no
+// metrics calls: the engine and the snapshot writer keep cumulative counts and sums, and Meter
+// reports the difference from the previous reading. Owned by the agent; control thread only.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ class Meter {
 
   void read_engine(const starling::Stats& stats);
   void read_snapshot(const SnapshotWriter::Timings& timings);
-  // This process's memory.
+  // Reports the memory use of this process.
   void read_process();
 
  private:
@@ -35,7 +35,7 @@ class Meter {
   void read_sums(const Counters& counters);
 
   Metrics& metrics_;
-  Counters counters_;  // at the last reading
+  Counters counters_;  // values at the previous reading
   SnapshotWriter::Timings timings_;
   unsigned process_readings_ = 0;
   double allocated_bytes_ = 0;

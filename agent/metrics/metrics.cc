@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view prefix = "serf-agent.";
 
-// As Go prints an instant.
+// Formats a time as Go does.
 std::string wall_text(Metrics::Wall at) {
   const std::time_t seconds = std::chrono::system_clock::to_time_t(at);
   std::tm utc{};
@@ -61,14 +61,14 @@ Metrics::Interval& Metrics::current() {
   const Wall start(since - since % interval);
   if (intervals_.empty() || intervals_.back().start != start) {
     intervals_.push_back({.start = start, .gauges = {}, .counters = {}, .samples = {}});
-    // The one that is being filled and those that have ended.
+    // Keep the current interval and intervals_max completed ones.
     if (intervals_.size() > intervals_max + 1) intervals_.pop_front();
   }
   return intervals_.back();
 }
 
 template <class Map>
-auto* Metrics::place(Map& map, const std::string& name) {
+auto* Metrics::find_or_insert(Map& map, const std::string& name) {
   const auto at = map.find(name);
   if (at != map.end()) return &at->second;
   if (map.size() >= names_max) {
@@ -94,11 +94,12 @@ void Metrics::count(std::string_view name, Sum by) {
   if (by.times == 0) return;
   const std::string full = std::string(prefix) + std::string(name);
   Interval& now = current();
-  if (Aggregate* at = place(now.counters, full)) at->add(by, clock_());
-  // Totals are for ever, and open to everybody. Names that members make up would fill them.
+  if (Aggregate* at = find_or_insert(now.counters, full)) at->add(by, clock_());
+  // Totals never expire and are readable without a token. Exclude names that remote members choose,
+  // which could fill the table.
   const bool made_up = name.starts_with("serf.events.") || name.starts_with("serf.queries.");
   if (totals_ && !made_up) {
-    if (Aggregate* at = place(totals_->counters, full)) at->add(by, {});
+    if (Aggregate* at = find_or_insert(totals_->counters, full)) at->add(by, {});
   }
   emit(full, by.sum, "c");
 }
@@ -108,9 +109,9 @@ void Metrics::gauge(std::string_view name, double value) {
   if (!host_.empty()) full += host_ + ".";
   full += name;
   Interval& now = current();
-  if (double* at = place(now.gauges, full)) *at = value;
+  if (double* at = find_or_insert(now.gauges, full)) *at = value;
   if (totals_) {
-    if (double* at = place(totals_->gauges, full)) *at = value;
+    if (double* at = find_or_insert(totals_->gauges, full)) *at = value;
   }
   emit(full, value, "g");
 }
@@ -119,13 +120,13 @@ void Metrics::sample(std::string_view name, Sum values) {
   if (values.times == 0) return;
   const std::string full = std::string(prefix) + std::string(name);
   Interval& now = current();
-  if (Aggregate* at = place(now.samples, full)) at->add(values, clock_());
+  if (Aggregate* at = find_or_insert(now.samples, full)) at->add(values, clock_());
   if (totals_) {
-    if (Aggregate* at = place(totals_->samples, full)) at->add(values, {});
+    if (Aggregate* at = find_or_insert(totals_->samples, full)) at->add(values, {});
   }
   const double mean = values.sum / static_cast<double>(values.times);
   if (values.times <= sample_lines_max) return emit(full, mean, "ms", values.times);
-  // Collectors want the rate without an exponent.
+  // Collectors do not accept an exponent in the sample rate.
   const double rate = static_cast<double>(sample_lines_max) / static_cast<double>(values.times);
   emit(full, mean, fmt::format("ms|@{:.12f}", rate), sample_lines_max);
 }

@@ -1,9 +1,9 @@
-// What the agent counts and measures: kept for SIGUSR1, and sent to statsd or statsite.
+// The agent's metrics: kept in memory for the SIGUSR1 dump, and sent to statsd or statsite.
 //
-// protocol/serf section 16.6. Serf's names, with its prefix "serf-agent."; gauges get the host's
-// name before the rest when they are sent somewhere. Kept in intervals of ten seconds for a minute,
-// as Serf does. Owned by the agent, control thread only. Bounds: names_max in an interval, because
-// events bring names of their own; further ones are dropped and counted.
+// See protocol/serf section 16.6. Metrics use Serf's names and its prefix "serf-agent.". If there
+// is a sink, gauge names have the host name after the prefix. As in Serf, one minute of ten-second
+// intervals is kept. Owned by the agent; control thread only. Bound: names_max names per interval,
+// because each event name creates a metric; further names are dropped and counted.
 #pragma once
 
 #include <chrono>
@@ -23,38 +23,38 @@ class Metrics {
   static constexpr std::chrono::seconds interval{10};
   static constexpr std::size_t intervals_max = 6;
   static constexpr std::size_t names_max = 4'096;
-  // Takes one line of the statsd protocol, with its newline.
+  // Receives one line of the statsd protocol, including its newline.
   using Sink = std::function<void(std::string_view line)>;
-  // Several values that were added up elsewhere. Their mean stands for each of them.
+  // Pre-aggregated values. Each value is treated as equal to their mean.
   struct Sum {
     double sum = 0;
     std::uint64_t times = 0;
   };
-  // A sum of samples becomes so many lines at most; beyond that they carry a sample rate.
+  // A Sum of samples is sent as at most this many lines. Larger counts use a statsd sample rate.
   static constexpr std::uint64_t sample_lines_max = 16;
 
   explicit Metrics(std::function<Wall()> clock = std::chrono::system_clock::now)
       : clock_(std::move(clock)) {}
 
-  // `host`: the name that gauges get.
+  // `host` is the host name to insert into gauge names.
   void add_sink(Sink sink, std::string_view host);
 
-  // A sum of nothing is no news.
+  // Does nothing if `by.times` is zero.
   void count(std::string_view name, Sum by = {1, 1});
   void gauge(std::string_view name, double value);
   void sample(std::string_view name, double value) { sample(name, {value, 1}); }
   void sample(std::string_view name, Sum values);
 
-  // From now on, sums since then are kept as well, for who comes and looks now and then.
+  // Starts keeping cumulative totals as well, for scrapers such as Prometheus.
   void keep_totals() { totals_ = Interval{}; }
   struct Total {
     std::string_view name;
     enum class Kind : std::uint8_t { counter, gauge, sample } kind;
-    Sum value;  // of a gauge the last one
+    Sum value;  // for a gauge, the latest value
   };
   void visit_totals(const std::function<void(const Total&)>& visit) const;
 
-  // The intervals that have ended, oldest first, one line a value:
+  // Returns the completed intervals, oldest first, with one line per metric:
   // "[2026-01-02 03:04:10 +0000 UTC][C] 'serf-agent.serf.events': Count: 2 Sum: ...".
   std::string dump();
   std::uint64_t dropped() const { return dropped_; }
@@ -76,13 +76,13 @@ class Metrics {
   Interval& current();
   void emit(std::string_view name, double value, std::string_view kind, std::uint64_t lines = 1);
   template <class Map>
-  auto* place(Map& map, const std::string& name);
+  auto* find_or_insert(Map& map, const std::string& name);
 
   std::function<Wall()> clock_;
   std::deque<Interval> intervals_;
   std::optional<Interval> totals_;
   std::deque<Sink> sinks_;
-  std::string host_;  // empty: nothing is sent
+  std::string host_;  // empty if there is no sink
   std::uint64_t dropped_ = 0;
 };
 

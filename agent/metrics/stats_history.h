@@ -1,8 +1,7 @@
-// What the engine said of itself lately: the last two readings, and a point every ten seconds for
-// the last six hours.
+// Recent engine statistics: the last two readings, and one point every ten seconds for six hours.
 //
-// For doors that tell figures without asking a shard. 2160 points are 100 KB. Owned by Doors,
-// control thread only.
+// Lets the HTTP server report statistics without querying a shard. The 2160 points take 100 KB.
+// Owned by Servers; control thread only.
 #pragma once
 
 #include <cstdint>
@@ -26,11 +25,11 @@ class StatsHistory {
   };
   struct Point {
     std::uint32_t alive = 0, leaving = 0, left = 0, failed = 0, suspicions = 0;
-    std::uint32_t queue_age_ms = 0;             // of all queues
-    std::uint64_t bytes_in = 0, bytes_out = 0;  // since the point before
+    std::uint32_t queue_age_ms = 0;             // maximum over all queues
+    std::uint64_t bytes_in = 0, bytes_out = 0;  // since the previous point
   };
 
-  // About once a second.
+  // Records a reading. Called about once per second.
   void add(Instant now, const starling::Stats& stats);
 
   const std::optional<Reading>& last() const { return last_; }

@@ -12,20 +12,20 @@ namespace starling::agent {
 
 StatsSink::StatsSink(EventLoop& loop, Resolver& resolver, Log& log, Options options)
     : loop_(loop), resolver_(resolver), log_(log), options_(std::move(options)) {
-  look_up();
+  resolve_address();
 }
 
 StatsSink::~StatsSink() {
   *here_ = false;
   if (flush_timer_ != 0) {
     loop_.cancel(flush_timer_);
-    flush();  // the last words
+    flush();  // send the remaining lines
   }
   loop_.cancel(retry_timer_);
   if (socket_.open()) loop_.forget(socket_.descriptor());
 }
 
-void StatsSink::look_up() {
+void StatsSink::resolve_address() {
   resolver_.resolve(options_.address, default_port,
                     [this, here = here_](const Resolver::Answer& answer) {
                       if (!*here) return;
@@ -40,7 +40,7 @@ void StatsSink::connect(const Endpoint& endpoint) {
   const int kind = options_.kind == Kind::statsd ? SOCK_DGRAM : SOCK_STREAM;
   socket_ = io::File(socket(family, kind | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket_.open() || !io::to_socket_address(endpoint, family, io::Zone::none, address)) {
-    return failed("no way to this address");
+    return failed("cannot open a socket for this address");
   }
   if (::connect(socket_.descriptor(), address.get(), address.bytes) == 0) {
     connected_ = true;
@@ -48,7 +48,7 @@ void StatsSink::connect(const Endpoint& endpoint) {
   } else if (errno != EINPROGRESS) {
     return failed(io::errno_text(errno));
   }
-  // A statsite server says nothing; what can be read is the end of the connection.
+  // A statsite server never sends data, so a readable socket means that the connection has closed.
   loop_.watch(socket_.descriptor(), POLLIN | POLLOUT, [this](short events) {
     int problem = 0;
     socklen_t size = sizeof problem;
@@ -65,9 +65,9 @@ void StatsSink::connect(const Endpoint& endpoint) {
 }
 
 void StatsSink::failed(std::string_view why) {
-  log_.err("agent: metrics to {}: {}", options_.address, why);
+  log_.err("agent: Failed to send metrics: address={} error={}", options_.address, why);
   connected_ = false;
-  // Another connection begins with a whole line.
+  // The next connection must start with a complete line.
   if (std::exchange(torn_, false)) lines_.erase(0, lines_.find('\n') + 1);
   if (socket_.open()) {
     loop_.forget(socket_.descriptor());
@@ -76,7 +76,7 @@ void StatsSink::failed(std::string_view why) {
   loop_.cancel(retry_timer_);
   retry_timer_ = loop_.after(options_.retry_interval, [this] {
     retry_timer_ = 0;
-    look_up();
+    resolve_address();
   });
 }
 
@@ -94,7 +94,7 @@ void StatsSink::add(std::string_view line) {
 }
 
 void StatsSink::flush() {
-  if (!connected_) return;  // goes out when there is a connection, with what comes then
+  if (!connected_) return;  // the lines are sent by a later flush, once connected
   if (options_.kind == Kind::statsd) {
     send_packets();
   } else {
@@ -105,7 +105,7 @@ void StatsSink::flush() {
 void StatsSink::send_packets() {
   std::string_view rest = lines_;
   while (!rest.empty()) {
-    // As many whole lines as a packet takes; a longer line goes alone.
+    // Fill the packet with whole lines. An oversized line is sent in a packet of its own.
     std::size_t bytes = rest.find('\n') + 1;
     for (std::size_t end = bytes; end != 0 && end <= packet_bytes_max;
          end = rest.find('\n', bytes) + 1) {
@@ -113,8 +113,8 @@ void StatsSink::send_packets() {
       if (bytes == rest.size()) break;
     }
     const std::string_view packet = rest.substr(0, bytes);
-    // A server that is away is no reason to stop: it may come back, and nothing tells us. A refusal
-    // is that of an earlier packet; this one has not been sent then.
+    // Keep sending while the server is down, because UDP does not signal its return. ECONNREFUSED
+    // refers to an earlier packet and means that this one was not sent, so retry once.
     const auto send_once = [&] {
       return send(socket_.descriptor(), packet.data(), packet.size(), MSG_NOSIGNAL) >= 0;
     };

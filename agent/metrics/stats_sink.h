@@ -1,9 +1,9 @@
-// Where metrics go: a statsd server over UDP or a statsite server over TCP.
+// Sends metrics to a statsd server over UDP or to a statsite server over TCP.
 //
-// protocol/serf section 16.6. Lines are collected for 100 ms and sent in packets of 1400 bytes at
-// most; a stream gets the same lines. The name is resolved off the control thread, at first and
-// whenever a connection has to be made again. Nothing ever waits for the server: what does not fit
-// into lines_bytes_max is dropped and counted. Owned by the agent, control thread only.
+// See protocol/serf section 16.6. Lines are batched for 100 ms. UDP packets hold at most 1400
+// bytes. The host name is resolved off the control thread, at startup and before each reconnect.
+// The sink never blocks: lines that exceed lines_bytes_max are dropped and counted. Owned by the
+// agent; control thread only.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class StatsSink {
     Kind kind = Kind::statsd;
     std::string address;  // host:port
     Duration flush_interval = std::chrono::milliseconds(100);
-    Duration retry_interval = std::chrono::seconds(5);  // after a failure, as Serf
+    Duration retry_interval = std::chrono::seconds(5);  // delay after a failure, as in Serf
   };
 
   StatsSink(EventLoop& loop, Resolver& resolver, Log& log, Options options);
@@ -40,7 +40,7 @@ class StatsSink {
   std::uint64_t dropped() const { return dropped_; }
 
  private:
-  void look_up();
+  void resolve_address();
   void connect(const Endpoint& endpoint);
   void failed(std::string_view why);
   void flush();
@@ -53,12 +53,12 @@ class StatsSink {
   Options options_;
   io::File socket_;
   bool connected_ = false;
-  bool torn_ = false;  // the stream has a part of the first line already
+  bool torn_ = false;  // the first buffered line has been partly sent over TCP
   std::string lines_;
   std::uint64_t dropped_ = 0;
   EventLoop::TimerId flush_timer_ = 0;
   EventLoop::TimerId retry_timer_ = 0;
-  std::shared_ptr<bool> here_ = std::make_shared<bool>(true);  // false: the sink has gone
+  std::shared_ptr<bool> here_ = std::make_shared<bool>(true);  // set to false by the destructor
 };
 
 }  // namespace starling::agent

@@ -7,7 +7,7 @@
 namespace starling::agent {
 namespace {
 
-// One section of an answer.
+// One section of a `stats` response.
 class Section {
  public:
   Section(const Stats& stats, const std::string& name) {
@@ -67,12 +67,14 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   top.event_ids = own.number("event_ids_out");
   top.event_lists = own.number("event_lists_out");
   if (const auto at = now.find("suspicions"); at != now.end()) top.suspected = at->second;
-  if (const auto at = now.find("silences"); at != now.end()) top.silences = at->second;
+  if (const auto at = now.find("missed_heartbeats"); at != now.end()) {
+    top.missed_heartbeats = at->second;
+  }
   if (!before || elapsed <= Duration::zero()) return top;
   const Section earlier(*before, "starling");
   const auto each_second = [&](const char* key) {
     const std::uint64_t old = earlier.number(key), fresh = own.number(key);
-    // Less than before: another run of the agent.
+    // A counter that decreased means that the agent has restarted.
     if (fresh < old) return 0.0;
     return static_cast<double>(fresh - old) / std::chrono::duration<double>(elapsed).count();
   };
@@ -125,7 +127,7 @@ nlohmann::ordered_json top_json(const TopStats& top) {
             {"lists", top.event_lists}}},
           {"suspicions", top.suspicions},
           {"suspected", top.suspected},
-          {"silences", top.silences},
+          {"missed_heartbeats", top.missed_heartbeats},
           {"streams", top.streams},
           {"rpc_clients", top.rpc_clients},
           {"refutations", top.refutations},

@@ -1,8 +1,8 @@
-// A cluster and its engine in the figures that `top` shows and HTTP tells: what two answers of
-// `stats` say, one after the other.
+// The cluster and engine statistics of `top` and GET /v1/stats, computed from two consecutive
+// `stats` responses.
 //
-// Pure functions of those answers; numbers that an agent does not give count as zero. Rates are of
-// the time between the two.
+// Pure functions. Values that are missing from a response count as zero. Rates cover the time
+// between the two responses.
 #pragma once
 
 #include <cstdint>
@@ -22,23 +22,23 @@ struct TopStats {
   std::uint64_t hosted = 0;
   std::int64_t health = 0;
   std::uint64_t membership_queue = 0, intent_queue = 0, event_queue = 0, query_queue = 0;
-  // For how long the oldest of each queue has waited.
+  // Age of the oldest message in each queue.
   std::uint64_t membership_age_ms = 0, intent_age_ms = 0, event_age_ms = 0, query_age_ms = 0;
   std::uint64_t suspicions = 0;
-  Tags suspected;  // name: "2.100 s, by a, b"; not all of them, when there are many
-  Tags silences;   // name: "480 ms, 12.000 s ago"; the longest of the last day
+  Tags suspected;          // name: "2.100 s, by a, b"; truncated if there are many
+  Tags missed_heartbeats;  // name: "480 ms, 12.000 s ago"; the longest gaps of the last day
   std::uint64_t streams = 0, rpc_clients = 0;
   std::uint64_t refutations = 0, probes_failed = 0, packets_dropped = 0;
   std::uint64_t syncs_equal = 0, syncs_converged = 0, syncs_differing = 0, syncs_failed = 0;
-  // User events that came, those of them that gossip had missed, copies of them, ids told to
-  // others, lists sent because of a difference.
+  // In order: user events delivered, events repaired after gossip missed them, copies received, ids
+  // announced to peers, and event lists sent after a mismatch.
   std::uint64_t user_events = 0, user_events_repaired = 0, event_copies = 0, event_ids = 0,
                 event_lists = 0;
-  // Each second since the sample before; zero in the first.
+  // Per-second rates since the previous sample; zero in the first sample.
   double probes = 0, acks = 0, packets_in = 0, packets_out = 0, bytes_in = 0, bytes_out = 0;
 };
 
-// `before`: `elapsed` earlier, of the same agent.
+// `before` is the same agent's response from `elapsed` earlier.
 TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duration elapsed);
 nlohmann::ordered_json top_json(const TopStats& figures);
 

@@ -9,7 +9,7 @@ std::expected<SettlingTimes, std::string> SettlingTimes::from(std::string_view t
   const auto quiet = parse_duration(text.substr(0, colon));
   const auto most = parse_duration(text.substr(std::min(colon + 1, text.size())));
   if (!quiet || !most || *quiet < Duration::zero() || *most < *quiet) {
-    return std::unexpected("It must be two times, the lesser one first, as in 2s:10s: " +
+    return std::unexpected("expected MIN:MAX durations with MIN <= MAX, such as 2s:10s, but got: " +
                            std::string(text));
   }
   return SettlingTimes{.quiet = *quiet, .most = *most};

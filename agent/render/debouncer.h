@@ -1,5 +1,5 @@
-// When something that changes has come to rest: after `quiet` without a change, but `most` after
-// the first change at the latest. A value.
+// Debounces changes: fires after `quiet` without a change, or at the latest after the maximum wait
+// since the first change. Value type.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace starling::agent {
 struct SettlingTimes {
   Duration quiet = std::chrono::seconds(2);
   Duration most = std::chrono::seconds(10);
-  // "2s:10s"; what is wrong as a sentence.
+  // Parses "2s:10s". The error is a message for the user.
   static std::expected<SettlingTimes, std::string> from(std::string_view text);
 };
 
@@ -26,7 +26,7 @@ class Debouncer {
     moves_ = true;
     last_ = now;
   }
-  // True once after changes.
+  // Returns true once per burst of changes, when the wait is over.
   bool rests(Instant now) {
     if (!moves_ || (now - last_ < times_.quiet && now - first_ < times_.most)) return false;
     moves_ = false;

@@ -1,4 +1,4 @@
-// Where the build had no mustache.
+// Stub for builds without mustache.
 #include "agent/render/template.h"
 
 namespace starling::agent {

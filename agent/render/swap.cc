@@ -18,7 +18,7 @@
 namespace starling::agent {
 namespace {
 
-constexpr mode_t new_file_mode = 0644;  // others are to read it
+constexpr mode_t new_file_mode = 0644;  // other users must be able to read it
 
 std::optional<std::string> run_command(const std::string& command, Duration time_max) {
   if (command.empty()) return std::nullopt;
@@ -41,20 +41,21 @@ std::string failed(const char* call, const std::string& path) {
   return file_failure(call, path, errno).error();
 }
 
-// Hidden: "include sites-enabled/*" finds every other name, and people keep their own copies there.
+// Returns a hidden sibling path. "include sites-enabled/*" would match any other name, and users
+// keep their own backup copies there.
 std::string beside(const std::string& path, std::string_view ending) {
   const std::size_t name = path.rfind('/') + 1;
   return path.substr(0, name) + "." + path.substr(name) + std::string(ending);
 }
 
-// Whole, with its mode and owner, before it has its name. `like`: nullptr for a file of its own.
+// Writes and syncs a new file with the mode and owner of `like`, or defaults if that is nullptr.
 std::optional<std::string> write_new(const std::string& path, const std::string& content,
                                      const struct stat* like) {
-  unlink(path.c_str());  // of a call that did not come to its end
+  unlink(path.c_str());  // left over from an interrupted call
   io::File file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!file.open()) return failed("open", path);
   const int descriptor = file.descriptor();
-  // Who may not give it away keeps it.
+  // Without permission to change the owner, keep the current one.
   if (like != nullptr) static_cast<void>(!fchown(descriptor, like->st_uid, like->st_gid));
   if (write_whole(descriptor, content) &&
       fchmod(descriptor, like != nullptr ? like->st_mode & 07777 : new_file_mode) == 0 &&
@@ -66,7 +67,7 @@ std::optional<std::string> write_new(const std::string& path, const std::string&
   return problem;
 }
 
-// Gives what is there a second name, or a copy where that cannot be.
+// Backs up the file as a hard link, or as a copy if linking fails.
 std::optional<std::string> keep(const std::string& path, const std::string& old,
                                 const struct stat& now) {
   if (link(path.c_str(), old.c_str()) == 0) return std::nullopt;
@@ -83,14 +84,14 @@ std::optional<std::string> keep(const std::string& path, const std::string& old,
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content) {
   const std::string path = behind_links(file.path);
   const std::string fresh = beside(path, ".new"), old = beside(path, ".old");
-  // The last call did not come to its end. Two names of one file both stay, so one is taken away.
+  // Recover from an interrupted call. rename() keeps both names of one inode, so also unlink.
   if (file_exists(old)) {
     if (std::rename(old.c_str(), path.c_str()) != 0) return std::unexpected(failed("rename", old));
     unlink(old.c_str());
   }
   struct stat now {};
   const bool known = stat(path.c_str(), &now) == 0;
-  if (known && !S_ISREG(now.st_mode)) return std::unexpected(path + " is no plain file");
+  if (known && !S_ISREG(now.st_mode)) return std::unexpected(path + " is not a regular file");
   if (known && read_text_file(path) == content) return Swapped::as_it_was;
   if (const auto problem = write_new(fresh, content, known ? &now : nullptr)) {
     return std::unexpected(*problem);
@@ -107,11 +108,11 @@ std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::s
   if (const auto problem = run_command(file.check, file.command_time_max)) {
     const int put_back = std::rename(old.c_str(), path.c_str());
     if (!known) unlink(path.c_str());
-    if (put_back != 0) return std::unexpected(failed("put back", path) + ", after " + *problem);
-    return std::unexpected("The check failed, so " + path + " is as it was. " + *problem);
+    if (put_back != 0) return std::unexpected(failed("restore", path) + ", after " + *problem);
+    return std::unexpected("Check failed, " + path + " left unchanged: " + *problem);
   }
   if (const auto problem = run_command(file.reload, file.command_time_max)) {
-    return std::unexpected("The reload failed. " + *problem);
+    return std::unexpected("Reload failed: " + *problem);
   }
   unlink(old.c_str());
   return Swapped::yes;

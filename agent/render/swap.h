@@ -1,9 +1,9 @@
-// Gives a program a new configuration file, and the old one back if the program does not want it.
+// Replaces a program's configuration file, and restores the old one if validation fails.
 //
-// The new content is written beside the file and takes its place at once, with its mode and owner;
-// the old file stays beside it, hidden, until all commands have passed, so that the next call
-// begins anew where this one did not come to its end. Blocks for as long as the commands take. The
-// calling thread must block SIGPIPE.
+// The new content is written next to the file and renamed over it atomically, with the same mode
+// and owner. The old file is kept under a hidden name until all commands have succeeded, so that
+// the next call can recover from an interrupted one. Blocks while the commands run. The calling
+// thread must block SIGPIPE.
 #pragma once
 
 #include <cstdint>
@@ -16,16 +16,16 @@ namespace starling::agent {
 
 struct FileSwap {
   std::string path;
-  std::string check;   // a command that fails if the file is wrong; empty: none
-  std::string reload;  // a command that makes it count; empty: none
+  std::string check;   // command that fails if the file is invalid; empty: none
+  std::string reload;  // command that makes the program load the file; empty: none
   Duration command_time_max = std::chrono::seconds(30);
 };
 enum class Swapped : std::uint8_t {
-  as_it_was,  // the file has this content already: nothing was run
+  as_it_was,  // the file already has this content; no command was run
   yes,
 };
-// The error says what has gone wrong, with the last words of the command. After a failed check the
-// file is as it was; after a failed reload it is new, and the next call reloads again.
+// The error includes the end of the failed command's output. After a failed check, the file is
+// unchanged. After a failed reload, the file is new and the next call reloads again.
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content);
 
 }  // namespace starling::agent

@@ -11,7 +11,7 @@ bool is_letter_or_digit(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
 
-// A dot would lead a template into a tag of a tag.
+// Replaces dots too, because mustache reads a dot as nested access.
 std::string key_of(std::string_view tag) {
   std::string key(tag);
   for (char& c : key) c = is_letter_or_digit(c) ? c : '_';
@@ -33,7 +33,7 @@ std::expected<std::string, std::string> render_template(
     const std::vector<ServedInstance>& instances) {
   mustache::mustache page(text);
   if (!page.is_valid()) return std::unexpected(page.error_message());
-  // What comes from others is harmless, and this is no HTML.
+  // Values are already sanitized, and the output is not HTML.
   page.set_custom_escape([](const std::string& value) { return value; });
   mustache::data all(mustache::data::type::list);
   for (const ServedInstance& instance : instances) {

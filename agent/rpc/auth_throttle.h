@@ -1,14 +1,13 @@
-// How long who guesses RPC tokens has to wait for the next try.
+// Slows down brute-force guessing of the RPC token.
 //
-// A wrong token makes every further one from the same source wait before it is looked at: a tenth
-// of a second, doubled with each, up to a few. The wait comes before the comparison, so hanging up
-// early and dialling again gains nothing: what was not waited for was not compared. Tries that wait
-// at the same time count as wrong until they turn out right, so many connections are not as many
-// free tries. A source that is known for wrong tokens and has the right one after all waits as
-// well, never longer than the longest wait; other sources do not wait.
+// After a wrong token, further attempts from the same source are delayed: 100 ms, doubling with
+// each failure up to a few seconds. The delay precedes the comparison, so disconnecting early and
+// reconnecting gains nothing. Pending attempts count as failures until they succeed, so parallel
+// connections gain nothing either. A correct token from a throttled source is delayed as well, by
+// at most longest_wait. Other sources are unaffected.
 //
-// Sources are those of core/base/source.h. Owned by RpcServer, control thread only. Bound:
-// sources_max rows; beyond that the source that was quiet for longest is forgotten.
+// Sources are defined in core/base/source.h. Owned by RpcServer; control thread only. Tracks at
+// most sources_max sources and evicts the least recently seen.
 #pragma once
 
 #include <algorithm>
@@ -20,36 +19,37 @@
 
 namespace starling::agent {
 
-// Looks at every byte, so that the time does not tell how much was right.
+// Compares without an early exit, so that timing does not reveal how many bytes matched.
 bool same_token(std::string_view shown, std::string_view wanted);
 
 class AuthThrottle {
  public:
   static constexpr Duration first_wait = std::chrono::milliseconds(100);
   static constexpr Duration longest_wait = std::chrono::seconds(4);
-  // How long it takes to forget one wrong token.
+  // One failure expires per this interval.
   static constexpr Duration forgotten_after = std::chrono::seconds(10);
   static constexpr std::size_t sources_max = 1024;
 
-  // `wait_max` bounds the waits below longest_wait, for servers that give clients less time.
+  // `wait_max` lowers the longest delay, for servers with a short handshake timeout.
   explicit AuthThrottle(Duration wait_max = longest_wait)
       : wait_max_(std::min(wait_max, longest_wait)) {}
 
-  // A token came: how long it waits before it is compared. It counts as wrong until right().
+  // Records an attempt and returns the delay before its token may be compared. The attempt counts
+  // as a failure until record_success().
   Duration came(const IpAddress& from, Instant now);
-  // It was compared, and is right.
+  // Records that the token was correct.
   void right(const IpAddress& from);
 
   std::size_t sources() const { return sources_.size(); }
 
  private:
-  // 100 ms doubled six times is beyond the longest wait; one more, so that a source that goes on
-  // does not gain by what is forgotten.
+  // 100 ms doubled six times exceeds longest_wait. One more is counted, so that a persistent source
+  // gains nothing when a failure expires.
   static constexpr unsigned wrong_max = 8;
 
   struct Source {
     unsigned wrong = 0;
-    Instant counted_at;  // `wrong` is as of then
+    Instant counted_at;  // when the failure count was last decayed
     Instant heard;
   };
   void forget_some(Instant now);

@@ -1,18 +1,19 @@
-// A message's fields, declared once: what reads a message and what writes it walk the same list.
+// Declarative msgpack codec for RPC messages: one field list drives both decoding and encoding.
 //
-// protocol/serf section 17. A message is a struct, and its form says how it travels:
+// See protocol/serf section 17. A message is a struct, and its form describes the encoding:
 //
 //   template <>
 //   inline constexpr auto form_of<ForceLeaveRequest> =
 //       form("force-leave", field("Node", &ForceLeaveRequest::node),
 //            field("Prune", &ForceLeaveRequest::prune));
 //
-// The fields stand in the order of Go's struct, which is what an array in place of a map means.
-// They are written sorted by key, as Go writes them. How a value travels follows from its type
-// (read_value, write_value), or from the third argument of field(). Everything is laid out by the
-// compiler; a message costs no look-up when it is written.
+// Fields are declared in the order of the Go struct, which matters when a peer sends an array
+// instead of a map. They are written sorted by key, as Go does. A value's encoding follows from its
+// type (read_value, write_value) or from the third argument of field(). The layout is computed at
+// compile time, so encoding needs no lookups.
 //
-// Errors name the form and the key. Lists and maps grow with the input, never by what it announces.
+// Errors name the form and the key. Lists and maps grow with the actual input, never by their
+// declared length.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +33,7 @@
 
 namespace starling::agent {
 
-// How the fields of Message travel; nullptr for what is no message.
+// The field list of Message, or nullptr if the type is not a message.
 template <class Message>
 inline constexpr auto form_of = nullptr;
 
@@ -76,7 +77,7 @@ void read_value(Reader& in, std::vector<Value>& list);
 template <class Value>
 void read_value(Reader& in, std::map<std::string, Value>& map);
 
-// nil is nothing.
+// nil decodes to nullopt.
 template <class Value>
 void read_value(Reader& in, std::optional<Value>& value) {
   value.reset();
@@ -89,7 +90,7 @@ void read_value(Reader& in, std::vector<Value>& list) {
     read_value(in, list.emplace_back());
   }
 }
-// The last of equal keys counts.
+// For duplicate keys, the last value wins.
 template <class Value>
 void read_value(Reader& in, std::map<std::string, Value>& map) {
   map.clear();
@@ -145,12 +146,12 @@ void write_value(RpcWriter& out, const std::optional<Value>& value) {
 
 // --- fields ----------------------------------------------------------------------------------
 
-// How most values travel: by their type.
+// The default codec, selected by the value's type.
 struct ByType {
   static void read(Reader& in, auto& value) { read_value(in, value); }
   static void write(RpcWriter& out, const auto& value) { write_value(out, value); }
 };
-// A string that Go has as bytes.
+// A string that is []byte in Go.
 struct AsBytes {
   static void read(Reader& in, std::string& value) {
     Scratch scratch;
@@ -160,7 +161,7 @@ struct AsBytes {
     value.reset();
     if (!msgpack::read_nil(in)) read(in, value.emplace());
   }
-  // Nothing and nil are one here.
+  // An empty string is encoded as nil.
   static void write(RpcWriter& out, const std::string& value) {
     value.empty() ? out.nil() : out.bytes(as_bytes(value));
   }
@@ -168,7 +169,7 @@ struct AsBytes {
     value ? out.bytes(as_bytes(*value)) : out.nil();
   }
 };
-// A list that Go leaves at nil while nothing is in it.
+// A list that Go leaves nil while it is empty.
 struct NilWhenEmpty {
   static void read(Reader& in, auto& list) { read_value(in, list); }
   static void write(RpcWriter& out, const auto& list) {
@@ -176,7 +177,7 @@ struct NilWhenEmpty {
   }
 };
 
-// A text that Serf does not know: it is left out while there is none.
+// A string field that Serf does not define. It is omitted when empty.
 struct LeftOutWhenEmpty : ByType {
   static bool left_out(const std::string& value) { return value.empty(); }
 };
@@ -187,7 +188,7 @@ struct LeftOutWhenZero : ByType {
 template <class Get, class Way>
 struct Field {
   std::string_view key;  // a literal
-  Get get;               // a member, or what gives one when called with the message
+  Get get;               // a member pointer, or a callable that takes the message
   Way way;
 };
 template <class Get, class Way = ByType>
@@ -197,7 +198,7 @@ constexpr Field<Get, Way> field(std::string_view key, Get get, Way way = {}) {
 
 template <class... Fields>
 struct Form {
-  const char* name;  // in errors
+  const char* name;  // used in errors
   std::tuple<Fields...> fields;
 };
 template <class... Fields>
@@ -212,7 +213,7 @@ inline constexpr auto keys_of = std::apply(
     [](const auto&... each) { return std::array<std::string_view, sizeof...(each)>{each.key...}; },
     form_of<Message>.fields);
 
-// Positions in keys_of, by key.
+// Indexes into keys_of, sorted by key.
 template <class Message>
 inline constexpr auto order_of = [] {
   std::array<std::size_t, keys_of<Message>.size()> order{};
@@ -224,7 +225,7 @@ inline constexpr auto order_of = [] {
 template <class Message>
 using FieldNumbers = std::make_index_sequence<keys_of<Message>.size()>;
 
-// Fields that are not there keep what they held.
+// Absent fields keep their previous values.
 template <RpcMessage Message>
 void read_value(Reader& in, Message& message) {
   const auto read_field = [&]<std::size_t at>() {
@@ -262,7 +263,7 @@ void write_value(RpcWriter& out, const Message& message) {
   (FieldNumbers<Message>{});
 }
 
-// `value` is one whole value. Keys that it lacks keep what `message` held before, as in Serf.
+// `value` must be one complete value. Absent fields keep their previous values, as in Serf.
 template <RpcMessage Message>
 Decoded<void> decode_into(Bytes value, Message& message) {
   Reader in(value, form_of<Message>.name);

@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-// Of a map's or an array's header by its first byte; other values are refused when they are read.
+// The size of a map or array header, given its first byte. Other types are rejected when read.
 std::size_t header_size(std::byte lead) {
   switch (std::to_integer<unsigned>(lead)) {
     case 0xdc:

@@ -1,11 +1,11 @@
-// Reads the body of a member list while it arrives, one member at a time.
+// Streaming decoder for the body of a member list.
 //
-// The list of a large cluster has hundreds of megabytes; nobody needs it as a whole. Takes what
-// RpcSession and Serf's agent send: a map with the key "Members" (others are passed over) and an
-// array or nil. Owned by an RPC client; one thread.
+// The list of a large cluster takes hundreds of megabytes, so it is decoded one member at a time.
+// Accepts what RpcSession and Serf send: a map whose key "Members" holds an array or nil. Other
+// keys are skipped. Owned by an RPC client; single-threaded.
 //
-// Bounds: a member, or another key's value, of value_bytes_max; the array's length is only counted
-// down.
+// Bounds: a member, or the value of another key, has at most value_bytes_max bytes. Nothing is
+// allocated for the array's declared length.
 #pragma once
 
 #include <array>
@@ -19,11 +19,11 @@ namespace starling::agent {
 
 class MembersDecoder {
  public:
-  // A member has metadata of 512 bytes and a name of 255 in any cluster that works.
+  // In a working cluster, a member has at most 512 bytes of metadata and a 255-byte name.
   static constexpr std::size_t value_bytes_max = 64 * 1024;
 
-  // Takes bytes from the front of `chunk` up to the end of the body at most, and calls
-  // on_member(MemberInfo&&) for each member that they complete. Errors are final.
+  // Consumes bytes from the front of `chunk`, at most to the end of the body, and calls
+  // on_member(MemberInfo&&) for each completed member. Errors are final.
   template <class OnMember>
   Decoded<void> feed(Bytes& chunk, OnMember&& on_member);
   bool complete() const { return stage_ == Stage::done; }
@@ -31,7 +31,7 @@ class MembersDecoder {
  private:
   enum class Stage : std::uint8_t { map_header, key, other_value, array_header, member, done };
 
-  // Takes a header of a map or an array byte by byte; true when it is whole.
+  // Consumes a map or array header byte by byte. Returns true when it is complete.
   Decoded<bool> take_header(Bytes& chunk, bool map, std::uint64_t& count);
   Decoded<void> on_key(Bytes value);
   void after_pair();
@@ -39,7 +39,7 @@ class MembersDecoder {
   Stage stage_ = Stage::map_header;
   std::uint64_t pairs_ = 0;
   std::uint64_t members_ = 0;
-  std::array<std::byte, 5> header_;  // a lead byte and a length of four at most
+  std::array<std::byte, 5> header_;  // a lead byte and up to four length bytes
   std::size_t header_bytes_ = 0;
   std::vector<std::byte> room_ = std::vector<std::byte>(value_bytes_max);
   ValueCarry carry_{room_};

@@ -4,7 +4,7 @@
 
 namespace starling::agent {
 
-// A coordinate as it travels: without dimensions for a member of which there is none.
+// The wire form of a coordinate. The vector is empty if the member has no coordinate.
 struct CoordinateBody {
   std::vector<double> vector;
   double error = 0;
@@ -22,7 +22,7 @@ struct CoordinateAnswer {
   bool known = false;
 };
 template <>
-inline constexpr auto form_of<CoordinateAnswer> = form("get-coordinate answer",
+inline constexpr auto form_of<CoordinateAnswer> = form("get-coordinate response",
                                                        field("Coord",
                                                              &CoordinateAnswer::coordinate),
                                                        field("Ok", &CoordinateAnswer::known));

@@ -1,25 +1,22 @@
-// The messages of Serf's msgpack RPC, both directions. protocol/serf section 17.
+// The messages of Serf's msgpack RPC, in both directions. See protocol/serf section 17.
 //
-// A request is a header and, for most commands, a body; a response is a header and, for some
-// commands, a body; a record is a header with the subscription's sequence and a body. The server
-// side reads requests and writes responses, the client side the other way round: both by the forms
-// declared here, with decode_into, decode_as and append of fields.h. Decoders take exactly one
-// whole value (the caller finds its end with ValueScanner) and are as lenient as Go's. A list of
-// members may be long: it is written member by member, and MembersDecoder (members_decoder.h) reads
-// it so.
+// A request is a header and, for most commands, a body. A response is a header and, for some
+// commands, a body. A record is a header with the subscription's sequence number, and a body.
+// Server and client both use the forms declared here, through decode_into, decode_as and append
+// (fields.h). Decoders take exactly one complete value, which the caller delimits with
+// ValueScanner, and are as lenient as Go's. Member lists can be long, so they are encoded one
+// member at a time and decoded by MembersDecoder (members_decoder.h).
 //
-// Some commands are our own; Serf's agent answers them with "Unsupported command". Header and
-// sequence are as in all others:
-//   host-member    {"Name", "Tags", "Advertise"}       answered when the member is alive here; with
-//                                                      "Pid" it fails when that process ends
-//   unhost-member  {"Name"}                            answered when it has left
-//   member-tags    {"Member", "Tags", "DeleteTags"}    as tags, for one hosted member
-//   hosted         no body                             answered as members
-//   explain        {"Node"}                            answered as stats: see
-//   agent/members/explain.h
-//   trace-event    {"Name", "Sample"}                  answered with an EventTrace
-//   kv             {"Op", "Key", "Value"}              answered with a KvAnswer
-// And a stream of type "kv:PREFIX" gets a KvChange for each write below the prefix.
+// These commands are starling extensions, which a Serf agent rejects with "Unsupported command":
+//   host-member    {"Name", "Tags", "Advertise"}     responds once the member is alive locally;
+//                                                    with "Pid", it fails when that process exits
+//   unhost-member  {"Name"}                          responds once the member has left
+//   member-tags    {"Member", "Tags", "DeleteTags"}  like tags, for one hosted member
+//   hosted         no body                           responds like members
+//   explain        {"Node"}                          responds like stats (agent/members/explain.h)
+//   trace-event    {"Name", "Sample"}                responds with an EventTrace
+//   kv             {"Op", "Key", "Value"}            responds with a KvAnswer
+// A stream of type "kv:PREFIX" receives a KvChange for each write under the prefix.
 #pragma once
 
 #include <cstdint>
@@ -64,7 +61,7 @@ template <>
 inline constexpr auto form_of<EventRequest> = form(
     "event", field("Name", &EventRequest::name),
     field("Payload", &EventRequest::payload, AsBytes{}), field("Coalesce", &EventRequest::coalesce),
-    // Serf's agents pass over it.
+    // Serf agents ignore this field.
     field("Gossip", &EventRequest::gossip, LeftOutWhenEmpty{}));
 
 template <>
@@ -73,11 +70,11 @@ inline constexpr auto form_of<PublishRequest> =
          field("Payload", &PublishRequest::payload, AsBytes{}),
          field("Topic", &PublishRequest::topic), field("Order", &PublishRequest::order),
          field("Gossip", &PublishRequest::gossip), field("Timeout", &PublishRequest::timeout_ns),
-         field("Fallback", &PublishRequest::fallback), field("Early", &PublishRequest::early));
+         field("Fallback", &PublishRequest::fallback), field("Optimistic", &PublishRequest::early));
 template <>
 inline constexpr auto form_of<FollowRequest> = form("follow", field("Topic", &FollowRequest::topic),
                                                     field("After", &FollowRequest::after),
-                                                    field("Early", &FollowRequest::early));
+                                                    field("Optimistic", &FollowRequest::early));
 template <>
 inline constexpr auto form_of<TopicsRequest> = form("topics", field("Skip", &TopicsRequest::skip));
 
@@ -115,7 +112,7 @@ inline constexpr auto form_of<MemberTagsRequest> = form(
     "member-tags", field("Member", &MemberTagsRequest::member),
     field("Tags", &MemberTagsRequest::tags), field("DeleteTags", &MemberTagsRequest::delete_tags));
 
-// Of install-key, use-key and remove-key; list-keys has no body.
+// The body of install-key, use-key and remove-key. list-keys has no body.
 struct KeyRequestBody {
   std::string key;  // base64
 };
@@ -180,7 +177,7 @@ inline constexpr auto form_of<KvRequest> = form("kv", field("Op", &KvRequest::op
 
 // --- members ---------------------------------------------------------------------------------
 
-// Where a MemberInfo or a MemberView has what both have.
+// Accessors that work on both MemberInfo and MemberView.
 struct AddressOfMember {
   constexpr auto& operator()(auto& member) const {
     if constexpr (requires { member.endpoint; }) {
@@ -240,7 +237,7 @@ inline constexpr auto form_of<ResponseHeader> = form("rpc response",
                                                      field("Error", &ResponseHeader::error));
 
 struct JoinAnswer {
-  std::int64_t count = 0;  // of addresses that were reached
+  std::int64_t count = 0;  // number of addresses reached
 };
 template <>
 inline constexpr auto form_of<JoinAnswer> = form("join response", field("Num", &JoinAnswer::count));
@@ -259,24 +256,25 @@ inline constexpr auto form_of<KeyOutcome> = form("key outcome",
                                                  field("NumResp", &KeyOutcome::num_resp));
 
 template <>
-inline constexpr auto form_of<MemberDelivery> = form(
-    "member tale", field("Member", &MemberDelivery::member), field("Has", &MemberDelivery::has),
-    field("AgeUs", &MemberDelivery::age_us), field("WithinUs", &MemberDelivery::within_us),
-    field("Source", &MemberDelivery::source), field("Hops", &MemberDelivery::hops),
-    field("Copies", &MemberDelivery::copies), field("Ids", &MemberDelivery::ids),
-    field("Answers", &MemberDelivery::answers), field("Sent", &MemberDelivery::sent));
+inline constexpr auto form_of<MemberDelivery> =
+    form("member delivery", field("Member", &MemberDelivery::member),
+         field("Received", &MemberDelivery::has), field("AgeUs", &MemberDelivery::age_us),
+         field("UncertaintyUs", &MemberDelivery::within_us),
+         field("Source", &MemberDelivery::source), field("Hops", &MemberDelivery::hops),
+         field("Copies", &MemberDelivery::copies), field("Ids", &MemberDelivery::ids),
+         field("Served", &MemberDelivery::answers), field("Sent", &MemberDelivery::sent));
 template <>
 inline constexpr auto form_of<TracedEvent> = form("traced event", field("Name", &TracedEvent::name),
                                                   field("LTime", &TracedEvent::time),
                                                   field("Bytes", &TracedEvent::payload_bytes),
                                                   field("Gossip", &TracedEvent::gossip),
-                                                  field("Own", &TracedEvent::own));
+                                                  field("Local", &TracedEvent::own));
 template <>
 inline constexpr auto form_of<EventTrace> = form("event trace",
                                                  field("Events", &EventTrace::events),
                                                  field("Members", &EventTrace::members),
                                                  field("Asked", &EventTrace::asked),
-                                                 field("Tales", &EventTrace::reports));
+                                                 field("Reports", &EventTrace::reports));
 
 template <>
 inline constexpr auto form_of<KvEntry> = form("kv entry", field("Key", &KvEntry::key),
@@ -284,29 +282,29 @@ inline constexpr auto form_of<KvEntry> = form("kv entry", field("Key", &KvEntry:
                                               field("Writer", &KvEntry::writer),
                                               field("Id", &KvEntry::id));
 template <>
-inline constexpr auto form_of<KvAnswer> = form("kv answer", field("Entries", &KvAnswer::entries),
+inline constexpr auto form_of<KvAnswer> = form("kv response", field("Entries", &KvAnswer::entries),
                                                field("Total", &KvAnswer::total),
                                                field("Numbers", &KvAnswer::numbers),
                                                field("Others", &KvAnswer::others));
 
-// The body of a list of `count` members, each of which must follow as a MemberView.
+// Starts the body of a member list. Exactly `count` MemberViews must follow.
 void append_members_header(std::string& out, std::size_t count);
 
 Decoded<Stats> decode_stats(Bytes value);
 void append_stats(std::string& out, const Stats& stats);
 
-// nullopt: the agent has none of this member.
+// Returns nullopt if the agent has no coordinate for the member.
 Decoded<std::optional<Coordinate>> decode_coordinate(Bytes value);
 void append_coordinate(std::string& out, const std::optional<Coordinate>& known);
 
 // --- records ---------------------------------------------------------------------------------
 
-// The same text in every message of a kind.
+// A field with a constant value.
 struct AlwaysText {
   std::string_view text;
   constexpr std::string_view operator()(const auto&) const { return text; }
 };
-// A field that readers pass over.
+// A field that decoders skip.
 struct OnlyWritten : ByType {
   static void read(Reader& in, std::string_view) { msgpack::skip_value(in); }
 };
@@ -323,7 +321,7 @@ inline constexpr auto form_of<UserEventRecord> = form(
     field("Name", &UserEventRecord::name), field("Payload", &UserEventRecord::payload, AsBytes{}),
     field("Coalesce", &UserEventRecord::coalesce));
 
-// What streams of type `ordered`, and those of `follow`, show.
+// A record of `ordered` streams and of `follow`.
 struct OrderedEventRecord {
   std::string topic, order, sender;
   std::uint64_t id = 0, early = 0, time = 0;
@@ -335,20 +333,20 @@ inline constexpr auto form_of<OrderedEventRecord> = form(
     "ordered event", field("Event", AlwaysText{"ordered"}),
     field("Topic", &OrderedEventRecord::topic), field("Order", &OrderedEventRecord::order),
     field("Sender", &OrderedEventRecord::sender), field("Id", &OrderedEventRecord::id),
-    field("Early", &OrderedEventRecord::early, LeftOutWhenZero{}),
+    field("TentativeId", &OrderedEventRecord::early, LeftOutWhenZero{}),
     field("LTime", &OrderedEventRecord::time), field("Name", &OrderedEventRecord::name),
     field("Payload", &OrderedEventRecord::payload, AsBytes{}),
     field("Verified", &OrderedEventRecord::verified), field("Late", &OrderedEventRecord::late));
-// Of streams of type `early`, and of `follow` when it was asked for.
+// A record of `optimistic` streams, and of `follow` with Optimistic set.
 struct OptimisticEventRecord {
   std::string event;  // "tentative", or "void"
   std::string topic, sender;
-  std::uint64_t id = 0;  // which OrderedEventRecord::early names when it gets its place
+  std::uint64_t id = 0;  // repeated as TentativeId in the confirming OrderedEventRecord
   std::string name, payload;
 };
 template <>
 inline constexpr auto form_of<OptimisticEventRecord> = form(
-    "early event", field("Event", &OptimisticEventRecord::event),
+    "optimistic event", field("Event", &OptimisticEventRecord::event),
     field("Topic", &OptimisticEventRecord::topic), field("Sender", &OptimisticEventRecord::sender),
     field("Id", &OptimisticEventRecord::id), field("Name", &OptimisticEventRecord::name),
     field("Payload", &OptimisticEventRecord::payload, AsBytes{}));
@@ -364,7 +362,7 @@ inline constexpr auto form_of<GapRecord> = form("gap", field("Event", AlwaysText
                                                 field("After", &GapRecord::after),
                                                 field("Before", &GapRecord::before));
 
-// A query in a stream; `id` is what the client answers to.
+// A query in a stream. The client responds with `id`.
 struct QueryEventRecord {
   std::uint64_t id = 0;
   std::uint64_t time = 0;
@@ -387,7 +385,7 @@ inline constexpr auto form_of<MemberEventRecord> = form("member event",
                                                         field("Members",
                                                               &MemberEventRecord::members));
 
-// What a query of the client brings: "ack", "response", and "done" at the end.
+// Progress of a client's query: "ack", "response", and finally "done".
 struct QueryRecord {
   std::string from;
   std::string payload;

@@ -9,8 +9,8 @@ namespace starling::agent {
 namespace {
 
 constexpr std::size_t read_bytes = 64 * 1024;
-// A long list comes in pieces of RpcSession::listing_bytes_max: about a mebibyte at a time, so that
-// one client's list does not keep the loop from everybody else.
+// A long list is sent in pieces of RpcSession::listing_bytes_max. About 1 MiB per poll keeps one
+// client's list from starving the event loop.
 constexpr std::size_t sends_per_poll = 16;
 
 }  // namespace
@@ -49,7 +49,7 @@ void RpcServer::welcome(RpcListenSocket::Connection connection) {
   if (clients_.size() >= options_.clients_max) {
     backend_.log()
         .refused("rpc-too-many-clients")
-        .warn("agent.ipc: too many clients, refusing {}", name);
+        .warn("agent.ipc: Too many clients, refusing connection: client={}", name);
     return;
   }
   backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);
@@ -77,7 +77,7 @@ TokenPace RpcServer::pace_of(int descriptor, const IpAddress& from) {
   const auto hold = [this, descriptor, from](std::function<void()> compare) {
     const Duration wait = guesses_.came(from, EventLoop::now());
     if (wait == Duration::zero()) return compare();
-    // A client that goes before is not compared: drop() takes the timer along.
+    // If the client disconnects first, drop() cancels the timer and the token is never compared.
     clients_.at(descriptor).token_timer =
         loop_.after(wait, [this, descriptor, compare = std::move(compare)] {
           clients_.at(descriptor).token_timer.reset();
@@ -102,12 +102,13 @@ std::string_view RpcServer::out_of_time(const Client& client, Instant now) const
   const auto over = [now](Instant since, Duration limit) {
     return limit > Duration::zero() && now - since > limit;
   };
-  if (over(client.taken, options_.stall_timeout)) return "it takes nothing of what waits for it";
+  if (over(client.taken, options_.stall_timeout))
+    return "timed out writing: the client is not reading";
   if (client.half_since && over(*client.half_since, options_.request_timeout)) {
-    return "it did not finish its request in time";
+    return "timed out reading the request";
   }
   if (!client.session->introduced() && over(client.accepted, options_.handshake_timeout)) {
-    return "it did not introduce itself in time";
+    return "timed out waiting for handshake or authentication";
   }
   return {};
 }
@@ -144,7 +145,7 @@ void RpcServer::on_ready(int descriptor, short events) {
   Client& client = at->second;
   const bool readable = (events & POLLIN) != 0;
   bool alive = !readable || read_from(client);
-  // A client that has gone entirely is noticed here even while its request is pending.
+  // Detects a closed connection even while a request is pending.
   if (!readable && (events & (POLLHUP | POLLERR)) != 0) alive = false;
   client.session->go_on();
   if (alive) alive = write_to(client, sends_per_poll);
@@ -185,7 +186,7 @@ void RpcServer::drop(int descriptor) {
   const auto at = clients_.find(descriptor);
   if (at == clients_.end()) return;
   if (at->second.token_timer) loop_.cancel(*at->second.token_timer);
-  // Unread input would turn the close into a reset, and the last answer could be lost with it.
+  // Unread input would turn the close into a reset, which could discard the last response.
   std::array<char, read_bytes> buffer;
   for (int i = 0; i < 64; ++i) {
     if (recv(descriptor, buffer.data(), buffer.size(), MSG_DONTWAIT) <= 0) break;

@@ -1,10 +1,9 @@
-// The RPC listener and its clients' sockets. protocol/serf section 17.
+// The RPC listener and its client connections. See protocol/serf section 17.
 //
-// Moves bytes between sockets and RpcSessions; the sessions know the protocol. Owned by the agent,
-// control thread only. Bounds: RpcOptions; the rest is RpcSession's. A client has little time to
-// introduce itself and to finish a request that it began, and must take what it asked for at some
-// pace; else it would hold one of few places for nothing. Serf waits for ever. A client that has
-// shown wrong tokens waits before its next one is looked at (AuthThrottle).
+// Moves bytes between sockets and RpcSessions, which implement the protocol. Owned by the agent;
+// control thread only. Limits are in RpcOptions and RpcSession. Unlike Serf, the server enforces
+// timeouts on the handshake, on incomplete requests and on stalled output, so that idle clients
+// cannot exhaust the connection limit. Token attempts after a failure are delayed (AuthThrottle).
 #pragma once
 
 #include <expected>
@@ -22,16 +21,16 @@
 
 namespace starling::agent {
 
-// Durations of zero: never. They are kept to a second, see check_interval.
+// A timeout of zero is disabled. Timeouts are accurate to a second; see check_interval.
 struct RpcOptions {
   RpcAccess access;
-  std::size_t clients_max = 128;  // more are closed at once
-  // Until a client has shaken hands and, where a token is wanted, shown it.
-  // Waits for the comparison of a token take at most half of it.
+  std::size_t clients_max = 128;  // further connections are closed immediately
+  // Time allowed for the handshake and, if a token is required, authentication. Throttling delays
+  // take at most half of it.
   Duration handshake_timeout = std::chrono::seconds(10);
-  // From a request's first byte to its last, however steadily they come.
+  // Time allowed from the first byte of a request to its last.
   Duration request_timeout = std::chrono::seconds(10);
-  // While something waits to be sent and the client takes none of it.
+  // How long a client may read nothing while output is pending.
   Duration stall_timeout = std::chrono::minutes(1);
 };
 
@@ -39,8 +38,7 @@ class RpcServer {
  public:
   static constexpr Duration check_interval = std::chrono::milliseconds(500);
 
-  // `address` and `mode` are RpcListenSocket's, and so is the error. `backend` must outlive the
-  // server.
+  // See RpcListenSocket for `address`, `mode` and the error. `backend` must outlive the server.
   static std::expected<std::unique_ptr<RpcServer>, std::string> listen(
       const std::string& address, EventLoop& loop, Backend& backend, const RpcOptions& options,
       mode_t mode = rpc_socket_mode_default);
@@ -48,16 +46,16 @@ class RpcServer {
   RpcServer(const RpcServer&) = delete;
   RpcServer& operator=(const RpcServer&) = delete;
 
-  // Where it listens, by TCP; the port is known even when 0 was asked for.
+  // The bound TCP endpoint, with the actual port if port 0 was requested.
   const Endpoint& bound() const { return bound_; }
   std::size_t clients() const { return clients_.size(); }
 
-  // To every client's streams, see RpcStreams::publish.
+  // Publishes to every client's streams; see RpcStreams::publish.
   template <class... Event>
   void publish(const Event&... event) {
     for (const auto& [descriptor, client] : clients_) client.session->publish(event...);
   }
-  // Sends what can be sent without waiting, then closes everything.
+  // Sends as much pending output as possible without blocking, then closes all sockets.
   void shut_down();
 
  private:
@@ -65,22 +63,22 @@ class RpcServer {
     io::File socket;
     std::shared_ptr<RpcSession> session;
     Instant accepted;
-    Instant taken;  // the client last took something, or there was nothing to take
-    std::optional<Instant> half_since;              // a request has begun to come
-    std::uint64_t requests_then = 0;                // RpcSession::requests_taken() at that time
-    std::optional<EventLoop::TimerId> token_timer;  // a token waits to be compared
+    Instant taken;                      // when output was last written, or was last empty
+    std::optional<Instant> half_since;  // when the current incomplete request began
+    std::uint64_t requests_then = 0;    // RpcSession::requests_taken() at that time
+    std::optional<EventLoop::TimerId> token_timer;  // a token comparison is being delayed
   };
   RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
             RpcListenSocket listen_socket);
   void welcome(RpcListenSocket::Connection connection);
   TokenPace pace_of(int descriptor, const IpAddress& from);
   void on_ready(int descriptor, short events);
-  bool read_from(Client& client);  // false: the client is gone
-  // What the session has to send, in at most `sends_max` calls.
+  bool read_from(Client& client);  // false: the connection is broken
+  // Writes the session's output in at most `sends_max` calls.
   bool write_to(Client& client, std::size_t sends_max);
   void update_interest(const Client& client);
   void note_progress(Client& client, Instant now);
-  // Cuts off who is out of time; runs every check_interval while there are clients.
+  // Disconnects clients that have timed out. Runs every check_interval while there are clients.
   void check_clients();
   std::string_view out_of_time(const Client& client, Instant now) const;
   void drop(int descriptor);

@@ -10,12 +10,12 @@
 namespace starling::agent {
 namespace {
 
-// Of a turn of the loop, while others wait.
+// Time budget per loop iteration for selecting members.
 constexpr Duration selection_time_max = std::chrono::milliseconds(5);
-// The same for requests that a client sends without waiting for answers.
+// Time budget per loop iteration for pipelined requests.
 constexpr Duration requests_time_max = std::chrono::milliseconds(5);
 
-// What a command's body is, by the function that does it.
+// Deduces a command's body type from its handler.
 template <class Request, class Done>
 Request request_of(void (Backend::*)(const Request&, Done));
 template <class Session, class Request>
@@ -23,7 +23,7 @@ Request request_of(void (Session::*)(const Request&));
 
 }  // namespace
 
-// Ends a pending request with respond(session, results...), unless the client has gone.
+// Completes a pending request with respond(session, results...), unless the client is gone.
 template <class Respond>
 auto RpcSession::later(Respond respond) {
   pending_ = true;
@@ -54,7 +54,7 @@ struct RpcSession::Command {
   static constexpr Command bare(std::string_view name) {
     return {name, false, [](RpcSession& session, std::string_view) { (session.*method)(); }};
   }
-  // `method` is one of the session's, or one of the backend's whose `done` is all the answer.
+  // `method` belongs to the session, or to the backend if the response has no body.
   template <auto method>
   static constexpr Command with_body(std::string_view name) {
     return {name, true, [](RpcSession& session, std::string_view body) {
@@ -67,7 +67,7 @@ struct RpcSession::Command {
               }
             }};
   }
-  // The same for one of the backend's that answers with a body.
+  // For a backend method whose response has a body.
   template <auto method>
   static constexpr Command with_answer(std::string_view name) {
     return {name, true, [](RpcSession& session, std::string_view body) {
@@ -147,7 +147,7 @@ void RpcSession::sent(std::size_t bytes) {
       const std::uint64_t dropped = std::exchange(dropped_, 0);
       backend_.log()
           .refused("rpc-slow-client")
-          .warn("agent.ipc: client {} is slow, {} records were dropped", peer_, dropped);
+          .warn("agent.ipc: Dropped records for slow client: client={} count={}", peer_, dropped);
     }
   } else if (output_sent_ >= output_bytes_max) {
     output_.erase(0, output_sent_);
@@ -216,12 +216,12 @@ void RpcSession::on_header(std::string_view value) {
     close("no handshake");
     return;
   }
-  // The body of a refused request is read as the next header, as Serf does: the client sees the
-  // same error twice.
+  // As in Serf, the body of a rejected request is read as the next header, so the client receives
+  // the error twice.
   if (!access_.token.empty() && !authenticated_ && !greeting && header_.command != "auth") {
     backend_.log()
         .refused("rpc-not-authenticated")
-        .warn("agent.ipc: client {} is not authenticated", peer_);
+        .warn("agent.ipc: Client is not authenticated: client={}", peer_);
     respond("Authentication required");
     return;
   }
@@ -271,7 +271,9 @@ void RpcSession::auth(const AuthRequest& request) {
 
 void RpcSession::compare_token(std::string_view key) {
   if (!same_token(key, access_.token)) {
-    backend_.log().refused("rpc-wrong-token").warn("agent.ipc: client {} has a wrong token", peer_);
+    backend_.log()
+        .refused("rpc-wrong-token")
+        .warn("agent.ipc: Client sent a wrong token: client={}", peer_);
     return respond("Invalid authentication token");
   }
   if (pace_.right) pace_.right();
@@ -291,7 +293,7 @@ void RpcSession::hosted() {
 void RpcSession::members_filtered(const MembersFilteredRequest& request) {
   auto filter = MemberFilter::from(request);
   if (!filter) return close("failed to compile a members-filtered expression");
-  // Shared, because a function must be copyable.
+  // Shared, because std::function must be copyable.
   const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
   answer_with_members([shared](const MemberView& member) { return shared->matches(member); },
                       [shared] { shared->go_on(); });
@@ -329,7 +331,7 @@ void RpcSession::begin_list() {
   continue_listing();
 }
 
-// Encodes members until so many bytes of the list wait.
+// Encodes members until listing_bytes_max bytes are pending.
 void RpcSession::continue_listing() {
   if (closing_ || wanted_) return;
   if (listing_->lost()) return close_lost_list();
@@ -388,7 +390,7 @@ void RpcSession::stream(const StreamRequest& request) {
 void RpcSession::follow(const FollowRequest& request) {
   const std::uint64_t stream = header_.sequence;
   std::vector<EventFilter> filters{{"ordered", request.topic}};
-  if (request.early) filters.push_back({"early", request.topic});
+  if (request.early) filters.push_back({"optimistic", request.topic});
   const std::string_view problem = streams_.open(stream, std::move(filters));
   respond(problem);
   if (!problem.empty()) return;
@@ -482,9 +484,9 @@ void RpcSession::publish(const KvChange& change) {
   close_with_gaps();
 }
 
-// Whoever follows a topic or the map relies on being told of everything, and can begin again.
+// Topic and KV subscribers rely on a complete stream. Disconnect them so that they can resume.
 void RpcSession::close_with_gaps() {
-  if (streams_.has_gaps()) close("too slow: ordered events or changes of the map were dropped");
+  if (streams_.has_gaps()) close("too slow: ordered events or KV changes were dropped");
 }
 
 }  // namespace starling::agent

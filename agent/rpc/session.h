@@ -1,21 +1,20 @@
-// One RPC client's conversation: requests in, responses and records out, without a socket.
+// The protocol state of one RPC connection: requests in, responses and records out. No I/O.
 //
-// protocol/serf section 17. Requests are executed strictly in order: while one is pending, the
-// following ones wait in the buffer. After one that took a while, the next begins when something of
-// the answer has been sent, never inside the call that brought the answer: whoever makes that call
-// need not be ready for another request. What a request asks for is done by a Backend. Owned by
-// RpcServer (shared, because pending commands hold on to it); control thread only.
+// See protocol/serf section 17. A Backend executes requests strictly in order; while one is
+// pending, later ones stay in the input buffer. After an asynchronous request, the next one starts
+// only once part of the response has been sent, never inside the completion callback, so the
+// backend need not be reentrant. Owned by RpcServer through a shared_ptr, which pending commands
+// refer to; control thread only.
 //
-// A list of members is written while it is sent: the members mirror holds on to the rows that were
-// wanted (4 bytes each), and the session encodes the next ones when there is room. Which members
-// are wanted is found out in portions as well: unfinished() until go_on() has done the last one.
-// Records of streams and monitors wait until the list is complete, since they must not stand inside
-// it.
+// Member lists are encoded while they are sent. The members mirror pins the selected rows (4 bytes
+// each), and the session encodes more of them as output drains. Selection also runs in batches:
+// unfinished() is true until go_on() has run the last one. Stream and monitor records are held back
+// until the list is complete.
 //
-// Bounds: a request of RpcAccess::request_bytes_max, nested msgpack_nesting_max deep; records are
-// dropped while output_bytes_max wait to be sent; further requests are not taken then either. A
-// list adds at most listing_bytes_max, and one member, to what waits. How many queries the client
-// has open is bounded by the engine, what it may stream by RpcStreams.
+// Bounds: a request has at most RpcAccess::request_bytes_max bytes and msgpack_nesting_max levels.
+// While output_bytes_max bytes are pending, records are dropped and no further requests are read. A
+// list adds at most listing_bytes_max plus one member to the pending output. The engine bounds open
+// queries, and RpcStreams bounds streams.
 #pragma once
 
 #include <cstdint>
@@ -39,17 +38,17 @@
 
 namespace starling::agent {
 
-// What every client must keep to.
+// Requirements for every client.
 struct RpcAccess {
-  std::string token;                         // empty: none is wanted
-  std::size_t request_bytes_max = 1U << 20;  // a header or a body
+  std::string token;                         // empty: no authentication
+  std::size_t request_bytes_max = 1U << 20;  // per header or body
 };
 
-// How fast tokens from where the client is may be tried; see AuthThrottle. Functions may be empty.
+// Throttles token attempts from the client's address; see AuthThrottle. The functions may be empty.
 struct TokenPace {
-  // Calls `compare` at once or after a wait. Until then the client's further requests wait.
+  // Calls `compare` immediately or after a delay. Further requests wait until then.
   std::function<void(std::function<void()> compare)> hold;
-  std::function<void()> right;  // the token was
+  std::function<void()> right;  // called if the token was correct
 };
 
 class RpcSession : public std::enable_shared_from_this<RpcSession> {
@@ -57,9 +56,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   static constexpr std::size_t output_bytes_max = 8U << 20;
   static constexpr std::size_t listing_bytes_max = 64U << 10;
 
-  // `backend` and `access` outlive the session. `peer` names the client in the log; `on_output` is
-  // called when there is something to send or the session wants to be closed. It must not call
-  // back.
+  // `backend` and `access` must outlive the session. `peer` names the client in the log.
+  // `on_output` is called when there is output to send or the connection should be closed; it must
+  // not call back into the session.
   RpcSession(Backend& backend, const RpcAccess& access, std::string peer,
              std::function<void()> on_output, TokenPace pace = {})
       : backend_(backend),
@@ -71,42 +70,42 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   RpcSession(const RpcSession&) = delete;
   RpcSession& operator=(const RpcSession&) = delete;
 
-  // Bytes from the client.
+  // Processes bytes received from the client.
   void receive(std::string_view bytes);
-  // An event of the pipeline: goes to every stream that wants it. `coalesce` is shown of user
-  // events.
+  // Sends an event to every matching stream. `coalesce` is the flag reported with user events.
   void publish(const HandlerEvent& event, bool coalesce);
   void publish(const KvChange& change);
 
-  // The client sends nothing more. What it has asked for is still done and answered, then the
-  // session closes, and with it the client's streams: as Serf does it.
+  // The client has shut down its sending side. Requests already received are executed, then the
+  // session closes along with its streams, as in Serf.
   void end_input();
-  // What is pending is still answered, but no request is begun any more.
+  // Completes the pending request, but starts no further ones.
   void end_requests();
 
-  // What waits to be sent; the server takes bytes from the front with sent().
+  // The pending output. The server consumes bytes from the front with sent().
   std::string_view output() const { return std::string_view(output_).substr(output_sent_); }
   void sent(std::size_t bytes);
 
-  // Members are still being selected for a list: go_on() does a further portion, of some
-  // milliseconds. The server calls it in every turn in which the client could take something.
+  // Whether member selection or buffered requests are unfinished. go_on() continues for a few
+  // milliseconds; the server calls it whenever the socket is writable.
   bool unfinished() const { return wanted_ != nullptr || requests_wait_; }
   void go_on();
 
-  // A request is pending, a list is being sent, or too much output waits: do not read on.
+  // Whether reading should pause: a request is pending, a list is being sent, or the output is
+  // full.
   bool busy() const { return pending_ || listing_ || output().size() >= output_bytes_max; }
-  // The client has shaken hands and, where a token is wanted, shown it.
+  // Whether the client has completed the handshake and, if required, authenticated.
   bool introduced() const { return handshaken_ && (access_.token.empty() || authenticated_); }
-  // A part of a request is here and nothing but its rest can move it on.
+  // Whether the session is waiting only for the rest of a partially received request.
   bool half_request() const {
     return !busy() && !waits_for_sending_ && (awaits_body_ != nullptr || !input_.empty());
   }
-  // Requests that came whole so far.
+  // The number of complete requests received.
   std::uint64_t requests_taken() const { return requests_taken_; }
-  // The server ends the connection; `why` is for the log.
+  // Closes the session on the server's behalf and logs `why`.
   void cut_off(std::string_view why) { close(why); }
   bool input_ended() const { return input_ended_; }
-  // Close the connection once the output is sent.
+  // Whether to close the connection once the output has been sent.
   bool closing() const { return closing_; }
   const std::string& peer() const { return peer_; }
 
@@ -119,14 +118,14 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   bool read_body(std::string_view body, Request& request);
   void respond(std::string_view error);
   void close_with_gaps();
-  // False: it was dropped.
+  // Returns false if the record was dropped.
   bool add_record(std::uint64_t sequence, const std::function<void(std::string&)>& append_body);
   void close(std::string_view why);
-  // Marks a request as pending; the returned function ends it with its response.
+  // Marks a request as pending. The returned function completes it with its response.
   Backend::Done begin();
   template <class Respond>
   auto later(Respond respond);
-  auto answer();  // with a body, beside an error as well
+  auto answer();  // like begin(), for responses that have a body even on error
 
   void handshake(const HandshakeRequest& request);
   void auth(const AuthRequest& request);
@@ -134,7 +133,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   void members();
   void members_filtered(const MembersFilteredRequest& request);
   using Wanted = std::function<bool(const MemberView&)>;
-  // `next_portion` is called before each portion of calls to `wanted`.
+  // `next_batch` is called before each batch of calls to `selector`.
   void answer_with_members(Wanted wanted, std::function<void()> next_portion = {});
   void begin_list();
   void continue_listing();
@@ -167,9 +166,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   ValueScanner scanner_;
   const Command* awaits_body_ = nullptr;  // the command whose body comes next
   bool processing_ = false;
-  bool requests_wait_ = false;  // for the next turn of the loop
+  bool requests_wait_ = false;  // deferred to the next loop iteration
   bool pending_ = false;
-  bool waits_for_sending_ = false;  // sent() goes on with what is in input_
+  bool waits_for_sending_ = false;  // sent() resumes processing input_
   bool input_ended_ = false;
   bool closing_ = false;
 
@@ -181,11 +180,11 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   std::size_t output_sent_ = 0;
   std::uint64_t dropped_ = 0;
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
-  Wanted wanted_;                                  // for the list; none once it is selected
+  Wanted wanted_;                                  // empty once selection is complete
   std::function<void()> next_portion_;
-  std::string held_back_;  // records for after the list
+  std::string held_back_;  // records to send after the list
 
-  std::map<std::uint64_t, QueryTicket> queries_;  // open ones, by a number of ours
+  std::map<std::uint64_t, QueryTicket> queries_;  // open queries, by local number
   std::uint64_t last_query_ = 0;
 
   RpcStreams streams_{[this](std::uint64_t stream, const auto& append_body) {

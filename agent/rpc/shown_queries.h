@@ -1,7 +1,7 @@
-// The queries that a client was shown in its streams, and may answer until their deadlines.
+// The queries that were streamed to a client, which may respond until their deadlines.
 //
-// Each stream that shows a query gives it a number of its own, as Serf's do; the client answers to
-// that. Owned by an RpcSession. Bound: the last answerable_max are remembered.
+// As in Serf, each stream assigns its own id to a query, and the client responds with that id.
+// Owned by an RpcSession. Retains the newest answerable_max queries.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,14 @@ class ShownQueries {
  public:
   static constexpr std::size_t answerable_max = 1024;
 
-  // `query` is what the agent knows it by; gives the number for the client.
+  // Registers the agent's query id `query` and returns the id for the client.
   std::uint64_t add(std::uint64_t query, Instant deadline, Instant now) {
     std::erase_if(shown_, [&](const auto& entry) { return entry.second.deadline < now; });
     if (shown_.size() >= answerable_max) shown_.erase(shown_.begin());
     shown_[++last_] = {query, deadline};
     return last_;
   }
-  // The query behind the client's number; none when it is too late.
+  // Returns the agent's query id for the client's id, or nullopt if unknown or expired.
   std::optional<std::uint64_t> find(std::uint64_t number, Instant now) const {
     const auto at = shown_.find(number);
     if (at == shown_.end() || at->second.deadline < now) return std::nullopt;

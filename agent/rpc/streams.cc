@@ -46,9 +46,9 @@ void RpcStreams::publish(const KvChange& change) {
 }
 
 void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coalesce) {
-  // Whoever asked for a topic sees where the event stands; others see what Serf would show.
+  // Topic subscribers receive ordering metadata. Other streams receive Serf's record format.
   const auto by_topic = [&](const EventFilter& filter) {
-    return (filter.kind == "ordered" || filter.kind == "early") && filter.matches(event);
+    return (filter.kind == "ordered" || filter.kind == "optimistic") && filter.matches(event);
   };
   if (std::ranges::any_of(stream.filters, by_topic)) return show_ordered(stream.number, event);
   add_record_(stream.number, [&](std::string& out) {
@@ -62,7 +62,7 @@ void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coal
                                            .payload = event.payload,
                                            .coalesce = coalesce});
       case HandlerEvent::Kind::query:
-        // Each stream gives it a number of its own, as Serf's do.
+        // Each stream assigns its own id, as in Serf.
         return append(
             out, QueryEventRecord{.id = shown_.add(event.query, event.deadline, EventLoop::now()),
                                   .time = to_number(event.time),
@@ -71,7 +71,7 @@ void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coal
       case HandlerEvent::Kind::gap:
       case HandlerEvent::Kind::tentative:
       case HandlerEvent::Kind::voided:
-        return;  // only those that asked for topics see them
+        return;  // only for topic subscribers
     }
   });
 }

@@ -1,9 +1,8 @@
-// What a client wants to see while it happens: its streams, and the records that they are shown.
+// A client's event subscriptions (streams), and the encoding of their records.
 //
-// protocol/serf section 17. A client may answer a query it was shown until the query's deadline, by
-// a number of this connection. Owned by an RpcSession; control thread. Bounds: streams_max streams
-// of stream_filters_max filters each; of the queries shown, the last ShownQueries::answerable_max
-// may be answered.
+// See protocol/serf section 17. A client may respond to a streamed query until its deadline, using
+// an id local to this connection. Owned by an RpcSession; control thread only. Bounds: streams_max
+// streams with stream_filters_max filters each, and ShownQueries::answerable_max open queries.
 #pragma once
 
 #include <cstdint>
@@ -23,26 +22,26 @@ namespace starling::agent {
 class RpcStreams {
  public:
   static constexpr std::size_t streams_max = 128;
-  static constexpr std::size_t stream_filters_max = 256;  // of one stream
+  static constexpr std::size_t stream_filters_max = 256;  // per stream
 
-  // Sends a record of the stream with this number: what `append_body` appends. False: there was no
-  // room.
+  // Sends a record on `stream`, with the body that `append_body` appends. Returns false if the
+  // record was dropped because the output is full.
   using AddRecord = std::function<bool(std::uint64_t stream,
                                        const std::function<void(std::string&)>& append_body)>;
   explicit RpcStreams(AddRecord add_record) : add_record_(std::move(add_record)) {}
 
-  // What is wrong with it, in Serf's words; empty: it is open, once the client has its answer.
+  // Opens a stream. Returns Serf's error text, or an empty string on success.
   std::string_view open(std::uint64_t stream, std::vector<EventFilter> filters);
   void close(std::uint64_t stream);
   void close_all() { streams_.clear(); }
-  // `coalesce` as EventPipeline::Sink has it.
+  // For `coalesce`, see EventPipeline::Sink.
   void publish(const HandlerEvent& event, bool coalesce);
   void publish(const KvChange& change);
-  // Shows it to one of them alone.
+  // Sends an ordered event to one stream only.
   void show_ordered(std::uint64_t stream, const HandlerEvent& event);
-  // Somebody who relies on hearing of everything has not.
+  // Whether a record was dropped from a stream that must be complete (ordered events, KV changes).
   bool has_gaps() const { return has_gaps_; }
-  // The query behind a number that a stream has shown.
+  // Maps a query id sent on a stream to the agent's query id.
   std::optional<std::uint64_t> query(std::uint64_t shown) const;
 
  private:

@@ -14,7 +14,7 @@
 namespace starling::agent {
 namespace {
 
-// Length of what follows the last newline, or more than a line may have.
+// Returns the length after the last newline, capped at one more than the line limit.
 std::size_t unterminated_bytes(int descriptor, std::uint64_t bytes) {
   std::array<char, snapshot_line_bytes_max + 1> tail;
   const std::size_t wanted = bytes < tail.size() ? static_cast<std::size_t>(bytes) : tail.size();
@@ -25,7 +25,7 @@ std::size_t unterminated_bytes(int descriptor, std::uint64_t bytes) {
   return end == std::string_view::npos ? text.size() : text.size() - end - 1;
 }
 
-// A rename is on the disk when its directory is.
+// A rename is durable only once its directory is synced.
 void sync_directory_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
   const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
@@ -46,7 +46,7 @@ std::expected<SnapshotFile, std::string> SnapshotFile::open(const std::string& g
   const int descriptor = snapshot.file_.descriptor();
   const std::size_t tail = unterminated_bytes(descriptor, snapshot.bytes_);
   if (tail > snapshot_line_bytes_max) {
-    // No record of ours: whatever it is, it stays, as a line that says nothing.
+    // Too long to be a record: keep it, and terminate it so that recovery skips it.
     if (auto ended = snapshot.append("\n"); !ended) return std::unexpected(ended.error());
   } else if (tail > 0) {
     snapshot.bytes_ -= tail;
@@ -60,7 +60,7 @@ std::expected<SnapshotFile, std::string> SnapshotFile::open(const std::string& g
 SnapshotFile::Result SnapshotFile::append(std::string_view lines) {
   if (!write_whole(file_.descriptor(), lines)) {
     const int error = errno;
-    // If even this fails, the next start finds a line without its end.
+    // If this fails too, the next start finds an unterminated line.
     static_cast<void>(ftruncate(file_.descriptor(), static_cast<off_t>(bytes_)) == 0);
     return file_failure("write", path_, error);
   }
@@ -80,7 +80,7 @@ SnapshotFile::Result SnapshotFile::begin_compaction() {
   abandon_compaction();
   fresh_ = io::File(
       ::open(fresh_path().c_str(), O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-  // A directory that we may not write: the new file is made in memory.
+  // The directory is not writable, so build the new file in memory.
   in_memory_ = !fresh_.open() && only_in_place(errno);
   if (in_memory_) {
     fresh_ = io::File(memfd_create("snapshot", MFD_CLOEXEC));
@@ -118,7 +118,7 @@ SnapshotFile::Result SnapshotFile::not_replaced(int error) {
   return file_failure("replace", path_, error);
 }
 
-// A file that is mounted by itself cannot be replaced, only its content.
+// A bind-mounted file cannot be replaced, only overwritten.
 SnapshotFile::Result SnapshotFile::overwrite() {
   const int error = overwrite_file(path_, fresh_.descriptor());
   struct stat status {};

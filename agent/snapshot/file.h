@@ -1,11 +1,10 @@
-// SnapshotFile: the snapshot on disk, appended to line by line and now and then written anew.
+// The snapshot on disk: appended line by line and occasionally compacted.
 //
-// protocol/serf section 15. Whatever happens (the process or the machine stops, the disk is full)
-// the file at the path is a snapshot: a failed append is taken back, and the new file takes the
-// place of the old one in one step when it is complete and on the disk. (A file that is mounted by
-// itself, or in a directory that we may not write, is overwritten instead, in a moment in which a
-// crash may leave lines of both.) While it is being written, lines are appended to both. Every call
-// may block on the disk; one thread.
+// protocol/serf section 15. The file remains a valid snapshot after a crash, a power loss or a full
+// disk. A failed append is rolled back. A compacted file atomically replaces the old one once it is
+// complete and synced; until then, lines are appended to both. Exception: a bind-mounted file, or
+// one in a read-only directory, is overwritten in place, and a crash during that may leave lines of
+// both versions. Every call may block on the disk. Single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -21,25 +20,25 @@ class SnapshotFile {
  public:
   using Result = std::expected<void, std::string>;  // errors for the log: "write PATH: ..."
 
-  // Creates the file if there is none, mode 0644. An unterminated last line, left by a crash, is
-  // cut off: what is appended must not become a part of it.
+  // Creates the file with mode 0644 if it is missing. Truncates an unterminated last line left by a
+  // crash, so that appended lines do not merge with it.
   static std::expected<SnapshotFile, std::string> open(const std::string& path);
 
-  // Whole lines. After an error nothing of them is in the file. While a new file is being written
-  // they go there, too; if that fails, compacting() is false afterwards.
+  // Appends complete lines; on error, none are kept. During a compaction they are also appended to
+  // the new file; if that fails, compacting() becomes false.
   Result append(std::string_view lines);
-  // To the disk, beyond a loss of power.
+  // Flushes the file to disk (fsync).
   Result sync();
   std::uint64_t bytes() const { return bytes_; }
 
-  // The new file is begun beside the old one, gets its lines, and takes its place. After an error
-  // of any of these, or with abandon, the old one stays.
+  // Compaction creates a new file next to the old one, fills it, and renames it into place. On any
+  // error or abandon_compaction(), the old file remains.
   Result begin_compaction();
   Result append_compacted(std::string_view lines);
   Result finish_compaction();
   void abandon_compaction();
   bool compacting() const { return fresh_.open(); }
-  // What ended the last compaction in an append.
+  // Returns the error with which append() aborted the last compaction.
   const std::string& compaction_error() const { return compaction_error_; }
 
  private:
@@ -52,7 +51,7 @@ class SnapshotFile {
   io::File file_;
   std::uint64_t bytes_ = 0;
   io::File fresh_;
-  bool in_memory_ = false;  // fresh_ is at no path
+  bool in_memory_ = false;  // fresh_ is a memfd
   std::uint64_t fresh_bytes_ = 0;
   std::string compaction_error_;
 };

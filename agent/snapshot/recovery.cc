@@ -24,7 +24,7 @@ namespace {
 constexpr std::size_t piece_bytes = 64 * 1024;
 constexpr std::size_t warnings_max = 8;
 
-// For a warning: what a broken disk leaves may be long and unreadable.
+// Quotes and truncates text for a warning; a corrupt file may contain long binary lines.
 std::string shown(std::string_view text) {
   constexpr std::size_t bytes_max = 64;
   if (text.size() <= bytes_max) return go_quote(text);
@@ -73,14 +73,13 @@ class Recovery {
 
   const RecoveryOptions& options_;
   Recovered result_;
-  // Where the newest line of each member that is alive begins, by a hash of its name that nobody
-  // else can have foreseen.
+  // The offset of each live member's newest line, by a randomly keyed hash of its name.
   const HashKey key_ = random_place_key();
   std::unordered_map<std::uint64_t, std::uint64_t> alive_;
   bool names_full_ = false;
-  std::string line_;            // the part that has come
-  std::uint64_t line_at_ = 0;   // where it begins
-  std::uint64_t position_ = 0;  // behind the last byte that was taken
+  std::string line_;            // the part of the current line read so far
+  std::uint64_t line_at_ = 0;   // offset of the current line
+  std::uint64_t position_ = 0;  // offset after the last byte consumed
   bool too_long_ = false;
 };
 
@@ -118,15 +117,15 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
   if (const auto text = after("clock: ")) return on_clock(*text, result_.clock);
   if (const auto text = after("event-clock: ")) return on_clock(*text, result_.event_clock);
   if (const auto text = after("query-clock: ")) return on_clock(*text, result_.query_clock);
-  if (after("coordinate: ")) return;  // of old versions
+  if (after("coordinate: ")) return;  // written by old Serf versions
   if (line == "leave") return on_leave();
   if (const auto text = after(topic_prefix)) {
-    const std::size_t tx_buffer = std::min(text->find(' '), text->size());
-    const auto id = number_from<std::uint64_t>(text->substr(0, tx_buffer));
-    if (id && tx_buffer < text->size()) {
-      note_place(result_.topics, std::string(text->substr(tx_buffer + 1)), *id);
+    const std::size_t space = std::min(text->find(' '), text->size());
+    const auto id = number_from<std::uint64_t>(text->substr(0, space));
+    if (id && space < text->size()) {
+      note_place(result_.topics, std::string(text->substr(space + 1)), *id);
     } else {
-      warn("no topic: " + shown(*text));
+      warn("invalid topic: " + shown(*text));
     }
     return;
   }
@@ -135,7 +134,7 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
     if (incarnation && *incarnation <= earlier_incarnation_max) {
       result_.incarnation = *incarnation;
     } else {
-      warn("no incarnation: " + shown(*text));
+      warn("invalid incarnation: " + shown(*text));
     }
     return;
   }
@@ -145,7 +144,7 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
 
 void Recovery::on_alive(std::string_view text, std::uint64_t offset) {
   const std::size_t space = text.rfind(' ');
-  if (space == std::string_view::npos) return warn("no address: " + shown(text));
+  if (space == std::string_view::npos) return warn("missing address: " + shown(text));
   const std::uint64_t hash = key_.of(text.substr(0, space));
   if (const auto known = alive_.find(hash); known != alive_.end()) {
     known->second = offset;
@@ -159,12 +158,12 @@ void Recovery::on_alive(std::string_view text, std::uint64_t offset) {
 void Recovery::on_clock(std::string_view text, std::uint64_t& clock) {
   const auto value = number_from<std::uint64_t>(text);
   if (value && *value > LamportClock::leap_max) {
-    // No cluster counts that far by itself. The next one that we join says how late it is.
-    warn("clock is not believed: " + go_quote(text));
+    // No real cluster counts that high. The next join supplies the current time.
+    warn("ignoring implausible clock: " + go_quote(text));
   } else if (value) {
     clock = *value;
   } else {
-    warn("no clock: " + shown(text));
+    warn("invalid clock: " + shown(text));
   }
 }
 
@@ -178,7 +177,7 @@ void Recovery::on_leave() {
   result_.clock = result_.event_clock = result_.query_clock = 0;
 }
 
-// What is left unterminated is not looked at.
+// Ignores an unterminated last line.
 std::expected<Recovered, std::string> Recovery::finish(const ReadAt& read_at) {
   result_.alive = alive_.size();
   std::vector<std::uint64_t> offsets;

@@ -1,11 +1,10 @@
-// What a snapshot file says: members that were alive, clocks, our incarnation.
+// Reads a snapshot file: the members that were alive, the clocks, and the local incarnation.
 //
-// protocol/serf section 15; also files that Serf has written. One line is one record, later lines
-// overrule earlier ones, what is not understood is skipped with a warning, and a last line without
-// its end is as if it were not there. The file may have lines for a million members and any
-// nonsense: it is read in pieces, a member costs about 40 bytes while it is read, and only a
-// random choice of members is returned. Free functions; the caller's thread, which may block on
-// the disk.
+// protocol/serf section 15; also reads files written by Serf. Each line is one record, and later
+// lines override earlier ones. Invalid lines are skipped with a warning, and an unterminated last
+// line is ignored. The file may list a million members or contain garbage, so it is read in chunks
+// at about 40 bytes per member, and only a random sample of members is returned. Runs on the
+// caller's thread and may block on the disk.
 #pragma once
 
 #include <cstdint>
@@ -20,51 +19,52 @@
 
 namespace starling::agent {
 
-// Lines that are comments to Serf: our incarnation; and how far we have come in a topic in total
-// order, an id and the topic's name.
+// Prefixes of lines that Serf treats as comments: the local incarnation, and the position in a
+// totally ordered topic (an id and the topic name).
 inline constexpr std::string_view incarnation_prefix = "# starling incarnation: ";
 inline constexpr std::string_view topic_prefix = "# starling topic: ";
 inline constexpr std::size_t snapshot_topics_max = 4'096;
 
-// The last id of each topic, of at most snapshot_topics_max.
+// The last id of each topic, for at most snapshot_topics_max topics.
 using TopicPlaces = std::map<std::string, std::uint64_t>;
-// Where all places are taken, the topic that was quiet for longest makes room: this is its name.
+// Records a topic's position. If the map is full, evicts the least recently active topic and
+// returns its name.
 std::optional<std::string> note_place(TopicPlaces& places, const std::string& topic,
                                       std::uint64_t id);
 
 struct SnapshotNode {
   std::string name;
-  std::string address;  // "ip:port" as the file has it, not yet looked at
+  std::string address;  // "ip:port" from the file, not validated
 };
 
 struct Recovered {
   std::vector<SnapshotNode> nodes;  // alive at the end, in random order; at most nodes_max
-  std::size_t alive = 0;            // how many there were to choose from
+  std::size_t alive = 0;            // total alive before sampling
   std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
-  std::uint32_t incarnation = 0;  // none of an earlier life was above it
+  std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
   TopicPlaces topics;
-  bool leave_ignored = false;  // the file says that we left, and we come back all the same
+  bool leave_ignored = false;  // the file records a leave, but rejoin_after_leave is set
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;
 };
 
 struct RecoveryOptions {
   bool rejoin_after_leave = false;
-  std::size_t nodes_max = 1024;      // returned
-  std::size_t names_max = 1u << 20;  // told apart while reading; further ones are skipped
-  std::uint64_t seed = 0;            // of the random choice
+  std::size_t nodes_max = 1024;      // maximum members returned
+  std::size_t names_max = 1u << 20;  // maximum members tracked; further ones are skipped
+  std::uint64_t seed = 0;            // for the random sample
 };
 
 // Longer lines are not records.
 inline constexpr std::size_t snapshot_line_bytes_max = 4096;
 
-// Reads into `room` what lies at `offset`; 0 bytes: the end. The error is for the user.
+// Reads from `offset` into the buffer. Returns 0 at the end of the file, or an error for the user.
 using ReadAt =
     std::function<std::expected<std::size_t, std::string>(std::uint64_t offset, std::span<char>)>;
 
 std::expected<Recovered, std::string> recover(const ReadAt& read_at,
                                               const RecoveryOptions& options);
-// The same from a file; one that does not exist says nothing. Errors as Go words them.
+// Runs recover() on a file. A missing file gives an empty result. Errors use Go's wording.
 std::expected<Recovered, std::string> recover_file(const std::string& path,
                                                    const RecoveryOptions& options);
 

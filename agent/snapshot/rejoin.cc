@@ -9,7 +9,7 @@
 namespace starling::agent {
 namespace {
 
-// "ip:port"; names are never in a snapshot, and looking one up might block.
+// Parses "ip:port". Snapshots never contain host names, and resolving one could block.
 std::optional<Endpoint> endpoint_from(std::string_view text) {
   const auto parts = split_host_port(text);
   if (!parts) return std::nullopt;
@@ -46,7 +46,7 @@ void SnapshotRejoin::advance() {
     endpoint = endpoint_from(node.address);
     if (!endpoint) {
       log_.told("rejoin-address")
-          .warn("serf: Cannot re-join {}: no address: {}", node.name, node.address);
+          .warn("serf: Cannot re-join {}: invalid address: {}", node.name, node.address);
     }
   }
   const std::string text = node.name + ": " + node.address;
@@ -56,7 +56,7 @@ void SnapshotRejoin::advance() {
       log_.info("serf: Re-joined to previously known node: {}", text);
       return done_(true);
     }
-    if (answer.result == CommandResult::not_alive) nodes_.clear();  // we leave
+    if (answer.result == CommandResult::not_alive) nodes_.clear();  // the local member is leaving
     advance();
   });
 }

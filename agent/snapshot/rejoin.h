@@ -1,7 +1,8 @@
-// Rejoin: tries the members of an earlier life one after another until one answers.
+// Rejoins the cluster by trying the members from the snapshot in sequence until one responds.
 //
-// protocol/serf section 15. No try is repeated, nothing is announced: the push/pull says all. Runs
-// beside the joins that were asked for. Owned by the agent, control thread only.
+// protocol/serf section 15. Each member is tried once. No intent is broadcast, because the
+// push/pull carries the state. Runs concurrently with requested joins. Owned by the agent; control
+// thread only.
 #pragma once
 
 #include <functional>
@@ -16,16 +17,15 @@ namespace starling::agent {
 
 class SnapshotRejoin {
  public:
-  // `done`: whether one was reached; not called when there is nobody to try.
+  // Reports whether a member was reached. Not called if there is no member to try.
   using Done = std::function<void(bool reached)>;
 
   SnapshotRejoin(EngineRunner& engine, Log& log) : engine_(engine), log_(log) {}
   SnapshotRejoin(const SnapshotRejoin&) = delete;
   SnapshotRejoin& operator=(const SnapshotRejoin&) = delete;
 
-  // In the order given. Left out is who has our name, or our address: that would be ourselves under
-  // another name, or a member that we host.
-  // False: there is nobody to try.
+  // Tries `nodes` in order. Skips entries with the local name or address, which are this agent or
+  // its hosted members. Returns false if there is no member to try.
   bool start(std::vector<SnapshotNode> nodes, const SnapshotNode& own, Done done);
 
  private:
@@ -33,7 +33,7 @@ class SnapshotRejoin {
 
   EngineRunner& engine_;
   Log& log_;
-  std::vector<SnapshotNode> nodes_;  // the next one last
+  std::vector<SnapshotNode> nodes_;  // in reverse order of attempts
   Done done_;
 };
 

@@ -10,19 +10,19 @@
 namespace starling::agent {
 namespace {
 
-// Of the mirror, in one part of a new file: some 64 KiB, and less than a millisecond.
+// Mirror rows per compaction batch: about 64 KiB and less than a millisecond.
 constexpr std::size_t part_rows = 1024;
-// Lines that wait in memory are handed to the writer beyond this many bytes, whatever the time.
+// Pending lines beyond this size go to the writer without waiting for the tick.
 constexpr std::size_t pending_bytes_max = 256 * 1024;
 constexpr std::uint64_t line_bytes_usual = 128;
-// Incarnations in reserve: half of them are more than half a second uses.
+// Incarnation headroom; half of it is more than one tick can use.
 constexpr std::uint32_t incarnation_reserve = 64;
 
 bool in_snapshot(MemberStatus status) {
   return status == MemberStatus::alive || status == MemberStatus::leaving;
 }
 
-// A name that breaks the lines cannot be kept.
+// A name that contains a newline cannot be stored.
 bool writable(std::string_view name) {
   return name.find('\n') == std::string_view::npos;
 }
@@ -41,9 +41,9 @@ void add_topic(std::string& lines, const std::string& topic, std::uint64_t id) {
 std::expected<std::unique_ptr<Snapshot>, std::string> Snapshot::open(EventLoop& loop, Log& log,
                                                                      MembersMirror& members,
                                                                      const Options& options) {
-  // To read a pipe or a device may never end.
+  // Reading a pipe or a device might never finish.
   if (is_special_file(options.path)) {
-    return std::unexpected("failed to open snapshot: " + options.path + " is no plain file");
+    return std::unexpected("failed to open snapshot: " + options.path + " is not a regular file");
   }
   auto recovered = recover_file(options.path, options.recovery);
   if (!recovered) return std::unexpected("failed to recover snapshot: " + recovered.error());
@@ -56,16 +56,16 @@ std::expected<std::unique_ptr<Snapshot>, std::string> Snapshot::open(EventLoop& 
   if (recovered->leave_ignored) log.info("serf: Ignoring previous leave in snapshot");
   auto file = SnapshotFile::open(options.path);
   if (!file) return std::unexpected("failed to open snapshot: " + file.error());
-  // On the disk before the first alive message says so.
+  // The bound must be durable before the first alive message is sent.
   const std::uint32_t bound =
       std::min(recovered->incarnation, earlier_incarnation_max - incarnation_reserve) +
       incarnation_reserve;
-  auto raised = file->append(fmt::format("{}{}\n", incarnation_prefix, bound));
-  if (raised) raised = file->sync();
+  auto bound_written = file->append(fmt::format("{}{}\n", incarnation_prefix, bound));
+  if (bound_written) bound_written = file->sync();
   std::unique_ptr<Snapshot> snapshot(
       new Snapshot(loop, log, members, options, std::move(*recovered), std::move(*file)));
   snapshot->incarnation_bound_ = bound;
-  if (!raised) snapshot->lost(raised.error());
+  if (!bound_written) snapshot->lost(bound_written.error());
   return snapshot;
 }
 
@@ -96,7 +96,7 @@ Snapshot::~Snapshot() {
 
 void Snapshot::start(Ask ask) {
   ask_ = std::move(ask);
-  turn();
+  tick();
 }
 
 void Snapshot::stop() {
@@ -108,8 +108,8 @@ void Snapshot::stop() {
   writer_->stop();
 }
 
-void Snapshot::turn() {
-  timer_ = loop_.after(options_.turn_interval, [this] { turn(); });
+void Snapshot::tick() {
+  timer_ = loop_.after(options_.turn_interval, [this] { tick(); });
   ask_();
   for (const std::string& topic : std::exchange(topics_moved_, {})) {
     add_topic(pending_, topic, topics_[topic]);
@@ -150,7 +150,7 @@ void Snapshot::on_ordered(const std::string& topic, std::uint64_t id) {
   if (const auto forgotten = note_place(topics_, topic, id)) {
     topics_moved_.erase(*forgotten);
     log_.refused("snapshot-topics")
-        .warn("serf: snapshot: it keeps {} topics, so after a restart '{}' begins anew",
+        .warn("serf: snapshot: topic limit of {} reached, dropping the saved position of '{}'",
               snapshot_topics_max, *forgotten);
   }
   topics_moved_.insert(topic);
@@ -158,7 +158,7 @@ void Snapshot::on_ordered(const std::string& topic, std::uint64_t id) {
 
 void Snapshot::on_numbers(const Numbers& numbers) {
   members_alive_ = numbers.members_alive;
-  // Clocks stand one past what was seen last.
+  // A Lamport clock is one ahead of the last time seen.
   const auto seen = [](std::uint64_t time) { return time > 0 ? time - 1 : 0; };
   write_clock("clock: ", seen(numbers.member_time), clock_);
   if (!left_) write_clock("query-clock: ", seen(numbers.query_time), query_clock_);
@@ -176,7 +176,7 @@ void Snapshot::raise_incarnation_bound(std::uint32_t incarnation) {
   if (incarnation > earlier_incarnation_max - incarnation_reserve) return;
   incarnation_bound_ = incarnation + incarnation_reserve;
   fmt::format_to(std::back_inserter(pending_), "{}{}\n", incarnation_prefix, incarnation_bound_);
-  write_pending();  // before it is reached
+  write_pending();  // write the bound before it is reached
 }
 
 void Snapshot::leave() {
@@ -193,7 +193,7 @@ void Snapshot::write_pending(bool sync) {
   if (!writer_->append(std::exchange(pending_, {}), sync)) lost("the disk is too slow");
 }
 
-// Lines are missing in the file; it is written anew before long.
+// Records that lines were lost, which schedules a compaction.
 void Snapshot::lost(std::string_view why) {
   if (!incomplete_) log_.err("serf: Failed to update snapshot: {}", why);
   incomplete_ = true;
@@ -214,7 +214,7 @@ void Snapshot::on_report(const SnapshotReport& report) {
     case SnapshotReport::Kind::not_written:
       log_.err("serf: Failed to compact snapshot: {}", report.error);
       end_compaction();
-      incomplete_ = true;  // so that it is tried again
+      incomplete_ = true;  // retry later
       last_failure_ = EventLoop::now();
       return;
   }
@@ -229,12 +229,12 @@ void Snapshot::compact_if_needed() {
   if (last_failure_ && EventLoop::now() - *last_failure_ < options_.repair_interval) return;
   walk_.emplace();
   last_part_sent_ = false;
-  incomplete_ = false;  // what is lost from now on is lost for the new file, too
+  incomplete_ = false;  // lines lost from now on are also missing from the new file
   writer_->begin_compaction();
 }
 
-// Rows as they are now: lines of what happens meanwhile go to the new file as well, and come before
-// or behind a row as it happened before or after.
+// Sends the next batch of current rows. Concurrent changes are also appended to the new file, in
+// their true order relative to the rows.
 void Snapshot::send_part() {
   write_pending();
   std::string part;

@@ -1,14 +1,14 @@
-// Snapshot: keeps the snapshot file up to date, so that the agent finds its cluster again.
+// Keeps the snapshot file up to date, so that a restarted agent can rejoin its cluster.
 //
-// protocol/serf section 15. It hears of members and user events as they happen and of the clocks
-// twice a second, and hands lines to the writer's thread twice a second, where Serf waits for a
-// further line. A file that has grown too long is written anew from the agent's mirror of the
-// members, part by part, so that a million rows hold nothing up. The engine's incarnation is kept,
-// too, as a comment: a bound that is raised before it is reached, so that a restarted agent can
-// start beyond everything it has ever said. Owned by the agent, control thread only.
+// protocol/serf section 15. Records member and user events as they happen and samples the clocks
+// twice per second. Lines are passed to the writer thread twice per second, whereas Serf flushes
+// only at the next line. An oversized file is compacted from the member mirror in batches, so that
+// a million rows do not block the thread. A comment line stores an upper bound of the incarnation,
+// raised before it is reached, so that a restarted agent can start above every incarnation it has
+// used. Owned by the agent; control thread only.
 //
-// Bounds: lines that wait are at most SnapshotWriter::waiting_bytes_max; what does not fit is lost
-// until the file is written anew, at the earliest 30 seconds after the last try.
+// At most SnapshotWriter::waiting_bytes_max bytes are queued. Lines beyond that are missing until
+// the next compaction, at least 30 seconds after the last failure.
 #pragma once
 
 #include <functional>
@@ -36,17 +36,17 @@ class Snapshot {
     Duration turn_interval = std::chrono::milliseconds(500);
     Duration repair_interval = std::chrono::seconds(30);
   };
-  // Numbers of the engine.
+  // The engine's clocks and counts.
   struct Numbers {
     std::uint64_t member_time = 0, event_time = 0, query_time = 0;
     std::uint32_t incarnation = 0;  // the highest of all hosted members
     std::uint32_t members_alive = 0;
   };
-  // Asks the engine; the answer comes later through on_numbers().
+  // Requests the engine's numbers, which arrive later through on_numbers().
   using Ask = std::function<void()>;
 
-  // Reads the file, opens it for writing and raises the bound on incarnations in it. Blocks on the
-  // disk. The error is a sentence for the user.
+  // Reads the file, opens it for writing and raises its incarnation bound. Blocks on the disk. The
+  // error is a message for the user.
   static std::expected<std::unique_ptr<Snapshot>, std::string> open(EventLoop& loop, Log& log,
                                                                     MembersMirror& members,
                                                                     const Options& options);
@@ -56,32 +56,33 @@ class Snapshot {
 
   const Recovered& recovered() const { return recovered_; }
 
-  // From now on asks for numbers and writes, twice a second.
+  // Starts requesting the engine's numbers and writing, twice per second.
   void start(Ask ask);
-  // A member event that the mirror has taken already.
+  // Call after the mirror has applied the event.
   void on_member(const events::Member& event);
   void on_user_event(std::uint64_t time);
-  // Noted with its event, not with the next numbers: an agent that is stopped in between would
-  // answer the query once more in its next life.
+  // Records the query time immediately. If it waited for the next tick, an agent stopped in between
+  // would answer the query again after a restart.
   void on_query(std::uint64_t time);
-  // An event in total order was told; its topic's place is written with the next turn.
+  // Call after delivering a totally ordered event. The topic's position is written on the next
+  // tick.
   void on_ordered(const std::string& topic, std::uint64_t id);
   void on_numbers(const Numbers& numbers);
   SnapshotWriter::Timings timings() const { return writer_->timings(); }
-  // A member of the earlier life was reached: those that are not known by now are given up.
+  // Call once a member from the snapshot was reached. Drops the recovered members still unknown.
   void on_rejoined() { previous_.clear(); }
-  // The agent leaves: nothing but clocks is written any more.
+  // Records the agent's leave. Afterward only clocks are written.
   void leave();
-  // Writes what waits and ends. Idempotent.
+  // Writes pending lines and stops. Idempotent.
   void stop();
 
-  // For tests: nothing waits and no new file is being written.
+  // For tests: whether a compaction is in progress.
   bool compacting() const { return walk_.has_value(); }
 
  private:
   Snapshot(EventLoop& loop, Log& log, MembersMirror& members, Options options, Recovered recovered,
            SnapshotFile file);
-  void turn();
+  void tick();
   void write_pending(bool sync = false);
   void write_clock(std::string_view prefix, std::uint64_t time, std::uint64_t& written);
   void raise_incarnation_bound(std::uint32_t incarnation);
@@ -96,25 +97,25 @@ class Snapshot {
   MembersMirror& members_;
   const Options options_;
   Recovered recovered_;
-  std::vector<SnapshotNode> previous_;  // alive in the earlier life, and not heard of yet
+  std::vector<SnapshotNode> previous_;  // alive in the previous run; kept until a rejoin succeeds
   Ask ask_;
   EventLoop::TimerId timer_ = 0;
 
-  std::string pending_;                                          // lines of this half second
-  std::uint64_t clock_ = 0, event_clock_ = 0, query_clock_ = 0;  // as written last
+  std::string pending_;                                          // lines since the last tick
+  std::uint64_t clock_ = 0, event_clock_ = 0, query_clock_ = 0;  // last values written
   std::uint32_t incarnation_bound_ = 0;
   TopicPlaces topics_;
-  std::set<std::string> topics_moved_;  // since they were written
+  std::set<std::string> topics_moved_;  // topics changed since the last write
   std::uint32_t members_alive_ = 0;
   bool left_ = false;
-  bool incomplete_ = false;  // lines are missing: to be written anew
+  bool incomplete_ = false;  // lines were lost, so a compaction is needed
   std::optional<Instant> last_failure_;
 
-  std::optional<MembersMirror::Walk> walk_;  // while the file is written anew
+  std::optional<MembersMirror::Walk> walk_;  // set during a compaction
   bool last_part_sent_ = false;
-  // Shared with reports on their way, which outlive us.
+  // Shared with posted reports, which may outlive this object.
   std::shared_ptr<Snapshot*> self_;
-  std::unique_ptr<SnapshotWriter> writer_;  // last: its thread uses the rest
+  std::unique_ptr<SnapshotWriter> writer_;  // declared last: its thread uses the other members
 };
 
 }  // namespace starling::agent

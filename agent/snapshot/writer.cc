@@ -23,7 +23,7 @@ void SnapshotWriter::stop() {
     stopping_ = true;
   }
   changed_.notify_one();
-  // Without a thread it is done here; with one nothing is left.
+  // If no thread ever started, run() drains the queue here; otherwise the queue is already empty.
   thread_.join();
   run();
 }
@@ -103,7 +103,7 @@ void SnapshotWriter::carry_out(const Order& order) {
       result = file_.begin_compaction();
       break;
     case Order::Kind::part:
-      if (!was_compacting) return;  // it has failed, and that was said
+      if (!was_compacting) return;  // the failure was already reported
       result = file_.append_compacted(order.lines);
       break;
     case Order::Kind::finish:

@@ -1,8 +1,8 @@
-// SnapshotWriter: the thread that writes the snapshot, so that a slow disk holds up nobody.
+// The thread that writes the snapshot, so that a slow disk does not block the control thread.
 //
-// The control thread hands over lines and orders through a bounded queue; they are carried out in
-// that order, and what came of them goes back by reports. Lines that do not fit into the queue are
-// refused: their owner writes the snapshot anew later. Owned by a Snapshot.
+// The control thread submits operations through a bounded queue. The writer executes them in order
+// and returns the results as reports. Lines that do not fit in the queue are rejected, and the
+// Snapshot compacts the file later. Owned by a Snapshot.
 #pragma once
 
 #include <atomic>
@@ -21,9 +21,9 @@ namespace starling::agent {
 struct SnapshotReport {
   enum class Kind : std::uint8_t {
     failed,       // lines were lost: `error`
-    part_taken,   // of a compaction: the next may come
+    part_taken,   // a compaction step is done; send the next part
     compacted,    // the new file is in place
-    not_written,  // the compaction has failed, the old file stays: `error`
+    not_written,  // the compaction failed and the old file remains: `error`
   };
   Kind kind{};
   std::string error;
@@ -36,21 +36,20 @@ class SnapshotWriter {
   static constexpr std::size_t waiting_bytes_max = 16u << 20;
 
   SnapshotWriter(SnapshotFile file, OnReport on_report);
-  // Carries out what waits.
+  // Executes the queued operations first.
   ~SnapshotWriter() { stop(); }
   SnapshotWriter(const SnapshotWriter&) = delete;
   SnapshotWriter& operator=(const SnapshotWriter&) = delete;
 
-  // False: the queue is full, nothing was taken. `sync`: to the disk at once.
+  // Returns false, queuing nothing, if the queue is full. With `sync`, the write is fsynced.
   bool append(std::string lines, bool sync = false);
-  // A compaction: begin, any number of parts (the next when a report asks for it), finish.
+  // A compaction is begin, any number of parts (each after a part_taken report), then finish.
   void begin_compaction() { put({Order::Kind::begin, {}}); }
   void compact_part(std::string lines) { put({Order::Kind::part, std::move(lines)}); }
   void finish_compaction() { put({Order::Kind::finish, {}}); }
   void abandon_compaction() { put({Order::Kind::abandon, {}}); }
 
-  // What was written so far, and how long the disk took; a compaction from its beginning to its
-  // end.
+  // Cumulative counts and durations. A compaction is timed from begin to finish.
   struct Timings {
     std::uint64_t lines = 0;
     Duration appending{};
@@ -59,10 +58,10 @@ class SnapshotWriter {
   };
   Timings timings() const;
 
-  // The file's size after the last order that was carried out.
+  // Returns the file size after the last executed operation.
   std::uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 
-  // Carries out what waits and ends the thread. Idempotent.
+  // Executes the queued operations and joins the thread. Idempotent.
   void stop();
 
  private:
@@ -71,7 +70,7 @@ class SnapshotWriter {
     Kind kind{};
     std::string lines;
   };
-  // The system may have no thread for us now: what waits does so until there is one.
+  // If the thread cannot be started, operations stay queued until a later attempt succeeds.
   void start_thread();
   void put(Order order);
   void run();
@@ -79,10 +78,10 @@ class SnapshotWriter {
   void carry_out_timed(const Order& order);
   void report(SnapshotReport::Kind kind, std::string error = {}) { on_report_({kind, error}); }
 
-  SnapshotFile file_;  // the thread's
+  SnapshotFile file_;  // writer thread only
   OnReport on_report_;
-  Instant compaction_begun_{};  // the thread's
-  // Read by bytes() alone: nothing is published by it.
+  Instant compaction_begun_{};  // writer thread only
+  // Read only by bytes(); it publishes no other data.
   std::atomic<std::uint64_t> bytes_;
 
   mutable std::mutex mutex_;
@@ -91,7 +90,7 @@ class SnapshotWriter {
   std::size_t waiting_bytes_ = 0;
   bool stopping_ = false;
   Timings timings_;
-  io::Thread thread_;  // last: it uses the rest
+  io::Thread thread_;  // declared last: it uses the other members
 };
 
 }  // namespace starling::agent

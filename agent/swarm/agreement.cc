@@ -7,7 +7,7 @@
 namespace starling::agent::swarm {
 
 Agreement agreement(std::span<const Snapshot> engines) {
-  // With the digest two engines that agree have the same rows, not only the same numbers.
+  // Including the digest ensures that equal views have equal rows, not only equal counts.
   struct View {
     std::uint32_t alive, failed, left;
     std::uint64_t digest_root;

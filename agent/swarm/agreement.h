@@ -1,8 +1,8 @@
-// Agreement: whether all engines of a swarm know the same.
+// Agreement: checks whether all engines of a swarm have the same view of the membership.
 //
-// Compared are the digests of the member tables, that is every row of every living member, and the
-// numbers of members that are alive, failed and left. The length of the node list
-// is not: each engine forgets its dead when its own round of probes ends. Pure functions.
+// A view consists of the member table's digest, which covers the row of every live member, and the
+// counts of alive, failed and left members. It excludes the length of the node list, because each
+// engine drops dead members at the end of its own probe cycle. Pure functions.
 #pragma once
 
 #include <span>
@@ -12,16 +12,16 @@
 namespace starling::agent::swarm {
 
 struct Agreement {
-  std::uint32_t engines = 0;  // that run
-  std::uint32_t views = 0;    // different ones among them
+  std::uint32_t engines = 0;  // running engines
+  std::uint32_t views = 0;    // distinct views among the running engines
   bool agreed() const { return engines > 0 && views == 1; }
-  // What the most engines say.
+  // The most common view.
   std::uint32_t alive = 0, failed = 0, left = 0;
-  std::uint32_t holders = 0;        // how many say it
-  Instant oldest = Instant::max();  // no engine's word is older
+  std::uint32_t holders = 0;        // engines that hold the most common view
+  Instant oldest = Instant::max();  // time of the oldest snapshot
 };
 
-// Engines that have ended do not count.
+// Ignores stopped engines.
 Agreement agreement(std::span<const Snapshot> engines);
 
 }  // namespace starling::agent::swarm

@@ -14,65 +14,68 @@ namespace {
 
 using Waited = SwarmController::Waited;
 
-std::uint64_t joins_ended(const SwarmController& stage) {
+std::uint64_t joins_ended(const SwarmController& controller) {
   std::uint64_t ended = 0;
-  for (const Snapshot& engine : stage.engines()) ended += engine.joins_done + engine.joins_failed;
+  for (const Snapshot& engine : controller.engines())
+    ended += engine.joins_done + engine.joins_failed;
   return ended;
 }
 
-double known_share(const SwarmController& stage) {
+double known_share(const SwarmController& controller) {
   double known = 0;
-  for (const Snapshot& engine : stage.engines()) known += engine.stats.members_alive;
-  return known / (static_cast<double>(stage.engines().size()) * stage.plan().options.members);
+  for (const Snapshot& engine : controller.engines()) known += engine.stats.members_alive;
+  return known /
+         (static_cast<double>(controller.engines().size()) * controller.plan().options.members);
 }
 
-bool complete(const SwarmController& stage) {
-  return std::ranges::all_of(stage.engines(), [&](const Snapshot& engine) {
-    return engine.stats.members_alive == stage.plan().options.members;
+bool complete(const SwarmController& controller) {
+  return std::ranges::all_of(controller.engines(), [&](const Snapshot& engine) {
+    return engine.stats.members_alive == controller.plan().options.members;
   });
 }
 
-// Ten microseconds a member are far more than taking in one takes.
+// Adding a hosted member takes far less than 10 us.
 Duration populate_bound(const SwarmPlan& plan) {
   return std::chrono::seconds(10) + std::chrono::microseconds(10) * plan.options.members;
 }
 
-bool populate(SwarmController& stage, Bootstrap& result) {
+bool populate(SwarmController& controller, Bootstrap& result) {
   const auto all = [&] {
-    return std::ranges::all_of(stage.engines(), [](const Snapshot& e) { return e.populated; });
+    return std::ranges::all_of(controller.engines(), [](const Snapshot& e) { return e.populated; });
   };
   const auto share = [&] {
     double hosted = 0;
-    for (const Snapshot& engine : stage.engines()) hosted += engine.stats.hosted;
-    return hosted / stage.plan().options.members;
+    for (const Snapshot& engine : controller.engines()) hosted += engine.stats.hosted;
+    return hosted / controller.plan().options.members;
   };
   const Waited waited =
-      stage.wait({"engines take their members in", populate_bound(stage.plan()), share}, all);
+      controller.wait({"adding hosted members", populate_bound(controller.plan()), share}, all);
   if (waited == Waited::done) return true;
-  result.problem = "not every engine has taken in its share";
-  for (const Snapshot& engine : stage.engines()) {
-    if (!engine.last_problem.empty()) result.problem += ": " + engine.last_problem;
+  result.error = "an engine failed to add all its hosted members";
+  for (const Snapshot& engine : controller.engines()) {
+    if (!engine.last_problem.empty()) result.error += ": " + engine.last_problem;
     if (!engine.last_problem.empty()) break;
   }
   return false;
 }
 
-Order join(std::uint32_t engine) {
-  return {.kind = Order::Kind::join, .to = engine_endpoint(engine)};
+SwarmCommand join(std::uint32_t engine) {
+  return {.kind = SwarmCommand::Kind::join, .to = engine_endpoint(engine)};
 }
 
 using Pairs = std::vector<std::pair<std::uint32_t, std::uint32_t>>;
 
-// Each pair exchanges its tables. False when the run is over.
-bool exchange(SwarmController& stage, Bootstrap& result, const Pairs& pairs,
+// Runs a push/pull exchange for each pair. Returns false if the run was interrupted.
+bool exchange(SwarmController& controller, Bootstrap& result, const Pairs& pairs,
               const std::string& doing) {
-  const std::uint64_t before = joins_ended(stage);
-  for (const auto& [engine, partner] : pairs) stage.order(engine, join(partner));
+  const std::uint64_t before = joins_ended(controller);
+  for (const auto& [engine, partner] : pairs) controller.submit(engine, join(partner));
   result.exchanges += static_cast<unsigned>(pairs.size());
-  // The engine ends each exchange by its own deadline; the rest is for the snapshots.
-  const Duration bound = stage.plan().swim.stream_timeout * 2 + std::chrono::seconds(2);
-  const Waited waited = stage.wait({doing, bound, [&] { return known_share(stage); }},
-                                   [&] { return joins_ended(stage) >= before + pairs.size(); });
+  // Each exchange ends by its own stream timeout. The margin allows for the age of snapshots.
+  const Duration bound = controller.plan().swim.stream_timeout * 2 + std::chrono::seconds(2);
+  const Waited waited =
+      controller.wait({doing, bound, [&] { return known_share(controller); }},
+                      [&] { return joins_ended(controller) >= before + pairs.size(); });
   return waited != Waited::interrupted;
 }
 
@@ -85,66 +88,66 @@ Pairs pairs_of_round(std::uint32_t engines, std::uint32_t bit) {
   return pairs;
 }
 
-// Those that know little, each with another one of those that know much: an engine has room for few
-// large states at a time.
-Pairs pairs_by_knowledge(const SwarmController& stage) {
+// Pairs each incomplete engine of the emptier half with a different engine of the fuller half,
+// because an engine can handle only a few large push/pull states at a time.
+Pairs pairs_by_knowledge(const SwarmController& controller) {
   const auto known = [&](std::uint32_t engine) {
-    return stage.engines()[engine].stats.members_alive;
+    return controller.engines()[engine].stats.members_alive;
   };
-  std::vector<std::uint32_t> ranks(stage.engines().size());
+  std::vector<std::uint32_t> ranks(controller.engines().size());
   std::iota(ranks.begin(), ranks.end(), 0u);
   std::ranges::stable_sort(ranks, std::greater(), known);
   Pairs pairs;
   const std::size_t half = (ranks.size() + 1) / 2;
   for (std::size_t rank = half; rank < ranks.size(); ++rank) {
-    if (known(ranks[rank]) == stage.plan().options.members) continue;
+    if (known(ranks[rank]) == controller.plan().options.members) continue;
     pairs.emplace_back(ranks[rank], ranks[rank - half]);
   }
   return pairs;
 }
 
-bool fill_gaps(SwarmController& stage, Bootstrap& result, Duration bound) {
-  const std::string doing = "the last gaps are filled";
-  const Duration end = std::min(stage.elapsed() + bound, stage.plan().timeout);
+bool fill_gaps(SwarmController& controller, Bootstrap& result, Duration bound) {
+  const std::string doing = "completing member tables";
+  const Duration end = std::min(controller.elapsed() + bound, controller.plan().timeout);
   while (true) {
-    // Gossip may bring the rest.
-    const Duration left = std::min<Duration>(std::chrono::seconds(1), end - stage.elapsed());
-    const Waited waited = stage.wait({doing, left, [&] { return known_share(stage); }},
-                                     [&] { return complete(stage); });
+    // Gossip may deliver the missing rows.
+    const Duration left = std::min<Duration>(std::chrono::seconds(1), end - controller.elapsed());
+    const Waited waited = controller.wait({doing, left, [&] { return known_share(controller); }},
+                                          [&] { return complete(controller); });
     if (waited == Waited::done) return true;
-    if (waited == Waited::interrupted || stage.elapsed() >= end) return false;
-    if (!exchange(stage, result, pairs_by_knowledge(stage), doing)) return false;
+    if (waited == Waited::interrupted || controller.elapsed() >= end) return false;
+    if (!exchange(controller, result, pairs_by_knowledge(controller), doing)) return false;
   }
 }
 
 }  // namespace
 
-Bootstrap build_up(SwarmController& stage) {
+Bootstrap build_up(SwarmController& controller) {
   Bootstrap result;
-  const SwarmPlan& plan = stage.plan();
-  const std::uint32_t engines = stage.population().engines();
+  const SwarmPlan& plan = controller.plan();
+  const std::uint32_t engines = controller.population().engines();
   const auto rounds = static_cast<unsigned>(std::bit_width(engines - 1));
   result.bound = populate_bound(plan) + plan.bounds.exchange * (2 * rounds + 8);
 
-  if (!populate(stage, result)) return result;
-  result.populated = stage.elapsed();
+  if (!populate(controller, result)) return result;
+  result.populated = controller.elapsed();
   for (unsigned round = 0; round < rounds; ++round) {
     const std::string doing =
-        fmt::format("engines exchange their tables, round {} of {}", round + 1, rounds);
-    if (!exchange(stage, result, pairs_of_round(engines, 1u << round), doing)) return result;
+        fmt::format("exchanging member tables, round {} of {}", round + 1, rounds);
+    if (!exchange(controller, result, pairs_of_round(engines, 1u << round), doing)) return result;
   }
-  result.joined = stage.elapsed();
+  result.joined = controller.elapsed();
   result.converged =
-      fill_gaps(stage, result, result.bound - std::min(result.bound, stage.elapsed()));
-  result.took = stage.elapsed();
-  for (const Snapshot& engine : stage.engines()) {
+      fill_gaps(controller, result, result.bound - std::min(result.bound, controller.elapsed()));
+  result.took = controller.elapsed();
+  for (const Snapshot& engine : controller.engines()) {
     result.exchanges_failed += static_cast<unsigned>(engine.joins_failed);
   }
   result.bytes_resident = process_usage().resident_bytes;
-  if (!result.converged && !stage.interrupted()) {
-    result.problem =
-        fmt::format("after {:.0f} s engines know {:.4f} % of all members",
-                    std::chrono::duration<double>(result.took).count(), 100 * known_share(stage));
+  if (!result.converged && !controller.interrupted()) {
+    result.error = fmt::format("after {:.0f} s the engines have {:.4f} % of all members",
+                               std::chrono::duration<double>(result.took).count(),
+                               100 * known_share(controller));
   }
   return result;
 }

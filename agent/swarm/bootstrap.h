@@ -1,15 +1,17 @@
-// Building a swarm up: from engines that know only their own members to engines that know all.
+// Bootstrap: brings every engine from a table of its own members to a table of all members.
 //
-// First each engine takes in its share. Then a hypercube of exchanges: in round r the engines whose
-// numbers differ in bit r exchange their tables, all pairs at once, so that after log2 E rounds
-// each row has crossed to each engine once. Whom gossip or a failed exchange left with a gap, or
-// who has no partner because E is no power of two, exchanges with the one who knows most.
+// First, each engine adds the members that it hosts. Then the engines run push/pull exchanges in a
+// hypercube pattern: in round r, engines whose indexes differ in bit r exchange their tables, all
+// pairs in parallel. With E engines, each row has reached each engine once after log2(E) rounds.
+//
+// A table can remain incomplete if an exchange fails, or if E is not a power of two and the engine
+// had no partner. Such engines then exchange with the engines that have the fullest tables.
 #pragma once
 
 #include "agent/swarm/controller.h"
 
 namespace starling::agent::swarm {
 
-Bootstrap build_up(SwarmController& stage);
+Bootstrap build_up(SwarmController& controller);
 
 }  // namespace starling::agent::swarm

@@ -20,7 +20,7 @@ SwarmController::SwarmController(const SwarmPlan& plan, Population& population, 
       living_count_(population.members()),
       begin_(io::MonotonicClock::now()) {
   picture_.plan = &plan_;
-  picture_.so_far = &result_;
+  picture_.result = &result_;
   result_.engines.resize(pool.size());
 }
 
@@ -51,7 +51,7 @@ SwarmController::Waited SwarmController::wait(const Wait& what, const std::funct
     picture_.progress = std::clamp(picture_.progress, 0.0, 1.0);
     if (!tick()) return Waited::interrupted;
     if (done()) return Waited::done;
-    if (picture_.doing_for >= what.bound || elapsed() >= plan_.timeout) return Waited::late;
+    if (picture_.doing_for >= what.bound || elapsed() >= plan_.timeout) return Waited::timed_out;
     std::this_thread::sleep_for(tick_interval);
   }
 }
@@ -62,20 +62,21 @@ bool SwarmController::agreed_since(Instant since) const {
 }
 
 SwarmController::Waited SwarmController::await_agreement(const std::string& doing, Duration bound) {
-  const Duration calm = std::max<Duration>(plan_.swim.probe_interval, std::chrono::seconds(1));
-  Instant asked = io::MonotonicClock::now();
+  const Duration stable_time =
+      std::max<Duration>(plan_.swim.probe_interval, std::chrono::seconds(1));
+  Instant began = io::MonotonicClock::now();
   Instant agreed = Instant::max();
   const auto holds = [&] {
     const Instant now = io::MonotonicClock::now();
-    if (!agreed_since(asked)) {
+    if (!agreed_since(began)) {
       agreed = Instant::max();
       return false;
     }
     agreed = std::min(agreed, now);
-    return now - agreed >= calm;
+    return now - agreed >= stable_time;
   };
   return wait({.doing = doing,
-               .bound = bound + calm,
+               .bound = bound + stable_time,
                .progress =
                    [&] {
                      const Agreement now = agreement();
@@ -84,11 +85,11 @@ SwarmController::Waited SwarmController::await_agreement(const std::string& doin
               holds);
 }
 
-void SwarmController::order_all(const Order& order) {
-  for (std::uint32_t i = 0; i < pool_.size(); ++i) pool_.at(i).order(order);
+void SwarmController::order_all(const SwarmCommand& command) {
+  for (std::uint32_t i = 0; i < pool_.size(); ++i) pool_.at(i).submit(command);
 }
 
-std::shared_ptr<StepTracker> SwarmController::watch(MemberEventKind expected,
+std::shared_ptr<StepTracker> SwarmController::track(MemberEventKind expected,
                                                     std::vector<std::uint32_t> subjects) {
   auto made =
       std::make_shared<StepTracker>(StepTracker::Setting{.expected = expected,
@@ -96,7 +97,7 @@ std::shared_ptr<StepTracker> SwarmController::watch(MemberEventKind expected,
                                                          .engines = population_.engines(),
                                                          .start = io::MonotonicClock::now()},
                                     std::move(subjects));
-  order_all({.kind = Order::Kind::watch, .watch = made});
+  order_all({.kind = SwarmCommand::Kind::track, .tracker = made});
   return made;
 }
 
@@ -123,7 +124,7 @@ void SwarmController::end_engine(std::uint32_t engine) {
        member < population_.first_of(engine + 1); ++member) {
     bury(member);
   }
-  order(engine, {.kind = Order::Kind::end});
+  submit(engine, {.kind = SwarmCommand::Kind::end});
 }
 
 }  // namespace starling::agent::swarm

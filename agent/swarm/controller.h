@@ -1,8 +1,9 @@
-// Stage: the running swarm as the one who leads it sees it: snapshots, orders, and waiting.
+// SwarmController: controls a running swarm. It reads snapshots, sends commands to the engines and
+// waits for conditions.
 //
-// Used by one thread, the program's own, while the engines run on theirs. Everything that takes
-// time goes through wait(), which keeps the picture, the timeline and the user's interrupt, and
-// always has an end: its own bound, and that of the whole run.
+// Only the main thread uses it; the engines run on their own threads. All waiting goes through
+// wait(), which updates the display and the timeline and checks for an interrupt. Every wait is
+// limited by its own bound and by the timeout of the whole run.
 #pragma once
 
 #include <functional>
@@ -16,51 +17,56 @@ namespace starling::agent::swarm {
 class SwarmController {
  public:
   static constexpr Duration tick_interval = std::chrono::milliseconds(100);
-  // Called at every tick; false ends the run as interrupted.
+  // Called on every tick. Returning false interrupts the run.
   using OnTick = std::function<bool(const Picture&)>;
 
-  // All must outlive the stage; the pool runs already.
+  // All arguments must outlive the controller. The pool must already be running.
   SwarmController(const SwarmPlan& plan, Population& population, EnginePool& pool,
                   RunResult& result, OnTick on_tick);
 
   const SwarmPlan& plan() const { return plan_; }
   Population& population() { return population_; }
-  Cuts& cuts() { return pool_.cuts(); }
+  NetworkFaults& faults() { return pool_.faults(); }
   EnginePool& pool() { return pool_; }
   Rng& rng() { return rng_; }
   RunResult& result() { return result_; }
   Duration elapsed() const;
 
-  enum class Waited : std::uint8_t { done, late, interrupted };
+  enum class Waited : std::uint8_t { done, timed_out, interrupted };
   struct Wait {
     std::string doing;
     Duration bound{};
-    std::function<double()> progress = {};  // 0..1; empty: the share of the bound
+    std::function<double()> progress = {};  // 0..1; if empty, the elapsed share of `bound`
   };
-  // Ticks until `done` holds. Late: the bound, or the time of the whole run, is over.
+  // Ticks until `done` returns true. Times out when the bound or the run's timeout expires.
   Waited wait(const Wait& what, const std::function<bool()>& done);
   bool interrupted() const { return result_.interrupted; }
 
-  // As of the last tick.
+  // The engines' snapshots as of the last tick.
   std::span<const Snapshot> engines() const { return result_.engines; }
   Agreement agreement() const { return swarm::agreement(engines()); }
-  // Every engine has reported since then, all say the same, and those that should live do.
+  // True if every running engine has published a snapshot since `since`, all views are equal, and
+  // they have the expected number of live members.
   bool agreed_since(Instant since) const;
-  // Waits until all agree, and have done so for a probe interval and a second at least.
+  // Waits until agreement has held for one probe interval, and for at least one second.
   Waited await_agreement(const std::string& doing, Duration bound);
 
-  void order(std::uint32_t engine, Order order) { pool_.at(engine).order(std::move(order)); }
-  void order_all(const Order& order);
-  // Makes a watch that all engines have from now on.
-  std::shared_ptr<StepTracker> watch(MemberEventKind expected, std::vector<std::uint32_t> subjects);
-  // Nobody watches any more.
-  void unwatch() { order_all({.kind = Order::Kind::watch, .to = {}, .meta = {}, .watch = {}}); }
+  void submit(std::uint32_t engine, SwarmCommand command) {
+    pool_.at(engine).submit(std::move(command));
+  }
+  void order_all(const SwarmCommand& command);
+  // Creates a StepTracker and installs it in all engines.
+  std::shared_ptr<StepTracker> track(MemberEventKind expected, std::vector<std::uint32_t> subjects);
+  // Removes the tracker from all engines.
+  void unwatch() {
+    order_all({.kind = SwarmCommand::Kind::track, .to = {}, .meta = {}, .tracker = {}});
+  }
 
-  // Members that should be alive, and the engines that run.
+  // The members that are expected to be alive.
   bool living(std::uint32_t member) const { return living_[member]; }
   std::uint32_t living_count() const { return living_count_; }
   void bury(std::uint32_t member);
-  // Random living ones, all different; fewer when there are not so many.
+  // Samples `count` distinct live members, or all live members if there are fewer.
   std::vector<std::uint32_t> choose_living(std::uint32_t count);
   const std::vector<bool>& running() const { return running_; }
   void end_engine(std::uint32_t engine);

@@ -12,26 +12,26 @@
 namespace starling::agent::swarm {
 namespace {
 
-// Members that may be hosted beside an engine's share, and rows beside the swarm's.
+// Spare capacity for hosted members and for table rows.
 constexpr std::uint32_t slack = 64;
 
-// Measured with 16 engines and 10^4 and 10^5 members: the slope, rounded up, and what an engine
-// has touched without any members.
+// Measured with 16 engines and 10^4 and 10^5 members: the cost per row, rounded up, and the
+// resident memory of an empty engine.
 constexpr std::uint64_t bytes_a_row = 260;
 constexpr std::uint64_t bytes_an_engine = 12u << 20;
-// An engine's share of the packets of a ring network, which are there from the start.
+// Each engine's share of the ring network's preallocated packet buffers.
 constexpr std::uint64_t bytes_of_rings = 13u << 20;
 constexpr std::uint64_t bytes_a_hosted_member = 320;
 
-// Building up makes news of everybody, which only crowd the packets: exchanges have brought them
-// already. So the queue is short, but has room for all subjects of the largest act.
+// Bootstrap queues an update for every member. Push/pull has already delivered those updates, so
+// they only waste packet space. The queue is therefore small, but fits the largest step.
 std::size_t queue_bytes(const SwarmOptions& options) {
   constexpr std::size_t bytes_a_statement = 128;
   constexpr std::size_t statements_min = 1'024;
   constexpr std::size_t statements_max = 65'536;
   std::size_t statements = statements_min;
-  for (const ScenarioStep& act : options.acts)
-    statements = std::max<std::size_t>(statements, act.count);
+  for (const ScenarioStep& step : options.acts)
+    statements = std::max<std::size_t>(statements, step.count);
   return std::min(statements, statements_max) * bytes_a_statement;
 }
 
@@ -44,7 +44,7 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   engine.name = MemberName(population.first_of(index)).text();
   engine.advertise = engine_endpoint(index);
   engine.meta = no_tags;
-  // Different engines must not make the same choices.
+  // Each engine needs its own seed.
   engine.seed = options.seed * 1'000'003 + index + 1;
   Rng(engine.seed ^ 0x656e'7472'6f70'7900).fill(engine.entropy);
   engine.compress = options.compress;
@@ -52,7 +52,7 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   engine.swim = swim;
   engine.serf = serf;
   if (options.encrypt) {
-    // It protects nothing here; it only has to be the same everywhere.
+    // The key need not be secret here, only identical in all engines.
     std::array<std::byte, 32> key;
     Rng(options.seed).fill(key);
     if (const auto made = AesKey::from(key)) (void)engine.keyring.add(*made);
@@ -60,10 +60,11 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   CapacityOptions& capacity = engine.capacity;
   capacity.members_max = options.members + slack;
   capacity.hosted_max = population.first_of(index + 1) - population.first_of(index) + slack;
-  // One exchange with each neighbour of a round, some fallback pings.
+  // Enough for the bootstrap exchanges and some TCP fallback pings.
   capacity.streams_max = 16;
-  capacity.streams_per_source_max = 16;  // all engines dial from one machine
-  // Engines are few, and lie anywhere among the hashes: one may have to look after half of all.
+  capacity.streams_per_source_max = 16;  // all engines connect from one machine
+  // The few engines are spread unevenly over the hash ring, so one engine can be the observer of
+  // half of all members.
   capacity.heartbeat_targets_max = std::min(options.members + slack, HeartbeatTable::rows_max_max);
   capacity.queue_slab_bytes = queue_bytes(options);
   capacity.event_slab_bytes = 1u << 20;
@@ -75,10 +76,10 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
 io::TransportOptions transport_options(const SwarmOptions& options, const EngineOptions& engine) {
   io::TransportOptions transport;
   transport.bind = engine.advertise;
-  transport.choice = options.port == SwarmTransport::uring ? io::TransportChoice::uring
-                                                           : io::TransportChoice::sockets;
+  transport.choice = options.transport == SwarmTransport::uring ? io::TransportChoice::uring
+                                                                : io::TransportChoice::sockets;
   transport.tx_buffer_bytes = engine.tx_buffer_bytes();
-  // All peers are engines with the same room.
+  // All peers use the same buffer size.
   transport.datagram_bytes_max = transport.tx_buffer_bytes;
   transport.streams_max = engine.capacity.streams_max;
   transport.lasting_max = engine.capacity.streams_max;
@@ -88,7 +89,7 @@ io::TransportOptions transport_options(const SwarmOptions& options, const Engine
 std::uint64_t memory_needed(const SwarmOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.members} * options.engines;
   const std::uint64_t rings =
-      options.port == SwarmTransport::rings ? bytes_of_rings * options.engines : 0;
+      options.transport == SwarmTransport::rings ? bytes_of_rings * options.engines : 0;
   return rows * bytes_a_row + rings + std::uint64_t{options.engines} * bytes_an_engine +
          std::uint64_t{options.members} * bytes_a_hosted_member;
 }
@@ -101,10 +102,10 @@ std::optional<std::string> memory_problem(const SwarmOptions& options, std::uint
   if (needed <= limit) return std::nullopt;
   const auto gib = [](std::uint64_t bytes) { return static_cast<double>(bytes) / (1u << 30); };
   return fmt::format(
-      "{} members on {} engines need about {:.1f} GiB ({} bytes for each member in each engine's "
-      "table); {} {:.1f} GiB. Fewer engines need less.",
+      "{} members on {} engines need about {:.1f} GiB ({} bytes per member per engine), but {} "
+      "{:.1f} GiB; use fewer engines",
       options.members, options.engines, gib(needed), bytes_a_row,
-      given ? "-limit-memory allows" : "nine tenths of what is free are", gib(limit));
+      given ? "-limit-memory allows" : "90 % of free memory is", gib(limit));
 }
 
 }  // namespace starling::agent::swarm

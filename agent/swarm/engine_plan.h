@@ -1,4 +1,4 @@
-// The plan of a swarm's engines: the options of each, and the memory that all of them will take.
+// Computes the options of each engine in a swarm and estimates the total memory.
 //
 // Pure functions of the swarm's options.
 #pragma once
@@ -10,17 +10,17 @@
 
 namespace starling::agent::swarm {
 
-// Metadata without tags: a marker and an empty map.
+// Metadata without tags: Serf's magic byte and an empty MessagePack map.
 inline constexpr std::string_view no_tags = "\xff\x80";
 
-// `swim` and `serf` as Timing has made them. Engine `index` has its first member only.
+// `swim` and `serf` come from timing.h. Engine `index` starts with only its first member.
 EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swim,
                              const SerfOptions& serf, std::uint32_t index);
 io::TransportOptions transport_options(const SwarmOptions& options, const EngineOptions& engine);
 
-// Memory that the swarm will really use once everybody knows everybody, not what it reserves.
+// Estimates the resident (not the reserved) memory in bytes once all member tables are full.
 std::uint64_t memory_needed(const SwarmOptions& options);
-// A sentence with all numbers when the swarm will not fit.
+// Returns an error message with the estimate and the limit if the swarm does not fit into memory.
 std::optional<std::string> memory_problem(const SwarmOptions& options, std::uint64_t available);
 
 }  // namespace starling::agent::swarm

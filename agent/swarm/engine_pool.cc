@@ -11,16 +11,16 @@
 namespace starling::agent::swarm {
 namespace {
 
-// A wish: a thread that may not be bound runs wherever the system likes.
+// Pins the thread to a core, best effort. On failure the thread stays unpinned.
 void bind_to_core(std::thread& thread, unsigned number) {
   cpu_set_t allowed;
   CPU_ZERO(&allowed);
   if (::sched_getaffinity(0, sizeof allowed, &allowed) != 0) return;
   const auto cores = static_cast<unsigned>(CPU_COUNT(&allowed));
   if (cores == 0) return;
-  unsigned wanted = number % cores;
+  unsigned requested = number % cores;
   for (unsigned core = 0; core < CPU_SETSIZE; ++core) {
-    if (!CPU_ISSET(core, &allowed) || wanted-- > 0) continue;
+    if (!CPU_ISSET(core, &allowed) || requested-- > 0) continue;
     cpu_set_t one;
     CPU_ZERO(&one);
     CPU_SET(core, &one);
@@ -29,10 +29,10 @@ void bind_to_core(std::thread& thread, unsigned number) {
   }
 }
 
-// What opens the ports of all engines; they keep what they share.
+// Returns the factory for the engines' transports. The transports keep their shared state alive.
 std::expected<io::TransportFactory, std::string> transport_factory(
     const SwarmOptions& options, const io::TransportOptions& each) {
-  switch (options.port) {
+  switch (options.transport) {
     case SwarmTransport::memory:
       return io::open_memory_network();
     case SwarmTransport::rings:
@@ -41,9 +41,9 @@ std::expected<io::TransportFactory, std::string> transport_factory(
     case SwarmTransport::sockets:
       break;
   }
-  return [](const io::TransportOptions& wanted)
+  return [](const io::TransportOptions& requested)
              -> std::expected<std::unique_ptr<io::Transport>, std::string> {
-    auto opened = io::open_transport(wanted);
+    auto opened = io::open_transport(requested);
     if (!opened) return std::unexpected(std::move(opened.error()));
     return std::move(opened->transport);
   };
@@ -63,13 +63,13 @@ std::expected<std::unique_ptr<EnginePool>, std::string> EnginePool::create(
       return std::unexpected("engine " + std::to_string(index) + ": " + why);
     };
     const EngineOptions engine = engine_options(options, swim, serf, index);
-    const io::TransportOptions wanted = transport_options(options, engine);
+    const io::TransportOptions requested = transport_options(options, engine);
     if (!opener) {
-      auto made = transport_factory(options, wanted);
+      auto made = transport_factory(options, requested);
       if (!made) return std::unexpected(std::move(made.error()));
       opener = std::move(*made);
     }
-    auto transport = opener(wanted);
+    auto transport = opener(requested);
     if (!transport) return fail(transport.error());
     pool->port_name_ = (*transport)->name();
     auto cut = std::make_unique<FaultyTransport>(
@@ -105,7 +105,7 @@ void EnginePool::stop() {
 }
 
 void EnginePool::let_others_run(Duration worked, Duration& owed) {
-  // A scheduler gives each its turn for some milliseconds.
+  // The time slice of a typical scheduler.
   constexpr Duration slice = std::chrono::milliseconds(4);
   const double share = starved_share_.load(std::memory_order_relaxed);
   if (share <= 0) return;
@@ -115,7 +115,7 @@ void EnginePool::let_others_run(Duration worked, Duration& owed) {
   const Instant began = io::MonotonicClock::now();
   std::this_thread::sleep_for(owed);
   const Duration slept = io::MonotonicClock::now() - began;
-  owed -= slept;  // what was slept too long is worked off
+  owed -= slept;  // oversleeping shortens the next sleep
   starved_for_.fetch_add(slept.count(), std::memory_order_relaxed);
 }
 
@@ -125,9 +125,9 @@ void EnginePool::run(unsigned number) {
     const Instant began = io::MonotonicClock::now();
     bool busy = false;
     for (std::uint32_t i = number; i < size(); i += thread_count_) {
-      const Instant turned = io::MonotonicClock::now();
-      busy = engines_[i]->turn(turned).busy || busy;
-      let_others_run(io::MonotonicClock::now() - turned, owed);
+      const Instant poll_began = io::MonotonicClock::now();
+      busy = engines_[i]->poll(poll_began).busy || busy;
+      let_others_run(io::MonotonicClock::now() - poll_began, owed);
     }
     if (busy) continue;
     const Duration left = rest - (io::MonotonicClock::now() - began);

@@ -1,12 +1,11 @@
-// EnginePool: the engines of a swarm and the threads that turn them.
+// EnginePool: the engines of a swarm and the threads that poll them.
 //
-// Engine i belongs to thread i mod T and never moves. A thread turns its engines one after the
-// other and then rests until a millisecond has passed since it began, unless there is more to do:
-// work comes in bursts that way, which saves turns, and adds at most that much to a round trip.
-// Owned and driven by one thread, the director's.
+// Engine i always runs on thread i mod T. A thread polls its engines in sequence. Unless work
+// remains, it then sleeps until 1 ms after the start of the pass. This batches work into fewer
+// polls and adds at most 1 ms to a round trip. Only the controller's thread uses the pool.
 //
-// The engines can be starved, as if other programs took a share of the processors: a thread that
-// has worked for some milliseconds then rests for as long as those would have run.
+// The pool can simulate CPU starvation: after a few milliseconds of work, a thread sleeps for the
+// time that competing programs would have run.
 #pragma once
 
 #include <atomic>
@@ -22,8 +21,8 @@ class EnginePool {
  public:
   static constexpr Duration rest = std::chrono::milliseconds(1);
 
-  // Opens all ports and makes all engines; the error says which one could not be, and why.
-  // `population` must outlive the pool.
+  // Opens all transports and creates all engines. The error names the engine that failed and the
+  // cause. `population` must outlive the pool.
   static std::expected<std::unique_ptr<EnginePool>, std::string> create(
       const SwarmOptions& options, const SwimOptions& swim, const SerfOptions& serf,
       unsigned threads, const Population& population);
@@ -31,17 +30,17 @@ class EnginePool {
   EnginePool(const EnginePool&) = delete;
   EnginePool& operator=(const EnginePool&) = delete;
 
-  // The error says that the system has no thread for us.
+  // Starts the threads. Returns an error if a thread cannot be created.
   std::optional<std::string> start();
-  // Returns when all threads have ended.
+  // Stops and joins all threads.
   void stop();
 
   std::uint32_t size() const { return static_cast<std::uint32_t>(engines_.size()); }
   SwarmEngine& at(std::uint32_t index) { return *engines_[index]; }
-  Cuts& cuts() { return cuts_; }
-  // From now on others take this share of the processors' time; 0: nobody does.
+  NetworkFaults& faults() { return cuts_; }
+  // Withholds this share of CPU time from the engines from now on. 0 ends the starvation.
   void starve(double share) { starved_share_.store(share, std::memory_order_relaxed); }
-  // What all threads together have been kept from so far.
+  // The CPU time withheld so far, summed over all threads.
   Duration starved() const { return Duration(starved_for_.load(std::memory_order_relaxed)); }
   // "memory", "rings", "io_uring", "sockets".
   const std::string& port_name() const { return port_name_; }
@@ -49,10 +48,10 @@ class EnginePool {
  private:
   EnginePool() = default;
   void run(unsigned number);
-  // Rests if others have a turn now; `owed`: what they have not had yet.
+  // Sleeps to simulate starvation. `owed` accumulates the sleep time that is still due.
   void let_others_run(Duration worked, Duration& owed);
 
-  Cuts cuts_;
+  NetworkFaults cuts_;
   std::string port_name_;
   unsigned thread_count_ = 1;
   std::vector<std::unique_ptr<SwarmEngine>> engines_;

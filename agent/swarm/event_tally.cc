@@ -12,7 +12,7 @@ void EventTally::on_event(const Event& event) {
   const std::optional<std::uint32_t> number =
       number_from_name(suspicion ? trace->name : member->name);
   if (!number || *number >= population_->members()) {
-    ++sightings_.strangers;
+    ++sightings_.unknown_members;
     return;
   }
   if (!suspicion) return on_member(event.at, *member, *number);
@@ -20,7 +20,7 @@ void EventTally::on_event(const Event& event) {
   if (watch_ != nullptr) watch_->suspected(*number, event.at);
 }
 
-// Events are named after the member that sends them.
+// A user event has the name of the member that sent it.
 void EventTally::on_user_event(Instant at, std::string_view name) {
   ++sightings_.events;
   const std::optional<std::uint32_t> number = number_from_name(name);

@@ -1,7 +1,7 @@
-// Observer: what one engine's events say about the swarm, counted while they come.
+// EventTally: counts the events of one engine and forwards them to the current StepTracker.
 //
-// Owned by a SwarmEngine, called by its thread for every event, so it looks at numbers only: a
-// member's name is its number.
+// A SwarmEngine owns the tally and calls it on its thread for every event. To keep that cheap, the
+// tally identifies members by the number in their name.
 #pragma once
 
 #include <memory>
@@ -16,24 +16,24 @@ namespace starling::agent::swarm {
 struct Sightings {
   std::uint64_t events = 0;
   std::uint64_t failed = 0;
-  std::uint64_t false_failures = 0;  // of members that no act has touched
-  std::uint64_t suspected = 0;       // suspicions that began
-  std::uint64_t strangers = 0;       // members whose name is not ours: a bug
+  std::uint64_t false_failures = 0;   // failures of members that no step affected
+  std::uint64_t suspected = 0;        // suspicions started
+  std::uint64_t unknown_members = 0;  // events about names outside the population; indicates a bug
 };
 
 class EventTally {
  public:
-  // The traces that an engine must write for it.
+  // The trace kinds that the engine must emit for the tally.
   static constexpr TraceSet traces = trace_bit(TraceKind::suspect_started);
 
   EventTally(const Population& population, std::uint32_t engine)
       : population_(&population), engine_(engine) {}
 
-  // What follows is also noted there; nullptr: nowhere.
-  void watch(std::shared_ptr<StepTracker> watch) { watch_ = std::move(watch); }
-  StepTracker* watch() { return watch_.get(); }
+  // Sets the tracker that also records later events; nullptr removes it.
+  void set_tracker(std::shared_ptr<StepTracker> tracker) { watch_ = std::move(tracker); }
+  StepTracker* tracker() { return watch_.get(); }
 
-  // Members, user events and traces; ignores the rest.
+  // Handles member events, user events and suspicion traces. Ignores all other events.
   void on_event(const Event& event);
   const Sightings& sightings() const { return sightings_; }
 

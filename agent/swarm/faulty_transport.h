@@ -1,9 +1,8 @@
-// FaultyTransport: an engine's ports with the faults of the swarm on top: lost datagrams, a cut
-// network.
+// FaultyTransport: wraps an engine's transport and injects packet loss and network partitions.
 //
-// All engines share one Cuts, which says who cannot reach whom; each has FaultyTransport around
-// ports of whatever kind. A datagram is judged when it is sent. A connect across the cut fails as
-// unreachable at once; a stream that is open already ends as its own deadlines will have it.
+// All engines share one NetworkFaults object. A datagram is dropped or passed at send time. A
+// connect across the partition fails immediately with ENETUNREACH. Streams that are already open
+// are not interrupted.
 #pragma once
 
 #include <atomic>
@@ -15,13 +14,13 @@
 
 namespace starling::agent::swarm {
 
-// Any thread sets and reads; a change counts for what is sent from then on. Relaxed, because
-// nothing else is published by it.
-class Cuts {
+// The current faults. Any thread can read or set them, and a change applies to later sends. Relaxed
+// ordering suffices because the values publish no other data.
+class NetworkFaults {
  public:
-  // Engines below `side` and the others cannot reach each other. 0: everybody can.
+  // Partitions the engines with an index below `side` from the others. 0 heals the partition.
   void split(std::uint32_t side) { side_.store(side, std::memory_order_relaxed); }
-  // Each datagram is lost with this probability.
+  // Drops each datagram with this probability.
   void lose(double probability) { loss_.store(probability, std::memory_order_relaxed); }
 
   bool active() const {
@@ -41,8 +40,9 @@ class FaultyTransport final : public io::Transport {
     std::uint32_t engine = 0;
     std::uint64_t seed = 0;
   };
-  // `cuts` must outlive the ports.
-  FaultyTransport(std::unique_ptr<io::Transport> inner, const Cuts& cuts, const Options& options);
+  // `faults` must outlive the transport.
+  FaultyTransport(std::unique_ptr<io::Transport> inner, const NetworkFaults& faults,
+                  const Options& options);
 
   io::DatagramTransport& datagrams() override { return datagrams_; }
   io::StreamTransport& streams() override { return streams_; }
@@ -52,13 +52,13 @@ class FaultyTransport final : public io::Transport {
   std::string_view name() const override { return inner_->name(); }
   const io::TransportCounters& counters() const override { return inner_->counters(); }
   void leave() override { inner_->leave(); }
-  // Datagrams that were not sent because of a fault. The shard's thread.
+  // The number of datagrams dropped by injected faults. Call on the shard's thread.
   std::uint64_t lost() const { return datagrams_.lost; }
 
  private:
   struct Datagrams final : io::DatagramTransport {
-    Datagrams(io::DatagramTransport& to, const Cuts& shared, const Options& options)
-        : inner(&to), cuts(&shared), engine(options.engine), rng(options.seed) {}
+    Datagrams(io::DatagramTransport& to, const NetworkFaults& shared, const Options& options)
+        : inner(&to), faults(&shared), engine(options.engine), rng(options.seed) {}
     std::size_t receive(std::span<RxPacket> burst) override { return inner->receive(burst); }
     void release(std::span<const RxPacket> burst) override { inner->release(burst); }
     std::size_t borrow(std::span<TxPacket> tx_buffers) override {
@@ -66,20 +66,20 @@ class FaultyTransport final : public io::Transport {
     }
     void send(std::span<const TxPacket> filled) override;
     io::DatagramTransport* inner;
-    const Cuts* cuts;
+    const NetworkFaults* faults;
     std::uint32_t engine;
     Rng rng;
     std::uint64_t lost = 0;
   };
   struct Streams final : io::StreamTransport {
-    Streams(io::StreamTransport& to, const Cuts& shared, std::uint32_t own)
-        : inner(&to), cuts(&shared), engine(own) {}
+    Streams(io::StreamTransport& to, const NetworkFaults& shared, std::uint32_t own)
+        : inner(&to), faults(&shared), engine(own) {}
     void submit(std::span<const StreamOp> ops) override;
     std::size_t deliver(Sink& sink) override;
     io::StreamTransport* inner;
-    const Cuts* cuts;
+    const NetworkFaults* faults;
     std::uint32_t engine;
-    std::vector<StreamEvent> refused;  // one for each connect of a turn at most
+    std::vector<StreamEvent> refused;  // at most one per connect of a poll
   };
 
   std::unique_ptr<io::Transport> inner_;

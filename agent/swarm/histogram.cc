@@ -7,13 +7,13 @@
 namespace starling::agent::swarm {
 namespace {
 
-// Buckets to one power of two, and how many of the smallest values have one of their own.
+// `half` is the number of buckets per power of two.
 constexpr unsigned half_bits = 7;
 constexpr std::uint64_t half = 1u << half_bits;
 constexpr unsigned value_bits = 36;
 constexpr std::size_t bucket_count = (value_bits - half_bits + 1) * half;
 
-// A value below 2 * half is its own bucket; above, its top eight bits choose.
+// A value below 2 * half has its own bucket. For larger values, the top eight bits select it.
 std::size_t bucket_of(std::uint64_t us) {
   const auto bits = static_cast<unsigned>(std::bit_width(us));
   const unsigned shift = bits > half_bits + 1 ? bits - half_bits - 1 : 0;
@@ -59,8 +59,8 @@ Duration Histogram::mean() const {
 
 Duration Histogram::percentile(double share) const {
   if (count_ == 0) return Duration::zero();
-  const double wanted = std::ceil(std::clamp(share, 0.0, 1.0) * static_cast<double>(count_));
-  const auto rank = std::max<std::uint64_t>(1, static_cast<std::uint64_t>(wanted));
+  const double target_rank = std::ceil(std::clamp(share, 0.0, 1.0) * static_cast<double>(count_));
+  const auto rank = std::max<std::uint64_t>(1, static_cast<std::uint64_t>(target_rank));
   std::uint64_t seen = 0;
   for (std::size_t i = 0; i < buckets_.size(); ++i) {
     seen += buckets_[i];
@@ -72,7 +72,7 @@ Duration Histogram::percentile(double share) const {
 std::vector<Histogram::Point> Histogram::distribution(std::size_t points_max) const {
   std::vector<Point> points;
   if (count_ == 0 || points_max == 0) return points;
-  // A point is skipped while less than one part in points_max has come since the last one.
+  // Emit a point only after more than 1/points_max of the values since the previous point.
   const std::uint64_t step = count_ / points_max + 1;
   std::uint64_t seen = 0;
   std::uint64_t shown = 0;

@@ -1,8 +1,8 @@
-// Histogram: durations in log-linear buckets, so that a percentile is right within 1 % at any size.
+// Histogram: durations in log-linear buckets. Percentiles are accurate to 1 % at any magnitude.
 //
-// The layout is HdrHistogram's: values below 256 us have a bucket each, above that every power of
-// two is cut into 128 equal ones. A value is kept as whole microseconds; what is longer than
-// `longest` counts as that. A plain value of 35 KiB; any thread, one at a time.
+// The layout is HdrHistogram's: each value below 256 us has its own bucket, and each higher power
+// of two is divided into 128 equal buckets. Values are stored as whole microseconds and clamped to
+// `longest`. A value type of 35 KiB; not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ namespace starling::agent::swarm {
 
 class Histogram {
  public:
-  // 2^36 us are 19 hours: longer than any run.
+  // 2^36 us is 19 hours, longer than any run.
   static constexpr Duration longest = std::chrono::microseconds((std::uint64_t{1} << 36) - 1);
 
   Histogram();
@@ -23,20 +23,19 @@ class Histogram {
   void record(Duration value);
 
   std::uint64_t count() const { return count_; }
-  // Zero while nothing is recorded.
+  // min(), max() and mean() return zero for an empty histogram.
   Duration min() const;
   Duration max() const;
   Duration mean() const;
-  // The smallest bucket end that at least `share` (0..1) of all values do not exceed, and never
-  // more than max().
+  // Returns the upper bound of the bucket that holds the `share` (0..1) quantile, capped at max().
   Duration percentile(double share) const;
 
   struct Point {
-    Duration value;  // the end of a bucket
-    double share;    // of the values that are not longer
+    Duration value;  // the upper bound of a bucket
+    double share;    // the share of values that are at most `value`
   };
-  // The distribution, at most `points_max` points, the last with share 1. Empty when nothing is
-  // recorded.
+  // Returns the cumulative distribution as at most `points_max` points, the last with share 1.
+  // Returns no points for an empty histogram.
   std::vector<Point> distribution(std::size_t points_max) const;
 
  private:

@@ -6,7 +6,7 @@ namespace starling::agent::swarm {
 namespace {
 
 constexpr std::byte net{77};
-// Addresses in one /24: .1 to .250, to keep clear of both ends.
+// Each /24 uses .1 to .250, which avoids the network and broadcast addresses.
 constexpr std::uint32_t hosts = 250;
 constexpr std::uint16_t port = 7'946;
 
@@ -55,7 +55,7 @@ Population::Population(std::uint32_t members, std::uint32_t engines)
 
 std::uint32_t Population::engine_of(std::uint32_t member) const {
   CHECK(member < members_);
-  // The division rounds, so the guess may be one too low.
+  // The division rounds down, so the estimate can be one too low.
   auto engine = static_cast<std::uint32_t>(std::uint64_t{member} * engines_ / members_);
   while (first_of(engine + 1) <= member) ++engine;
   return engine;

@@ -1,8 +1,8 @@
-// Population: who the members of a swarm are, and which of them were done something to.
+// Population: the members of a swarm, and which members are expected to fail.
 //
-// Members are numbers. A number's name, engine and engine's address follow from it, so nobody keeps
-// a table of names. What an act does to a member is noted in one byte that every engine's thread
-// reads when it hears of a failure.
+// A member is identified by a number. Its name, its engine and that engine's address are computed
+// from the number, so no name table is needed. One atomic flag per member records whether a step
+// affected it. Each engine's thread reads the flag when its engine reports a failure.
 #pragma once
 
 #include <atomic>
@@ -26,30 +26,30 @@ class MemberName {
  private:
   std::array<char, name_bytes> text_;
 };
-// nullopt for a name that is no member's.
+// Returns nullopt if `name` is not a swarm member's name.
 std::optional<std::uint32_t> number_from_name(std::string_view name);
 
-// Where engine `index` listens: 127.77.x.y, which is this machine with every kind of port.
+// Engine `index` listens on 127.77.x.y, a loopback address that works with every transport.
 inline constexpr std::uint32_t engines_limit = 4'096;
 Endpoint engine_endpoint(std::uint32_t index);
-// nullopt for an endpoint that is no engine's.
+// Returns the index of the engine at `endpoint`, or nullopt if it is not an engine's address.
 std::optional<std::uint32_t> engine_at(const Endpoint& endpoint);
 
 class Population {
  public:
-  // Each engine hosts a run of neighbouring numbers, all of the same length or one longer.
+  // Each engine hosts a contiguous range of numbers. The range sizes differ by at most one.
   Population(std::uint32_t members, std::uint32_t engines);
 
   std::uint32_t members() const { return members_; }
   std::uint32_t engines() const { return engines_; }
-  // The first member of an engine; for `engines()` the end of them all.
+  // The first member of `engine`. first_of(engines()) is the total number of members.
   std::uint32_t first_of(std::uint32_t engine) const {
     return static_cast<std::uint32_t>(std::uint64_t{members_} * engine / engines_);
   }
   std::uint32_t engine_of(std::uint32_t member) const;
 
-  // Excused: that the member fails is no mistake, because an act has ended or troubled it. Any
-  // thread reads; the director alone writes, before it gives the order.
+  // An excused member was stopped or disturbed by a step, so its failure is not a false positive.
+  // Any thread can read the flag. Only the controller writes it, before it sends the command.
   void excuse(std::uint32_t member, bool excused) {
     excused_[member].store(excused, std::memory_order_relaxed);
   }
@@ -57,7 +57,7 @@ class Population {
     return everybody_.load(std::memory_order_relaxed) ||
            excused_[member].load(std::memory_order_relaxed);
   }
-  // While a fault is on that may make anybody look dead.
+  // Set during a fault that can make any member appear dead.
   void excuse_everybody(bool excused) { everybody_.store(excused, std::memory_order_relaxed); }
 
  private:

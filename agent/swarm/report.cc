@@ -48,13 +48,13 @@ Json options_json(const SwarmPlan& plan) {
   return {{"members", options.members},
           {"engines", options.engines},
           {"threads", plan.threads},
-          {"port", plan.port_name},
+          {"transport", plan.port_name},
           {"profile", name_of(options.profile)},
           {"encrypt", options.encrypt},
           {"compress", options.compress},
           {"seed", options.seed},
           {"probe_interval_s", in_seconds(swim.probe_interval)},
-          {"probe_interval_why", plan.period.why},
+          {"probe_interval_reason", plan.probe_interval.reason},
           {"probe_timeout_s", in_seconds(swim.probe_timeout)},
           {"gossip_interval_s", in_seconds(swim.gossip_interval)},
           {"push_pull_interval_s", in_seconds(swim.push_pull_interval)},
@@ -80,39 +80,39 @@ Json build_up_json(const Bootstrap& build_up) {
           {"exchanges", build_up.exchanges},
           {"exchanges_failed", build_up.exchanges_failed},
           {"resident_bytes", build_up.bytes_resident},
-          {"problem", build_up.problem}};
+          {"error", build_up.error}};
 }
 
-Json act_json(const StepResult& act) {
-  Json json = {{"act", act.act.text},
-               {"kind", to_text(act.act.kind)},
-               {"subjects", act.subjects},
-               {"passed", act.passed},
-               {"verdict", act.verdict},
-               {"expected", act.expected},
-               {"began_s", in_seconds(act.began)},
-               {"took_s", in_seconds(act.took)},
-               {"bound_s", in_seconds(act.bound)},
-               {"failures", act.failures},
-               {"false_failures", act.false_failures},
-               {"suspicions", act.suspicions},
-               {"refutations", act.refutations},
-               {"views_most", act.views_most}};
-  if (act.act.kind == StepKind::kill_engine) json["engine"] = act.engine;
-  if (act.act.kind == StepKind::event) {
-    json["gossip"] = to_text(act.act.gossip);
-    json["copies"] = act.copies;
-    json["ids"] = act.ids;
+Json act_json(const StepResult& outcome) {
+  Json json = {{"step", outcome.step.text},
+               {"kind", to_text(outcome.step.kind)},
+               {"subjects", outcome.subjects},
+               {"passed", outcome.passed},
+               {"verdict", outcome.verdict},
+               {"expected", outcome.expected},
+               {"began_s", in_seconds(outcome.began)},
+               {"took_s", in_seconds(outcome.took)},
+               {"bound_s", in_seconds(outcome.bound)},
+               {"failures", outcome.failures},
+               {"false_failures", outcome.false_failures},
+               {"suspicions", outcome.suspicions},
+               {"refutations", outcome.refutations},
+               {"views_max", outcome.views_most}};
+  if (outcome.step.kind == StepKind::kill_engine) json["engine"] = outcome.engine;
+  if (outcome.step.kind == StepKind::event) {
+    json["gossip"] = to_text(outcome.step.gossip);
+    json["copies"] = outcome.copies;
+    json["ids"] = outcome.ids;
   }
-  if (act.act.kind == StepKind::starve) json["starved_s"] = in_seconds(act.starved);
-  if (act.times.happened == 0) return json;
-  json["happened"] = act.times.happened;
-  json["reported_by_all"] = act.times.reported_by_all;
-  json["reported_by_none"] = act.times.reported_by_none;
-  json["first_suspicion"] = times_json(act.times.suspicion);
-  json["first_report"] = times_json(act.times.detection);
-  json["dissemination"] = times_json(act.times.spread);
-  json["last_report"] = times_json(act.times.last);
+  if (outcome.step.kind == StepKind::starve) json["starved_s"] = in_seconds(outcome.starved);
+  if (outcome.times.applied == 0) return json;
+  json["applied"] = outcome.times.applied;
+  json["reported_by_all"] = outcome.times.reported_by_all;
+  json["reported_by_none"] = outcome.times.reported_by_none;
+  json["first_suspicion"] = times_json(outcome.times.suspicion);
+  json["first_report"] = times_json(outcome.times.detection);
+  json["dissemination"] = times_json(outcome.times.spread);
+  json["last_report"] = times_json(outcome.times.last);
   return json;
 }
 
@@ -152,20 +152,21 @@ Json counters_json(const std::vector<Snapshot>& engines) {
   return json;
 }
 
-std::string act_lines(const StepResult& act, bool coloured) {
-  const std::string mark =
-      coloured ? (act.passed ? "\x1b[32m✓\x1b[0m" : "\x1b[31m✗\x1b[0m") : (act.passed ? "✓" : "✗");
-  std::string text = fmt::format("  {} {}  {}\n", mark, fitted(act.act.text, 18), act.verdict);
+std::string act_lines(const StepResult& outcome, bool coloured) {
+  const std::string icon = coloured ? (outcome.passed ? "\x1b[32m✓\x1b[0m" : "\x1b[31m✗\x1b[0m")
+                                    : (outcome.passed ? "✓" : "✗");
+  std::string text =
+      fmt::format("  {} {}  {}\n", icon, fitted(outcome.step.text, 18), outcome.verdict);
   const auto line = [&](std::string_view name, const Histogram& times) {
     if (times.count() == 0) return;
     text += fmt::format("      {:<32}{:>10}{:>10}{:>10}\n", name, time_text(times.percentile(0.5)),
                         time_text(times.percentile(0.99)), time_text(times.max()));
   };
-  line("to the first suspicion", act.times.suspicion);
-  line("to the first report", act.times.detection);
-  line("from there to each other engine", act.times.spread);
-  line("to the last engine's report", act.times.last);
-  text += fmt::format("      allowed {}: {}\n", time_text(act.bound), act.expected);
+  line("first suspicion", outcome.times.suspicion);
+  line("first report", outcome.times.detection);
+  line("first report to other engines", outcome.times.spread);
+  line("last report", outcome.times.last);
+  text += fmt::format("      bound {}: {}\n", time_text(outcome.bound), outcome.expected);
   return text;
 }
 
@@ -173,8 +174,8 @@ std::string act_lines(const StepResult& act, bool coloured) {
 
 bool RunResult::passed() const {
   if (interrupted || !build_up.converged) return false;
-  for (const StepResult& act : acts) {
-    if (!act.passed) return false;
+  for (const StepResult& outcome : acts) {
+    if (!outcome.passed) return false;
   }
   return timeline.newest().false_failures == 0 && agreement.agreed();
 }
@@ -183,35 +184,35 @@ std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloure
   const SwarmOptions& options = plan.options;
   const double rows = static_cast<double>(options.members) * options.engines;
   const Bootstrap& build_up = result.build_up;
-  std::string text = fmt::format(
-      "\n{} members, each in the tables of {} engines, on {} threads; {}; probe interval {}\n\n",
-      grouped(options.members), options.engines, plan.threads, plan.port_name,
-      format_duration(plan.period.period));
+  std::string text =
+      fmt::format("\n{} members on {} engines, {} threads; transport {}; probe interval {}\n\n",
+                  grouped(options.members), options.engines, plan.threads, plan.port_name,
+                  format_duration(plan.probe_interval.interval));
   if (build_up.converged) {
     text += fmt::format("  converged        after {}: {} exchanges, {} failed\n",
                         time_text(build_up.took), build_up.exchanges, build_up.exchanges_failed);
   } else {
-    text += fmt::format("  NOT CONVERGED    {}\n", build_up.problem);
+    text += fmt::format("  NOT CONVERGED    {}\n", build_up.error);
   }
   const double resident = static_cast<double>(build_up.bytes_resident);
-  text += fmt::format("  memory           {}, {:.0f} bytes for each member in each table\n",
+  text += fmt::format("  memory           {}, {:.0f} bytes per member per engine\n",
                       bytes_text(resident), resident / rows);
   text += fmt::format("  false positives  {}\n", result.timeline.newest().false_failures);
   if (!result.acts.empty())
     text += fmt::format("\n{:38}{:>10}{:>10}{:>10}\n", "", "p50", "p99", "max");
-  for (const StepResult& act : result.acts) text += act_lines(act, coloured);
+  for (const StepResult& outcome : result.acts) text += act_lines(outcome, coloured);
   text += "\n";
   if (result.interrupted) return text + "interrupted\n";
   text += result.passed() ? "passed" : "FAILED";
-  return text + fmt::format(": {} of {} acts as the protocol promises, {} engines, {}\n",
+  return text + fmt::format(": {} of {} steps met their bounds, {} engines, {}\n",
                             std::ranges::count(result.acts, true, &StepResult::passed),
                             options.acts.size(), result.agreement.engines,
-                            result.agreement.agreed() ? "all agree" : "which do not agree");
+                            result.agreement.agreed() ? "all agree" : "views differ");
 }
 
 Json report_json(const SwarmPlan& plan, const RunResult& result) {
   Json acts = Json::array();
-  for (const StepResult& act : result.acts) acts.push_back(act_json(act));
+  for (const StepResult& outcome : result.acts) acts.push_back(act_json(outcome));
   const Agreement& agreement = result.agreement;
   return {{"schema", report_schema},
           {"passed", result.passed()},
@@ -219,8 +220,8 @@ Json report_json(const SwarmPlan& plan, const RunResult& result) {
           {"took_s", in_seconds(result.took)},
           {"options", options_json(plan)},
           {"bounds", bounds_json(plan.bounds)},
-          {"build_up", build_up_json(result.build_up)},
-          {"acts", std::move(acts)},
+          {"bootstrap", build_up_json(result.build_up)},
+          {"steps", std::move(acts)},
           {"agreement",
            {{"engines", agreement.engines},
             {"views", agreement.views},

@@ -1,4 +1,4 @@
-// The report of a run: a summary for people, JSON for programs (docs/reference/swarm-json.md).
+// The report of a swarm run, as a text summary or as JSON (docs/reference/swarm-json.md).
 //
 // Pure functions of the plan and the result.
 #pragma once
@@ -11,8 +11,8 @@
 
 namespace starling::agent::swarm {
 
-// Raised when a field changes its meaning or goes; new fields do not count.
-inline constexpr int report_schema = 2;
+// Incremented when a field is removed, renamed or changes its meaning, but not when one is added.
+inline constexpr int report_schema = 3;
 
 std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloured);
 nlohmann::ordered_json report_json(const SwarmPlan& plan, const RunResult& result);

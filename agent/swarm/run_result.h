@@ -1,6 +1,7 @@
-// What a run of a swarm was and brought: filled by the director, shown by view and report.
+// The plan and the results of a swarm run. The controller fills them; the view and the report
+// display them.
 //
-// Values only.
+// Value types only.
 #pragma once
 
 #include <string>
@@ -14,49 +15,49 @@
 
 namespace starling::agent::swarm {
 
-// What is decided before the first engine runs.
+// The parameters that are fixed before the first engine starts.
 struct SwarmPlan {
   SwarmOptions options;
   unsigned threads = 1;
-  PeriodChoice period;
+  PeriodChoice probe_interval;
   SwimOptions swim;
   SerfOptions serf;
   Bounds bounds{SwimOptions{}, SerfOptions{}, Size{1, 1}};
-  Duration loss_length{};  // of an act "loss" without a time
+  Duration loss_length{};  // duration of a "loss" step that specifies none
   Duration timeout{};
   std::string port_name;
 };
 
 struct StepResult {
-  ScenarioStep act;
-  std::uint32_t engine = 0;  // kill-engine: which
+  ScenarioStep step;
+  std::uint32_t engine = 0;  // kill-engine: the index of the stopped engine
   std::uint32_t subjects = 0;
   bool passed = false;
-  std::string verdict;   // one sentence
-  std::string expected;  // one sentence, with the bound's formula
-  Duration began{};      // since the run began
-  Duration took{};       // until everything expected was there, or until the bound
+  std::string verdict;   // the outcome, as one sentence
+  std::string expected;  // the pass condition and the formula of the bound
+  Duration began{};      // relative to the start of the run
+  Duration took{};       // until the pass condition held or the bound expired
   Duration bound{};
   StepTracker::Result times;
-  std::uint64_t failures = 0;  // reports of a failure during the act, over all engines
+  std::uint64_t failures = 0;  // failure reports during the step, summed over all engines
   std::uint64_t false_failures = 0;
   std::uint64_t refutations = 0;
   std::uint64_t suspicions = 0;
-  std::uint32_t views_most = 0;  // different views of the swarm at one time
-  double copies = 0, ids = 0;    // event: of one event, sent by each engine
-  Duration starved{};            // starve: processor time that the engines were kept from
+  std::uint32_t views_most = 0;  // the largest number of distinct views at one time
+  double copies = 0, ids = 0;    // event: mean number sent per engine and event
+  Duration starved{};            // starve: CPU time withheld from the engines
 };
 
 struct Bootstrap {
   bool converged = false;
-  Duration populated{};  // every engine has its share
-  Duration joined{};     // every planned exchange is over
-  Duration took{};       // everybody knows everybody
+  Duration populated{};  // until every engine has added its hosted members
+  Duration joined{};     // until all planned exchanges have finished
+  Duration took{};       // until every engine has all members
   Duration bound{};
   unsigned exchanges = 0;
   unsigned exchanges_failed = 0;
   std::uint64_t bytes_resident = 0;
-  std::string problem;
+  std::string error;
 };
 
 struct RunResult {
@@ -70,15 +71,15 @@ struct RunResult {
   bool passed() const;
 };
 
-// What the view shows while it runs.
+// The state that the view displays during a run.
 struct Picture {
   const SwarmPlan* plan = nullptr;
-  const RunResult* so_far = nullptr;
+  const RunResult* result = nullptr;
   Duration elapsed{};
-  std::string doing;    // "building up: exchange 3 of 5", "kill 1000"
+  std::string doing;    // the current activity, such as "kill 1000"
   double progress = 0;  // 0..1
   Duration doing_for{};
-  Duration bound{};  // zero: none
+  Duration bound{};  // zero: no bound
 };
 
 }  // namespace starling::agent::swarm

@@ -36,85 +36,87 @@ std::optional<Number> number_from(std::string_view text) {
   return value;
 }
 
-std::optional<std::string> read_length(std::string_view text, ScenarioStep& act) {
+std::optional<std::string> read_length(std::string_view text, ScenarioStep& step) {
   const auto length = parse_duration(text);
   if (!length) return length.error();
-  // A day is longer than anybody waits, and far from the ends of the clock.
+  // 24 hours is enough for any run, and far from overflowing the clock.
   if (*length <= Duration::zero() || *length > std::chrono::hours(24)) {
-    return "the time must be above 0 and at most 24h";
+    return "duration must be greater than 0 and at most 24h";
   }
-  act.length = *length;
+  step.length = *length;
   return std::nullopt;
 }
 
-std::optional<std::string> read_count(std::string_view text, ScenarioStep& act) {
+std::optional<std::string> read_count(std::string_view text, ScenarioStep& step) {
   const auto count = number_from<std::uint32_t>(text);
-  if (!count || *count == 0) return "needs a number of members above 0";
-  act.count = *count;
+  if (!count || *count == 0) return "expected a member count greater than 0";
+  step.count = *count;
   return std::nullopt;
 }
 
 // COUNT [RULE]
-std::optional<std::string> read_event(std::string_view text, ScenarioStep& act) {
+std::optional<std::string> read_event(std::string_view text, ScenarioStep& step) {
   const std::size_t space = std::min(text.find(' '), text.size());
-  if (auto wrong = read_count(text.substr(0, space), act)) return wrong;
+  if (auto error = read_count(text.substr(0, space), step)) return error;
   const std::string_view rule = trimmed(text.substr(space));
   if (rule.empty()) return std::nullopt;
   const auto parsed = parse_gossip(rule);
   if (!parsed) return parsed.error();
-  act.gossip = *parsed;
+  step.gossip = *parsed;
   return std::nullopt;
 }
 
 // RATE/s:LENGTH
-std::optional<std::string> read_churn(std::string_view text, ScenarioStep& act) {
+std::optional<std::string> read_churn(std::string_view text, ScenarioStep& step) {
   const std::size_t colon = text.find(':');
   std::string_view rate = text.substr(0, colon);
-  if (colon == std::string_view::npos || !rate.ends_with("/s")) return "needs RATE/s:TIME";
+  if (colon == std::string_view::npos || !rate.ends_with("/s")) return "expected RATE/s:TIME";
   rate.remove_suffix(2);
   const auto value = number_from<double>(rate);
-  if (!value || !(*value > 0) || *value > 1e6) return "the rate must be above 0 and at most 1e6/s";
-  act.rate = *value;
-  return read_length(text.substr(colon + 1), act);
+  if (!value || !(*value > 0) || *value > 1e6)
+    return "rate must be greater than 0 and at most 1e6/s";
+  step.rate = *value;
+  return read_length(text.substr(colon + 1), step);
 }
 
-// PROBABILITY or PERCENT%, then :LENGTH, which `loss` may lack
-std::optional<std::string> read_share(std::string_view text, ScenarioStep& act) {
+// PROBABILITY or PERCENT%, then :LENGTH, which is optional for `loss`
+std::optional<std::string> read_share(std::string_view text, ScenarioStep& step) {
   const std::size_t colon = text.find(':');
-  if (act.kind == StepKind::starve && colon == std::string_view::npos) return "needs SHARE%:TIME";
+  if (step.kind == StepKind::starve && colon == std::string_view::npos)
+    return "expected SHARE%:TIME";
   std::string_view share = text.substr(0, colon);
   const bool percent = share.ends_with('%');
   if (percent) share.remove_suffix(1);
   const auto value = number_from<double>(share);
   const double probability = value.value_or(-1) / (percent ? 100 : 1);
   if (!(probability > 0) || !(probability < 1)) {
-    return act.kind == StepKind::starve ? "needs a share between 0 and 100%"
-                                        : "needs a probability between 0 and 1";
+    return step.kind == StepKind::starve ? "expected a share between 0 and 100%"
+                                         : "expected a probability between 0 and 1";
   }
-  act.probability = probability;
+  step.probability = probability;
   if (colon == std::string_view::npos) return std::nullopt;
-  return read_length(text.substr(colon + 1), act);
+  return read_length(text.substr(colon + 1), step);
 }
 
-std::optional<std::string> read_arguments(std::string_view rest, ScenarioStep& act) {
-  switch (act.kind) {
+std::optional<std::string> read_arguments(std::string_view rest, ScenarioStep& step) {
+  switch (step.kind) {
     case StepKind::kill:
     case StepKind::update:
     case StepKind::leave:
-      return read_count(rest, act);
+      return read_count(rest, step);
     case StepKind::event:
-      return read_event(rest, act);
+      return read_event(rest, step);
     case StepKind::kill_engine:
       if (!rest.empty()) return "takes no argument";
       return std::nullopt;
     case StepKind::churn:
-      return read_churn(rest, act);
+      return read_churn(rest, step);
     case StepKind::loss:
     case StepKind::starve:
-      return read_share(rest, act);
+      return read_share(rest, step);
     case StepKind::partition:
     case StepKind::wait:
-      return read_length(rest, act);
+      return read_length(rest, step);
   }
   return std::nullopt;
 }
@@ -136,21 +138,21 @@ std::expected<std::vector<ScenarioStep>, std::string> parse_scenario(std::string
     script.remove_prefix(std::min(end + 1, script.size()));
     if (text.empty()) continue;
     if (acts.size() == acts_max) {
-      return std::unexpected("more than " + std::to_string(acts_max) + " acts");
+      return std::unexpected("scenario has more than " + std::to_string(acts_max) + " steps");
     }
     const std::size_t space = std::min(text.find(' '), text.size());
-    ScenarioStep act{.text = std::string(text)};
+    ScenarioStep step{.text = std::string(text)};
     bool known = false;
     for (const Word& word : words) {
       if (text.substr(0, space) != word.word) continue;
-      act.kind = word.kind;
+      step.kind = word.kind;
       known = true;
     }
-    if (!known) return std::unexpected("act \"" + act.text + "\": no such act");
-    if (const auto wrong = read_arguments(trimmed(text.substr(space)), act)) {
-      return std::unexpected("act \"" + act.text + "\": " + *wrong);
+    if (!known) return std::unexpected("step \"" + step.text + "\": unknown step");
+    if (const auto error = read_arguments(trimmed(text.substr(space)), step)) {
+      return std::unexpected("step \"" + step.text + "\": " + *error);
     }
-    acts.push_back(std::move(act));
+    acts.push_back(std::move(step));
   }
   return acts;
 }

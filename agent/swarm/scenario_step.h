@@ -1,13 +1,13 @@
-// Performing an act on a swarm that has formed: do it, wait for what must follow, judge.
+// Runs one scenario step on a bootstrapped swarm: applies the step, waits for the expected outcome
+// and evaluates it.
 //
-// What must follow and by when comes from the protocol, see Bounds; docs/reference/swarm-json.md
-// lists it.
+// The time bounds derive from the protocol; see Bounds and docs/reference/swarm-json.md.
 #pragma once
 
 #include "agent/swarm/controller.h"
 
 namespace starling::agent::swarm {
 
-StepResult perform(SwarmController& stage, const ScenarioStep& act);
+StepResult perform(SwarmController& controller, const ScenarioStep& step);
 
 }  // namespace starling::agent::swarm

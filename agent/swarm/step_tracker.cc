@@ -9,7 +9,7 @@ namespace starling::agent::swarm {
 StepTracker::StepTracker(const Setting& setting, std::vector<std::uint32_t> subjects)
     : setting_(setting),
       subjects_(std::move(subjects)),
-      ordinals_(setting.members, nobody),
+      ordinals_(setting.members, no_ordinal),
       happened_(subjects_.size()),
       suspected_(subjects_.size()),
       reported_(subjects_.size() * setting.engines),
@@ -26,16 +26,16 @@ std::uint32_t StepTracker::since_start(Instant now) const {
       std::clamp<std::int64_t>(us.count() + 1, 1, std::int64_t{0xffff'ffff}));
 }
 
-void StepTracker::happened(std::uint32_t member, Instant now) {
+void StepTracker::applied(std::uint32_t member, Instant now) {
   const std::uint32_t at = ordinal(member);
-  if (at == nobody || happened_[at].load(std::memory_order_relaxed) != 0) return;
+  if (at == no_ordinal || happened_[at].load(std::memory_order_relaxed) != 0) return;
   happened_[at].store(since_start(now), std::memory_order_relaxed);
   happened_count_.fetch_add(1, std::memory_order_relaxed);
 }
 
 void StepTracker::suspected(std::uint32_t member, Instant now) {
   const std::uint32_t at = ordinal(member);
-  if (at == nobody) return;
+  if (at == no_ordinal) return;
   const std::uint32_t value = since_start(now);
   std::uint32_t seen = suspected_[at].load(std::memory_order_relaxed);
   while ((seen == 0 || value < seen) &&
@@ -47,16 +47,16 @@ void StepTracker::reported(std::uint32_t engine, std::uint32_t member, MemberEve
                            Instant now) {
   if (kind != setting_.expected) return;
   const std::uint32_t at = ordinal(member);
-  if (at == nobody) return;
-  // A report from before the event is about something else.
+  if (at == no_ordinal) return;
+  // A report that precedes the change has a different cause.
   if (happened_[at].load(std::memory_order_relaxed) == 0) return;
-  Cell& cell = reported_[std::size_t{engine} * subjects_.size() + at];
-  if (cell.load(std::memory_order_relaxed) != 0) return;
-  cell.store(since_start(now), std::memory_order_relaxed);
+  Slot& slot = reported_[std::size_t{engine} * subjects_.size() + at];
+  if (slot.load(std::memory_order_relaxed) != 0) return;
+  slot.store(since_start(now), std::memory_order_relaxed);
   reported_count_[engine].fetch_add(1, std::memory_order_relaxed);
 }
 
-StepTracker::Result StepTracker::result(const std::vector<bool>& asked) const {
+StepTracker::Result StepTracker::result(const std::vector<bool>& required) const {
   Result result;
   const auto us = [](std::uint32_t from, std::uint32_t to) {
     return std::chrono::microseconds(to > from ? to - from : 0);
@@ -65,7 +65,7 @@ StepTracker::Result StepTracker::result(const std::vector<bool>& asked) const {
   for (std::size_t at = 0; at < subjects_.size(); ++at) {
     const std::uint32_t began = happened_[at].load(std::memory_order_relaxed);
     if (began == 0) continue;
-    ++result.happened;
+    ++result.applied;
     const std::uint32_t suspected = suspected_[at].load(std::memory_order_relaxed);
     if (suspected != 0) result.suspicion.record(us(began, suspected));
     times.clear();
@@ -74,7 +74,7 @@ StepTracker::Result StepTracker::result(const std::vector<bool>& asked) const {
       const std::uint32_t time =
           reported_[engine * subjects_.size() + at].load(std::memory_order_relaxed);
       if (time != 0) times.push_back(time);
-      all = all && (time != 0 || !asked[engine]);
+      all = all && (time != 0 || !required[engine]);
     }
     if (times.empty()) {
       ++result.reported_by_none;

@@ -20,20 +20,20 @@
 namespace starling::agent::swarm {
 namespace {
 
-// The probes of fewer members fit into a second on any machine.
+// Up to this many members, all probes fit into one second on any machine.
 constexpr std::uint32_t rehearsed_above = 20'000;
 
-// The longest that the acts may take by their own bounds, and as much again for the build-up.
+// The default run timeout: the sum of the steps' bounds, plus an allowance for the bootstrap.
 Duration whole_run(const SwarmPlan& plan) {
   const SwarmOptions& options = plan.options;
   const Bounds& bounds = plan.bounds;
   const auto rounds = static_cast<unsigned>(std::bit_width(options.engines - 1));
   Duration sum = std::chrono::minutes(1) + bounds.exchange * (2 * rounds + 8) +
                  std::chrono::microseconds(20) * options.members;
-  for (const ScenarioStep& act : options.acts) {
-    const double churned = act.rate * std::chrono::duration<double>(act.length).count();
-    const auto statements = std::min<double>(act.count + 2 * churned, 1e9);
-    sum += act.length + plan.loss_length +
+  for (const ScenarioStep& step : options.acts) {
+    const double churned = step.rate * std::chrono::duration<double>(step.length).count();
+    const auto statements = std::min<double>(step.count + 2 * churned, 1e9);
+    sum += step.length + plan.loss_length +
            bounds.detection(static_cast<std::uint32_t>(statements)) +
            bounds.repair(options.members) + plan.serf.broadcast_timeout * 100;
   }
@@ -42,26 +42,27 @@ Duration whole_run(const SwarmPlan& plan) {
 
 void introduce(const SwarmPlan& plan, std::ostream& out) {
   out << fmt::format(
-             "{} members on {} engines, {} threads, {} ports, about {:.2f} GiB\n"
-             "probe interval {}: {}\n",
-             plan.options.members, plan.options.engines, plan.threads, to_text(plan.options.port),
+             "{} members on {} engines, {} threads, transport {}, about {:.2f} GiB\nprobe interval "
+             "{}: {}\n",
+             plan.options.members, plan.options.engines, plan.threads,
+             to_text(plan.options.transport),
              static_cast<double>(memory_needed(plan.options)) / (1u << 30),
-             format_duration(plan.period.period), plan.period.why)
+             format_duration(plan.probe_interval.interval), plan.probe_interval.reason)
       << std::flush;
 }
 
-void play(SwarmController& stage, RunResult& result, const SwarmPlan& plan) {
-  result.build_up = build_up(stage);
+void play(SwarmController& controller, RunResult& result, const SwarmPlan& plan) {
+  result.build_up = build_up(controller);
   if (result.build_up.converged) {
-    // What the build-up left in the queues is not what the acts are about.
-    stage.wait({"the last of the build-up is gossiped", plan.bounds.drain(65'536)},
-               [&] { return result.timeline.newest().queued == 0; });
+    // Updates left in the queues by the bootstrap would distort the steps' measurements.
+    controller.wait({"draining gossip queues", plan.bounds.drain(65'536)},
+                    [&] { return result.timeline.newest().queued == 0; });
   }
-  for (const ScenarioStep& act : plan.options.acts) {
+  for (const ScenarioStep& step : plan.options.acts) {
     if (!result.build_up.converged || result.interrupted) break;
-    result.acts.push_back(perform(stage, act));
+    result.acts.push_back(perform(controller, step));
   }
-  result.agreement = stage.agreement();
+  result.agreement = controller.agreement();
 }
 
 }  // namespace
@@ -71,21 +72,22 @@ SwarmPlan make_plan(const SwarmOptions& options, unsigned cores, Duration rehear
   plan.threads = options.threads > 0 ? options.threads : std::max(1u, cores);
   plan.threads = std::min(plan.threads, options.engines);
   const unsigned busy = std::min(plan.threads, std::max(1u, cores));
-  plan.period = options.period > Duration::zero()
-                    ? PeriodChoice{options.period, "as asked for"}
-                    : choose_period(options.profile, options.members, busy,
-                                    probe_cost(options.members, options.encrypt, rehearsed));
-  plan.swim = swim_options(options.profile, plan.period.period, options.size());
-  plan.serf = serf_options(options.profile, plan.period.period);
+  plan.probe_interval =
+      options.probe_interval > Duration::zero()
+          ? PeriodChoice{options.probe_interval, "set with -probe-interval"}
+          : choose_period(options.profile, options.members, busy,
+                          probe_cost(options.members, options.encrypt, rehearsed));
+  plan.swim = swim_options(options.profile, plan.probe_interval.interval, options.size());
+  plan.serf = serf_options(options.profile, plan.probe_interval.interval);
   plan.bounds = Bounds(plan.swim, plan.serf, options.size());
-  plan.loss_length = 20 * plan.period.period;
+  plan.loss_length = 20 * plan.probe_interval.interval;
   plan.timeout = options.timeout > Duration::zero() ? options.timeout : whole_run(plan);
-  plan.port_name = to_text(options.port);
+  plan.port_name = to_text(options.transport);
   return plan;
 }
 
 Duration rehearse(const SwarmOptions& options, unsigned cores) {
-  constexpr std::uint32_t probes_a_second = 10'000;  // of a thread: what a slow one does with ease
+  constexpr std::uint32_t probes_a_second = 10'000;  // per thread; easy even for a slow machine
   SwarmOptions small{
       .members = 1'000,
       .engines = std::min(options.engines, 64u),
@@ -94,33 +96,33 @@ Duration rehearse(const SwarmOptions& options, unsigned cores) {
       .compress = options.compress,
       .timeout = std::chrono::seconds(10)};
   small.threads = std::clamp(small.threads, 1u, small.engines);
-  small.period =
+  small.probe_interval =
       Duration(std::chrono::seconds(1)) * small.members / (probes_a_second * small.threads);
   const SwarmPlan plan = make_plan(small, cores);
   Population population(small.members, small.engines);
   auto pool = EnginePool::create(small, plan.swim, plan.serf, plan.threads, population);
   if (!pool || (*pool)->start()) return {};
   RunResult result;
-  SwarmController stage(plan, population, **pool, result, [](const Picture&) { return true; });
-  if (!build_up(stage).converged) return {};
+  SwarmController controller(plan, population, **pool, result, [](const Picture&) { return true; });
+  if (!build_up(controller).converged) return {};
   const auto probes = [&] {
     std::int64_t sum = 0;
-    for (const Snapshot& engine : stage.engines()) {
+    for (const Snapshot& engine : controller.engines()) {
       sum += static_cast<std::int64_t>(engine.stats.counters.probes_sent);
     }
     return sum;
   };
   const std::int64_t probes_before = probes();
   const Duration before = process_usage().processor;
-  stage.wait({"rehearsal", std::chrono::seconds(1)}, [] { return false; });
+  controller.wait({"measuring probe cost", std::chrono::seconds(1)}, [] { return false; });
   const std::int64_t sent = probes() - probes_before;
   return sent > 0 ? (process_usage().processor - before) / sent : Duration{};
 }
 
 std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmConsole& console) {
-  if (const auto problem = validate(options)) return std::unexpected(*problem);
-  if (const auto problem = memory_problem(options, memory_available())) {
-    return std::unexpected(*problem);
+  if (const auto error = validate(options)) return std::unexpected(*error);
+  if (const auto error = memory_problem(options, memory_available())) {
+    return std::unexpected(*error);
   }
   std::optional<ResultFile> file;
   if (!options.json_path.empty()) {
@@ -131,23 +133,24 @@ std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmCon
   std::ostream nowhere(nullptr);
   std::ostream& text = console.json ? nowhere : console.out;
   const unsigned cores = worth_of(std::thread::hardware_concurrency(), container_limits());
-  const bool rehearses = options.period == Duration::zero() && options.members > rehearsed_above;
+  const bool rehearses =
+      options.probe_interval == Duration::zero() && options.members > rehearsed_above;
   SwarmPlan plan = make_plan(options, cores, rehearses ? rehearse(options, cores) : Duration{});
   introduce(plan, text);
   Population population(options.members, options.engines);
   auto pool = EnginePool::create(options, plan.swim, plan.serf, plan.threads, population);
   if (!pool) return std::unexpected(pool.error());
   plan.port_name = (*pool)->port_name();
-  if (const auto problem = (*pool)->start()) return std::unexpected(*problem);
+  if (const auto error = (*pool)->start()) return std::unexpected(*error);
 
   RunResult result;
   {
     View view(text, {.page = console.page && options.view, .coloured = console.coloured});
-    SwarmController stage(plan, population, **pool, result, [&](const Picture& picture) {
+    SwarmController controller(plan, population, **pool, result, [&](const Picture& picture) {
       view.show(picture, io::MonotonicClock::now());
       return !console.interrupted || !console.interrupted();
     });
-    play(stage, result, plan);
+    play(controller, result, plan);
   }
   (*pool)->stop();
   text << summary(plan, result, console.coloured) << std::flush;

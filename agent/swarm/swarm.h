@@ -1,6 +1,7 @@
-// A swarm from options to exit status: plan, engines, build-up, acts, report.
+// `starling swarm` without its flag parsing: plans the run, creates the engines, bootstraps them,
+// runs the scenario and writes the report.
 //
-// The whole subcommand but its command line. Runs on the caller's thread, which starts the others.
+// Runs on the caller's thread, which starts the engines' threads.
 #pragma once
 
 #include <expected>
@@ -12,23 +13,23 @@
 
 namespace starling::agent::swarm {
 
-// Everything that follows from the options; `cores` are those of this machine, and `rehearsed` is
-// what rehearse() has said, or zero.
+// Derives the plan from the options. `cores` is this machine's core count. `measured_cost` is the
+// result of measure_probe_cost(), or zero.
 SwarmPlan make_plan(const SwarmOptions& options, unsigned cores, Duration rehearsed = {});
 
-// The processor time of a probe on this machine, in a small swarm of the same kind. Takes two
-// seconds or so. Zero where that swarm does not form.
+// Measures the CPU time per probe on this machine in a small swarm with similar options. Takes
+// about two seconds. Returns zero if that swarm does not converge.
 Duration rehearse(const SwarmOptions& options, unsigned cores);
 
 struct SwarmConsole {
   std::ostream& out;
-  bool json = false;  // `out` gets the report as JSON and nothing else
+  bool json = false;  // write only the JSON report to `out`
   bool coloured = false;
-  bool page = false;                            // `out` is a terminal for a redrawn page
-  std::function<bool()> interrupted = nullptr;  // asked at every tick; may be empty
+  bool page = false;  // `out` is a terminal that supports the full-screen view
+  std::function<bool()> interrupted = nullptr;  // called on every tick; optional
 };
 
-// Whether the swarm formed and every act kept its bound; or what went wrong, as a sentence.
+// Returns whether the swarm converged and every step met its bound, or an error message.
 std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmConsole& console);
 
 }  // namespace starling::agent::swarm

@@ -5,18 +5,18 @@
 namespace starling::agent::swarm {
 namespace {
 
-// Tokens say what kind of order was answered.
-enum class Token : std::uint64_t { none, join, host, abandon, leave, set_meta, stats };
-constexpr std::uint64_t to_number(Token request_id) {
+// The request id of a command identifies its kind when the result arrives.
+enum class RequestKind : std::uint64_t { none, join, host, abandon, leave, set_meta, stats };
+constexpr std::uint64_t to_number(RequestKind request_id) {
   return static_cast<std::uint64_t>(request_id);
 }
 
-// An engine waits for at most 64 broadcasts at a time; some stay free for its own leave.
+// An engine supports 64 pending broadcasts. Keep some free for its own leave.
 constexpr unsigned broadcasts_max = 32;
-// As many as the shard takes in one turn.
+// The number of commands that a shard processes per poll.
 constexpr std::uint32_t hosts_per_poll = 64;
 constexpr std::size_t events_per_poll = 8'192;
-// With the name about a hundred bytes.
+// With the name, the event has about 100 bytes.
 constexpr std::string_view event_payload =
     "................................................................................";
 
@@ -45,9 +45,9 @@ std::expected<std::unique_ptr<SwarmEngine>, std::string> SwarmEngine::create(
   return made;
 }
 
-void SwarmEngine::order(Order order) {
+void SwarmEngine::submit(SwarmCommand command) {
   const std::lock_guard lock(mutex_);
-  ordered_.push_back(std::move(order));
+  submitted_.push_back(std::move(command));
 }
 
 Snapshot SwarmEngine::snapshot() const {
@@ -55,13 +55,13 @@ Snapshot SwarmEngine::snapshot() const {
   return published_;
 }
 
-SwarmEngine::Turn SwarmEngine::turn(Instant now) {
+SwarmEngine::PollStatus SwarmEngine::poll(Instant now) {
   if (engine_ == nullptr) return {.next_due = Instant::max()};
   take_orders(now);
   if (engine_ == nullptr) return {.next_due = Instant::max()};
   const bool populating = populate();
   if (stats_due_ <= now) {
-    const Command ask{to_number(Token::stats), commands::Stats{}};
+    const Command ask{to_number(RequestKind::stats), commands::Stats{}};
     if (engine_->commands().send(ask)) stats_due_ = now + snapshot_interval(population_->members());
   }
 
@@ -93,71 +93,73 @@ SwarmEngine::Turn SwarmEngine::turn(Instant now) {
 void SwarmEngine::take_orders(Instant now) {
   {
     const std::lock_guard lock(mutex_);
-    for (Order& order : ordered_) waiting_.push_back(std::move(order));
-    ordered_.clear();
+    for (SwarmCommand& command : submitted_) waiting_.push_back(std::move(command));
+    submitted_.clear();
   }
-  while (!waiting_.empty() && carry_out(now, waiting_.front())) {
+  while (!waiting_.empty() && execute(now, waiting_.front())) {
     if (engine_ == nullptr) return waiting_.clear();
     waiting_.pop_front();
   }
 }
 
-// False: not now, the rest of the orders waits, too.
-bool SwarmEngine::carry_out(Instant now, Order& order) {
-  if (order.kind == Order::Kind::watch) {
-    event_tally_.watch(std::move(order.watch));
+// Returns false if the command must be retried later. Subsequent commands wait behind it.
+bool SwarmEngine::execute(Instant now, SwarmCommand& command) {
+  if (command.kind == SwarmCommand::Kind::track) {
+    event_tally_.set_tracker(std::move(command.tracker));
     return true;
   }
-  if (order.kind == Order::Kind::end) {
+  if (command.kind == SwarmCommand::Kind::end) {
     end(now);
     return true;
   }
-  const MemberName name(order.member);
-  commands::Any command;
+  const MemberName name(command.member);
+  commands::Any engine_command;
   commands::Host host;
-  Token request_id = Token::none;
-  bool happens = false;
+  RequestKind request_id = RequestKind::none;
+  bool applies = false;
   bool broadcast = false;
-  switch (order.kind) {
-    case Order::Kind::join:
-      command = commands::Join{.at = order.to};
-      request_id = Token::join;
+  switch (command.kind) {
+    case SwarmCommand::Kind::join:
+      engine_command = commands::Join{.at = command.to};
+      request_id = RequestKind::join;
       break;
-    case Order::Kind::host:
-      host = {
-          .advertise = engine_endpoint(index_), .name = name.text(), .meta = as_bytes(order.meta)};
-      command = host;
-      request_id = Token::host;
+    case SwarmCommand::Kind::host:
+      host = {.advertise = engine_endpoint(index_),
+              .name = name.text(),
+              .meta = as_bytes(command.meta)};
+      engine_command = host;
+      request_id = RequestKind::host;
       break;
-    case Order::Kind::abandon:
-      command = commands::Abandon{.name = name.text()};
-      request_id = Token::abandon;
-      happens = true;
+    case SwarmCommand::Kind::abandon:
+      engine_command = commands::Abandon{.name = name.text()};
+      request_id = RequestKind::abandon;
+      applies = true;
       break;
-    case Order::Kind::leave:
-      command = commands::Unhost{.name = name.text()};
-      request_id = Token::leave;
-      happens = broadcast = true;
+    case SwarmCommand::Kind::leave:
+      engine_command = commands::Unhost{.name = name.text()};
+      request_id = RequestKind::leave;
+      applies = broadcast = true;
       break;
-    case Order::Kind::set_meta:
-      command = commands::SetMeta{.name = name.text(), .meta = as_bytes(order.meta)};
-      request_id = Token::set_meta;
-      happens = broadcast = true;
+    case SwarmCommand::Kind::set_meta:
+      engine_command = commands::SetMeta{.name = name.text(), .meta = as_bytes(command.meta)};
+      request_id = RequestKind::set_meta;
+      applies = broadcast = true;
       break;
-    case Order::Kind::event:
-      command = commands::UserEvent{
-          .name = name.text(), .payload = as_bytes(event_payload), .gossip = order.gossip};
-      happens = true;
+    case SwarmCommand::Kind::event:
+      engine_command = commands::UserEvent{
+          .name = name.text(), .payload = as_bytes(event_payload), .gossip = command.gossip};
+      applies = true;
       break;
-    case Order::Kind::watch:
-    case Order::Kind::end:
+    case SwarmCommand::Kind::track:
+    case SwarmCommand::Kind::end:
       return true;
   }
   if (broadcast && broadcasts_waited_for_ == broadcasts_max) return false;
-  if (!engine_->commands().send({to_number(request_id), command})) return false;
+  if (!engine_->commands().send({to_number(request_id), engine_command})) return false;
   if (broadcast) ++broadcasts_waited_for_;
-  // The shard takes the command in this same turn.
-  if (happens && event_tally_.watch() != nullptr) event_tally_.watch()->happened(order.member, now);
+  // The shard processes the command in this same poll.
+  if (applies && event_tally_.tracker() != nullptr)
+    event_tally_.tracker()->applied(command.member, now);
   return true;
 }
 
@@ -167,7 +169,7 @@ bool SwarmEngine::populate() {
     const MemberName name(next_to_host_);
     const commands::Host host{
         .advertise = engine_endpoint(index_), .name = name.text(), .meta = as_bytes(no_tags)};
-    if (!engine_->commands().send({to_number(Token::host), host})) break;
+    if (!engine_->commands().send({to_number(RequestKind::host), host})) break;
     ++next_to_host_;
   }
   return next_to_host_ < end;
@@ -186,13 +188,14 @@ void SwarmEngine::drain_events() {
 }
 
 void SwarmEngine::on_done(const events::Done& event) {
-  const auto request_id = static_cast<Token>(event.request_id);
-  const bool well = event.result == CommandResult::ok;
-  if (request_id == Token::leave || request_id == Token::set_meta) --broadcasts_waited_for_;
-  if (request_id == Token::join) ++(well ? draft_.joins_done : draft_.joins_failed);
-  // A broadcast that takes its time is no refusal.
-  if (well || event.result == CommandResult::broadcast_timeout) return;
-  if (request_id != Token::join) ++draft_.orders_refused;
+  const auto request_id = static_cast<RequestKind>(event.request_id);
+  const bool succeeded = event.result == CommandResult::ok;
+  if (request_id == RequestKind::leave || request_id == RequestKind::set_meta)
+    --broadcasts_waited_for_;
+  if (request_id == RequestKind::join) ++(succeeded ? draft_.joins_done : draft_.joins_failed);
+  // A broadcast timeout does not count as a rejected command.
+  if (succeeded || event.result == CommandResult::broadcast_timeout) return;
+  if (request_id != RequestKind::join) ++draft_.orders_refused;
   draft_.last_problem = std::string(to_text(event.result));
   if (!event.text.empty()) draft_.last_problem += ": " + std::string(event.text);
 }
@@ -208,10 +211,10 @@ void SwarmEngine::publish(Instant at, const Stats& stats) {
 }
 
 void SwarmEngine::end(Instant now) {
-  if (event_tally_.watch() != nullptr) {
+  if (event_tally_.tracker() != nullptr) {
     for (std::uint32_t member = population_->first_of(index_);
          member < population_->first_of(index_ + 1); ++member) {
-      event_tally_.watch()->happened(member, now);
+      event_tally_.tracker()->applied(member, now);
     }
   }
   engine_.reset();

@@ -1,8 +1,8 @@
-// SwarmEngine: one engine of a swarm with its memory, ports and observer, ready to be turned.
+// SwarmEngine: one engine of a swarm, with its memory, transport and EventTally.
 //
-// One thread turns it and nobody else touches the engine; other threads give orders and read
-// snapshots, which cross under a lock that is held for a copy. Ended by an order, it gives its
-// ports back, so that whatever is sent to it is lost, as with a machine that died.
+// One thread polls the engine, and no other thread accesses it. Other threads submit commands and
+// read snapshots under a mutex that is held only for the copy. A stopped engine closes its
+// transport, so packets sent to it are lost, as after a machine crash.
 #pragma once
 
 #include <algorithm>
@@ -20,69 +20,71 @@
 
 namespace starling::agent::swarm {
 
-struct Order {
+struct SwarmCommand {
   enum class Kind : std::uint8_t {
-    join,      // exchange tables with the engine at `to`
-    host,      // `member` comes (back), with `meta`
-    abandon,   // `member` ends without a word
+    join,      // push/pull with the engine at `to`
+    host,      // start or restart `member` with `meta`
+    abandon,   // `member` crashes
     leave,     // `member` leaves
-    set_meta,  // `member` changes to `meta`
-    event,     // `member` sends a user event with its own name
-    watch,     // note what happens in `watch` from now on
-    end,       // the whole engine ends
+    set_meta,  // set the metadata of `member` to `meta`
+    event,     // `member` sends a user event named after itself
+    track,     // record later events in `tracker`
+    end,       // stop the whole engine
   };
   Kind kind{};
   std::uint32_t member = 0;
   Endpoint to;
   std::string meta;
   StopRule gossip = {};
-  std::shared_ptr<StepTracker> watch = {};
+  std::shared_ptr<StepTracker> tracker = {};
 };
 
-// What others may know of an engine; as of `at`.
+// An engine's state at time `at`, published for other threads.
 struct Snapshot {
   Instant at{};
   bool ended = false;
   Stats stats;
   Sightings sightings;
-  std::uint64_t joins_done = 0;    // orders of that kind that ended well
-  std::uint64_t joins_failed = 0;  // ... and not
+  std::uint64_t joins_done = 0;  // successful joins
+  std::uint64_t joins_failed = 0;
   std::uint64_t orders_refused = 0;
-  std::string last_problem;  // why the last one was not done
-  bool populated = false;    // everybody it should host was taken in
+  std::string last_problem;  // the error of the most recent failed command
+  bool populated = false;    // the engine has added all its hosted members
 };
 
 class SwarmEngine {
  public:
-  // How old a snapshot can be, but for the length of a turn. For each an engine walks all whom it
-  // hosts, up to 0.2 us a member: that must not take all the time of a thread that runs them all.
+  // The maximum age of a snapshot, plus the duration of one poll. A snapshot visits every hosted
+  // member at up to 0.2 us each. The interval grows with the swarm, so that snapshots cannot
+  // saturate a thread that runs all engines.
   static constexpr Duration snapshot_interval(std::uint32_t members) {
     return std::max<Duration>(std::chrono::milliseconds(200), std::chrono::microseconds(members));
   }
 
-  // `options` describe the first member; the engine takes in the rest of its share by itself.
+  // `options` describes the first hosted member. The engine adds the others while it is polled.
   static std::expected<std::unique_ptr<SwarmEngine>, std::string> create(
       const EngineOptions& options, std::unique_ptr<io::Transport> transport,
       const Population& population, std::uint32_t index, Instant start);
 
-  // Any thread. Orders of one kind are carried out as given, a few a turn.
-  void order(Order order);
+  // Any thread. Commands run in submission order, a limited number per poll.
+  void submit(SwarmCommand command);
   Snapshot snapshot() const;
 
-  // Its thread: one turn. `busy`: more can be done at once, nobody should sleep.
-  struct Turn {
+  // The result of one poll, which runs on the engine's thread. `busy`: more work is ready, so the
+  // caller must not sleep.
+  struct PollStatus {
     bool busy = false;
     Instant next_due{};
   };
-  Turn turn(Instant now);
+  PollStatus poll(Instant now);
 
  private:
   SwarmEngine(const Population& population, std::uint32_t index)
       : population_(&population), index_(index), event_tally_(population, index) {}
 
   void take_orders(Instant now);
-  bool carry_out(Instant now, Order& order);
-  // Sends commands that take in the rest of the share; whether there are more.
+  bool execute(Instant now, SwarmCommand& command);
+  // Sends commands that add the remaining hosted members. Returns true if more remain.
   bool populate();
   void drain_events();
   void on_done(const events::Done& event);
@@ -98,17 +100,17 @@ class SwarmEngine {
 
   std::array<RxPacket, Shard::burst_wanted> rx_;
   std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_;
-  std::size_t held_ = 0;  // received and not yet taken by the shard
-  std::size_t lent_ = 0;  // blanks at hand
+  std::size_t held_ = 0;  // packets received but not yet consumed by the shard
+  std::size_t lent_ = 0;  // tx buffers borrowed but not yet used
 
   std::uint32_t next_to_host_ = 0;
   Instant stats_due_{};
-  std::deque<Order> waiting_;
-  unsigned broadcasts_waited_for_ = 0;  // orders whose end comes with a broadcast
+  std::deque<SwarmCommand> waiting_;
+  unsigned broadcasts_waited_for_ = 0;  // commands that are waiting for their broadcast to finish
   Snapshot draft_;
 
-  mutable std::mutex mutex_;  // guards the rest
-  std::vector<Order> ordered_;
+  mutable std::mutex mutex_;  // guards the members below
+  std::vector<SwarmCommand> submitted_;
   Snapshot published_;
 };
 

@@ -25,7 +25,7 @@ FlagSet::Setter duration(Duration& target) {
   return [&target](std::string_view text) -> std::optional<std::string> {
     const auto value = parse_duration(text);
     if (!value) return value.error();
-    if (*value <= Duration::zero()) return "must be above 0";
+    if (*value <= Duration::zero()) return "must be greater than 0";
     target = *value;
     return std::nullopt;
   };
@@ -35,7 +35,7 @@ template <class Choice>
 FlagSet::Setter choice(Choice& target, std::optional<Choice> (*from)(std::string_view)) {
   return [&target, from](std::string_view text) -> std::optional<std::string> {
     const std::optional<Choice> value = from(text);
-    if (!value) return "no such choice";
+    if (!value) return "unknown value";
     target = *value;
     return std::nullopt;
   };
@@ -47,7 +47,7 @@ FlagSet::Setter gibibytes(std::uint64_t& target) {
     const char* const end = text.data() + text.size();
     const auto [at, error] = std::from_chars(text.data(), end, value);
     if (error != std::errc() || at != end) return "parse error";
-    if (!(value > 0) || value > 1e6) return "must be above 0 and at most 1000000";
+    if (!(value > 0) || value > 1e6) return "must be greater than 0 and at most 1000000";
     target = static_cast<std::uint64_t>(value * static_cast<double>(1u << 30));
     return std::nullopt;
   };
@@ -63,8 +63,8 @@ std::optional<SwarmTransport> swarm_transport_from(std::string_view text) {
   return std::nullopt;
 }
 
-std::string_view to_text(SwarmTransport port) {
-  switch (port) {
+std::string_view to_text(SwarmTransport transport) {
+  switch (transport) {
     case SwarmTransport::memory:
       return "memory";
     case SwarmTransport::uring:
@@ -79,53 +79,55 @@ std::string_view to_text(SwarmTransport port) {
 
 FlagSet SwarmFlags::flags() {
   FlagSet set;
-  set.custom({"members", "1000", "Members of the cluster, at most 10000000."},
+  set.custom({"members", "1000", "Number of members in the cluster, at most 10000000."},
              number(options_.members));
-  set.custom({"engines", "16", "Engines that host them, each with a table of all members."},
+  set.custom({"engines", "16", "Number of engines. Each keeps the full member table."},
              number(options_.engines));
-  set.custom({"threads", "cores", "Threads that run the engines. Default: one a core."},
+  set.custom({"threads", "cores", "Threads that run the engines. Default: one per core."},
              number(options_.threads));
-  set.custom({"port", "memory|rings|uring|sockets",
-              "How packets travel: within the process (rings: DPDK's), or\n"
-              "over loopback, each engine at an address of its own."},
-             choice(options_.port, swarm_transport_from));
-  set.custom({"period", "duration",
-              "The probe interval; the profile's other times go with it.\n"
-              "Default: as long as the machine needs to stay at most 60 %\n"
-              "busy, at least the profile's."},
-             duration(options_.period));
-  set.custom({"profile", "lan|wan|local", "Which of Serf's timings to start from."},
+  set.custom({"transport", "memory|rings|uring|sockets",
+              "Transport between engines. memory and rings (DPDK) stay in\n"
+              "the process. uring and sockets use loopback, with one\n"
+              "address per engine."},
+             choice(options_.transport, swarm_transport_from));
+  set.custom({"probe-interval", "duration",
+              "Probe interval. The profile's other timings scale with it.\n"
+              "Default: the shortest interval that keeps CPU use at or\n"
+              "below 60 %, but at least the profile's interval."},
+             duration(options_.probe_interval));
+  set.custom({"profile", "lan|wan|local", "Serf timing profile to start from."},
              choice(options_.profile, profile_from));
-  set.boolean({"encrypt", "", "Encrypt everything with a key of the run."}, options_.encrypt);
-  set.boolean({"compress", "", "Compress packets, as agents do; it takes much time."},
+  set.boolean({"encrypt", "", "Encrypt all traffic with a key derived from the seed."},
+              options_.encrypt);
+  set.boolean({"compress", "", "Compress packets, as agents do. Uses much CPU time."},
               options_.compress);
-  set.custom({"seed", "1", "Of every random choice of the swarm and its engines."},
-             number(options_.seed));
+  set.custom({"seed", "1", "Random seed for the scenario and the engines."}, number(options_.seed));
   set.custom({"detect", "time",
-              "Members that acts kill have this detection time; they say\n"
-              "so a moment before they end."},
+              "Detection time that members announce shortly before a kill\n"
+              "step crashes them."},
              [this](std::string_view text) -> std::optional<std::string> {
                const auto time = detect_time_from(text);
-               if (!time) return "not a time as 1s or 500ms";
+               if (!time) return "expected a duration such as 1s or 500ms";
                options_.detect = *time;
                return std::nullopt;
              });
-  set.text({"acts", "script",
-            "Acts in this order: \"kill K; wait 10s; partition 1m;\n"
+  set.text({"scenario", "steps",
+            "Steps to run in order: \"kill K; wait 10s; partition 1m;\n"
             "churn R/s:20s; loss 5%:30s; starve 50%:5m; update K; leave K;\n"
-            "event K RULE; kill-engine\". RULE as in starling event -gossip.\n"
-            "Without a duration a loss lasts 20 probe intervals."},
+            "event K RULE; kill-engine\". RULE is as in 'starling event\n"
+            "-gossip'. A loss without a duration lasts 20 probe intervals."},
            acts_);
-  set.text({"json", "file", "Write the results there; docs/reference/swarm-json.md explains them."},
+  set.text({"json", "file",
+            "Write the results to this file as JSON.\nSee docs/reference/swarm-json.md."},
            options_.json_path);
-  set.boolean({"no-view", "", "Plain lines of progress even on a terminal."}, no_view_);
+  set.boolean({"no-view", "", "Print plain progress lines, even on a terminal."}, no_view_);
   set.custom({"limit-memory", "GiB",
-              "Refuse to start when more would be needed.\n"
-              "Default: nine tenths of what is free."},
+              "Refuse to start if the estimated memory use exceeds this\n"
+              "limit. Default: 90 % of the free memory."},
              gibibytes(options_.memory_bytes_max));
   set.custom({"timeout", "duration",
-              "End the run after so long, as failed.\n"
-              "Default: the sum of the protocol's bounds."},
+              "Fail the run after this time. Default: the sum of the\n"
+              "protocol's time bounds."},
              duration(options_.timeout));
   return set;
 }
@@ -135,43 +137,44 @@ std::expected<SwarmOptions, std::string> SwarmFlags::finish() {
   if (!acts) return std::unexpected(acts.error());
   options_.acts = std::move(*acts);
   options_.view = !no_view_;
-  if (auto problem = validate(options_)) return std::unexpected(*std::move(problem));
+  if (auto error = validate(options_)) return std::unexpected(*std::move(error));
   return options_;
 }
 
 std::optional<std::string> validate(const SwarmOptions& options) {
   const auto sentence = [](std::string_view name, std::uint64_t value, std::string_view rule) {
-    return std::string(name) + " is " + std::to_string(value) + ", it must be " + std::string(rule);
+    return std::string(name) + " must be " + std::string(rule) + ", got " + std::to_string(value);
   };
   if (options.engines < 2 || options.engines > engines_limit) {
-    return sentence("engines", options.engines,
-                    "at least 2 and at most " + std::to_string(engines_limit));
+    return sentence("engines", options.engines, "between 2 and " + std::to_string(engines_limit));
   }
   if (options.members < options.engines || options.members > MemberName::numbers_end) {
-    return sentence("members", options.members, "at least engines and at most 10000000");
+    return sentence("members", options.members, "between the number of engines and 10000000");
   }
   if (options.threads > threads_max) return sentence("threads", options.threads, "at most 256");
-  if (options.period != Duration::zero() && options.period < std::chrono::milliseconds(10)) {
-    return "period is below 10ms, where a turn of the engines is no longer short";
+  if (options.probe_interval != Duration::zero() &&
+      options.probe_interval < std::chrono::milliseconds(10)) {
+    return "probe-interval must be at least 10ms";
   }
   std::uint64_t gone = 0;
   std::uint64_t engines_gone = 0;
-  for (const ScenarioStep& act : options.acts) {
-    const bool ends = act.kind == StepKind::kill || act.kind == StepKind::leave;
-    if (ends) gone += act.count;
-    if (act.kind == StepKind::kill_engine) {
+  for (const ScenarioStep& step : options.acts) {
+    const bool ends = step.kind == StepKind::kill || step.kind == StepKind::leave;
+    if (ends) gone += step.count;
+    if (step.kind == StepKind::kill_engine) {
       ++engines_gone;
       gone += options.members / options.engines + 1;
     }
-    if (act.kind == StepKind::update && act.count > options.members) {
-      return "act \"" + act.text + "\": there are not so many members";
+    if (step.kind == StepKind::update && step.count > options.members) {
+      return "step \"" + step.text + "\": count exceeds the number of members";
     }
-    // What is left must still be a cluster in which every engine has a voice.
+    // Enough members must remain to form a working cluster.
     if (gone > options.members / 2) {
-      return "act \"" + act.text + "\": more than half of all members would be gone";
+      return "step \"" + step.text + "\": would remove more than half of all members";
     }
   }
-  if (engines_gone * 2 > options.engines) return "more than half of all engines would be gone";
+  if (engines_gone * 2 > options.engines)
+    return "scenario would kill more than half of all engines";
   return std::nullopt;
 }
 

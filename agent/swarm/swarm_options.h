@@ -1,6 +1,6 @@
-// SwarmOptions: what `starling swarm` can be told, its flags, and what they may not be.
+// SwarmOptions: the options of `starling swarm`, their flags and their validation.
 //
-// A value; filled by the command line or a test.
+// A value type, filled from the command line or by a test.
 #pragma once
 
 #include <expected>
@@ -14,42 +14,42 @@
 
 namespace starling::agent::swarm {
 
-// How the engines' packets travel.
+// The transport between the engines.
 enum class SwarmTransport : std::uint8_t {
-  memory,   // within this process
-  uring,    // through the kernel's loopback
-  sockets,  // the same with ordinary system calls
-  rings,    // within this process, as DPDK's mbufs through its rings
+  memory,   // in-process queues
+  uring,    // loopback, with io_uring
+  sockets,  // loopback, with ordinary system calls
+  rings,    // in-process DPDK rings of mbufs
 };
 std::optional<SwarmTransport> swarm_transport_from(std::string_view text);
-std::string_view to_text(SwarmTransport port);
+std::string_view to_text(SwarmTransport transport);
 
 struct SwarmOptions {
   std::uint32_t members = 1'000;
   std::uint32_t engines = 16;
-  unsigned threads = 0;  // 0: one a core
-  SwarmTransport port = SwarmTransport::memory;
+  unsigned threads = 0;  // 0: one per core
+  SwarmTransport transport = SwarmTransport::memory;
   Profile profile = Profile::lan;
-  Duration period{};  // zero: chosen, see choose_period
+  Duration probe_interval{};  // the probe interval; zero: chosen by choose_probe_interval()
   bool encrypt = false;
-  bool compress = false;  // half of the processor's time, for links that have no lack of room
+  bool compress = false;  // takes half of the CPU time, and bandwidth is not scarce here
   std::uint64_t seed = 1;
   std::vector<ScenarioStep> acts;
-  std::string json_path;  // empty: none
+  std::string json_path;  // empty: write no file
   bool view = true;
-  std::uint64_t memory_bytes_max = 0;  // 0: nine tenths of what the machine has free
-  // Those that are killed have this detection time: they say so a moment before.
+  std::uint64_t memory_bytes_max = 0;  // 0: 90 % of the free memory
+  // The detection time that members announce shortly before a `kill` step crashes them.
   DetectTime detect;
-  Duration timeout{};  // of the whole run; zero: the sum of all bounds
+  Duration timeout{};  // for the whole run; zero: the sum of all bounds
 
   Size size() const { return {members, engines}; }
 };
 
-// The flags of the command: call finish() after parsing.
+// The flags of the command. Call finish() after parsing.
 class SwarmFlags {
  public:
   FlagSet flags();
-  // The options, or what is wrong with them.
+  // Returns the validated options or an error message.
   std::expected<SwarmOptions, std::string> finish();
 
  private:
@@ -58,7 +58,7 @@ class SwarmFlags {
   bool no_view_ = false;
 };
 
-// A sentence that names the option and its bound; nullopt when the swarm can run.
+// Returns an error that names the invalid option and its limit, or nullopt if all are valid.
 std::optional<std::string> validate(const SwarmOptions& options);
 
 }  // namespace starling::agent::swarm

@@ -9,8 +9,8 @@
 namespace starling::agent::swarm {
 namespace {
 
-// Engines report five times a second, so rates are taken between their reports, not between ours,
-// and over several of them.
+// Engines publish up to five snapshots per second. Rates therefore use the snapshots' timestamps,
+// not the sampling time, and span several snapshots.
 constexpr Duration rate_interval = std::chrono::milliseconds(900);
 
 Duration from_timeval(const timeval& time) {

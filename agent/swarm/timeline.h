@@ -1,7 +1,7 @@
-// Timeline: what a run looked like over time, in a bounded number of samples.
+// Timeline: a bounded time series of a run's statistics.
 //
-// Owned by the director. Bound: samples_max; when they are full every second one goes and the
-// interval doubles.
+// Owned by the controller's thread. At samples_max samples, it drops every second sample and
+// doubles the sampling interval.
 #pragma once
 
 #include <span>
@@ -11,7 +11,7 @@
 
 namespace starling::agent::swarm {
 
-// Memory and processor time of this process.
+// The resident memory and CPU time of this process.
 struct ProcessUsage {
   std::uint64_t resident_bytes = 0;
   Duration processor{};
@@ -19,16 +19,16 @@ struct ProcessUsage {
 ProcessUsage process_usage();
 
 struct Sample {
-  Duration at{};  // since the run began
-  // Members that an engine takes for alive: the fewest, the mean and the most of all engines.
+  Duration at{};  // relative to the start of the run
+  // Live members per engine: minimum, maximum and mean over the running engines.
   std::uint32_t known_min = 0, known_max = 0;
   double known_mean = 0;
-  double packets = 0, bytes = 0, probes = 0;  // a second, sent by all engines together
-  double processors = 0;                      // cores' worth of time
-  std::uint64_t queued = 0;                   // statements that wait to be gossiped
-  std::uint64_t suspicions = 0;               // that run now, over all engines
-  std::uint64_t failures = 0, false_failures = 0, refutations = 0;  // so far
-  std::uint64_t packets_lost = 0;  // not sent for want of room, or refused, so far
+  double packets = 0, bytes = 0, probes = 0;  // sent per second, summed over all engines
+  double processors = 0;                      // CPU use, in cores
+  std::uint64_t queued = 0;                   // updates waiting in the gossip queues
+  std::uint64_t suspicions = 0;               // currently active, summed over all engines
+  std::uint64_t failures = 0, false_failures = 0, refutations = 0;  // cumulative
+  std::uint64_t packets_lost = 0;  // cumulative: unsent for lack of buffers, or dropped on receipt
   std::uint64_t resident_bytes = 0;
 };
 
@@ -37,8 +37,8 @@ class Timeline {
   static constexpr std::size_t samples_max = 2'000;
   static constexpr Duration first_interval = std::chrono::milliseconds(500);
 
-  // Makes a sample of the engines at `now`, with rates since the last one; the first has none. It
-  // is kept when the interval has passed. The result is always the newest picture.
+  // Computes and returns a sample at `now`. Rates refer to the time since their last computation
+  // and are zero in the first sample. Stores the sample if the sampling interval has elapsed.
   const Sample& take(Instant now, std::span<const Snapshot> engines, const ProcessUsage& usage);
   const Sample& newest() const { return newest_; }
   const std::vector<Sample>& samples() const { return samples_; }
@@ -48,7 +48,7 @@ class Timeline {
     std::uint64_t packets = 0, bytes = 0, probes = 0;
     Duration processor{};
     Instant at{};
-    Instant reports_at{};  // the engines' own, on average
+    Instant reports_at{};  // the mean time of the engines' snapshots
   };
   void keep();
 

@@ -1,8 +1,8 @@
-// Timing: how fast a swarm's protocol runs, and how long everything may take by its rules.
+// Timing: the protocol intervals of a swarm and the time bounds that follow from them.
 //
-// A real cluster has a machine for each member; a swarm has a few cores for all of them. So the
-// probe interval is stretched until the probes of all members fit, and every other time of the
-// profile with it. Pure functions.
+// A real cluster has one machine per member, but a swarm shares a few cores among all members. The
+// probe interval is therefore lengthened until all probes fit, and the profile's other timings
+// scale with it. Pure functions.
 #pragma once
 
 #include <string>
@@ -17,46 +17,46 @@ struct Size {
 };
 
 struct PeriodChoice {
-  Duration period{};
-  std::string why;
+  Duration interval{};
+  std::string reason;
 };
-// One probe of each member a period may keep `threads` cores busy for at most 60 %. Never shorter
-// than the profile's own. `cost` is the processor time of a probe, see probe_cost.
+// Returns the shortest interval in which one probe per member uses at most 60 % of `threads` cores,
+// but at least the profile's interval. `cost` is the CPU time per probe; see probe_cost().
 PeriodChoice choose_period(Profile profile, std::uint32_t members, unsigned threads, Duration cost);
 
-// What a probe costs, ping and ack, on both sides: what it does on a fast machine, unless a probe
-// of a small swarm has shown this one to be slower (`rehearsed`).
+// Estimates the CPU time of one probe (ping and ack, both sides). Returns the cost on a fast
+// machine, unless `measured_cost`, from a small swarm, shows that this machine is slower.
 Duration probe_cost(std::uint32_t members, bool encrypted, Duration rehearsed = {});
 
-// The profile with all its times stretched or shortened so that the probe interval is `period`, and
-// with no more repetitions of a statement than it takes to reach so few engines.
-SwimOptions swim_options(Profile profile, Duration period, const Size& size);
-SerfOptions serf_options(Profile profile, Duration period);
+// Returns the profile with its timings scaled to the given probe interval. Also lowers the
+// retransmit count to the number needed to reach the swarm's few engines.
+SwimOptions swim_options(Profile profile, Duration probe_interval, const Size& size);
+SerfOptions serf_options(Profile profile, Duration probe_interval);
 
-// Limits, each for a crash, a change or a repair without further faults. The formulas stand in
-// docs/reference/swarm-json.md, too.
+// Time bounds for a crash, an update or a repair, assuming no further faults. The formulas are also
+// in docs/reference/swarm-json.md.
 struct Bounds {
   Bounds(const SwimOptions& swim, const SerfOptions& serf, const Size& size);
 
-  // An engine probes each of the others' members once in a round of `engines` probe intervals, and
-  // shuffles in between: twice that until the next probe at the latest, stretched by the health
-  // score once.
+  // The longest time until a member is probed. An engine probes every remote member once per cycle
+  // of `engines` probe intervals and shuffles between cycles. The bound is two cycles, plus one
+  // interval multiplied by the worst health score.
   Duration sweep{};
-  // memberlist's longest suspicion: nobody confirms it.
+  // memberlist's maximum suspicion timeout, which applies without confirmations.
   Duration suspicion{};
-  // Gossip of one statement from one engine to all.
+  // The time for gossip to carry one update from one engine to all others.
   Duration gossip{};
-  // A joined or healed pair of engines has exchanged its tables, and what came of it is known.
+  // The time for two engines to exchange their tables and for the result to spread.
   Duration exchange{};
 
-  // The time for `statements` to leave the queues, each as often as the protocol repeats it.
+  // The time to drain that many updates from the gossip queues, including all retransmissions.
   Duration drain(std::uint32_t statements) const;
   // From a crash until every engine has reported it.
   Duration detection(std::uint32_t victims) const;
   // From a change until every engine has reported it.
   Duration spread(std::uint32_t changes) const;
-  // From the end of a partition until all tables are equal: each engine tries to reach a failed
-  // member once in a reconnect interval, and an exchange ends with suspicions that must run out.
+  // From the end of a partition until all tables are equal. Each engine tries one failed member per
+  // reconnect interval, and the exchange starts suspicions that must end.
   Duration repair(std::uint32_t members) const;
 
  private:

@@ -15,7 +15,7 @@ namespace {
 constexpr Duration page_interval = std::chrono::milliseconds(200);
 constexpr Duration line_interval = std::chrono::seconds(5);
 
-// The page's few colours. Numbers are plain, words are grey, only news are coloured.
+// The page's colors. Numbers are plain, labels are gray, and only status is colored.
 class Brush {
  public:
   explicit Brush(bool coloured) : coloured_(coloured) {}
@@ -50,22 +50,22 @@ std::string title(const Picture& picture, const Brush& brush, std::size_t column
       fmt::format(" {}  {} members {} {} engines", brush.bold("starling swarm"),
                   grouped(plan.options.members), brush.grey("on"), plan.options.engines);
   const std::string right =
-      fmt::format("{} {}  {} ", brush.grey("probe interval"), format_duration(plan.period.period),
-                  clock_text(picture.elapsed));
+      fmt::format("{} {}  {} ", brush.grey("probe interval"),
+                  format_duration(plan.probe_interval.interval), clock_text(picture.elapsed));
   return between(left, right, columns);
 }
 
 std::string agreement_text(const Picture& picture, const Brush& brush) {
-  const Agreement agreement = swarm::agreement(picture.so_far->engines);
+  const Agreement agreement = swarm::agreement(picture.result->engines);
   if (agreement.agreed()) {
     return brush.good(fmt::format("all {} engines agree", agreement.engines));
   }
-  return fmt::format("{} views, the most common of {} of {} engines", agreement.views,
+  return fmt::format("{} views; the most common is held by {} of {} engines", agreement.views,
                      agreement.holders, agreement.engines);
 }
 
 struct Row {
-  std::string label, value, note;
+  std::string label, value, detail;
   std::vector<double> history;
 };
 
@@ -73,25 +73,26 @@ std::string text_of(const Row& row, const Brush& brush, std::size_t columns) {
   std::string line = " " + brush.grey(fitted(row.label, 13));
   line += std::string(columns_of(row.value) < 14 ? 14 - columns_of(row.value) : 0, ' ') +
           row.value + "  ";
-  if (row.history.empty()) return line + row.note;
-  // The line of the past ends at the page's right border.
+  if (row.history.empty()) return line + row.detail;
+  // Limit the sparkline to the right edge of the page.
   const std::size_t used = columns_of(line) + 26;
   const std::size_t space = columns > used ? std::min<std::size_t>(columns - used - 1, 60) : 0;
-  return line + fitted(row.note, 26) + brush.busy(sparkline(row.history, space));
+  return line + fitted(row.detail, 26) + brush.busy(sparkline(row.history, space));
 }
 
 std::vector<double> history(const Timeline& timeline, double Sample::*value) {
-  constexpr std::size_t most = 60;
+  constexpr std::size_t samples_shown = 60;
   std::vector<double> values;
   const auto& samples = timeline.samples();
-  for (std::size_t i = samples.size() - std::min(most, samples.size()); i < samples.size(); ++i) {
+  for (std::size_t i = samples.size() - std::min(samples_shown, samples.size()); i < samples.size();
+       ++i) {
     values.push_back(samples[i].*value);
   }
   return values;
 }
 
 std::vector<Row> rows_of(const Picture& picture, const Brush& brush) {
-  const Timeline& timeline = picture.so_far->timeline;
+  const Timeline& timeline = picture.result->timeline;
   const Sample& now = timeline.newest();
   const SwarmPlan& plan = *picture.plan;
   const double rows = static_cast<double>(plan.options.members) * plan.options.engines;
@@ -103,30 +104,30 @@ std::vector<Row> rows_of(const Picture& picture, const Brush& brush) {
       {"known",
        grouped(static_cast<std::uint64_t>(now.known_mean)),
        fmt::format("{} {} {} {}", grouped(now.known_min), brush.grey("to"), grouped(now.known_max),
-                   brush.grey("members an engine")),
+                   brush.grey("members per engine")),
        {}},
       {"views", "", agreement_text(picture, brush), {}},
       {},
       {"probes", rate(now.probes), "", history(timeline, &Sample::probes)},
       {"packets", rate(now.packets), "", history(timeline, &Sample::packets)},
       {"traffic", bytes_text(now.bytes) + "/s", "", history(timeline, &Sample::bytes)},
-      {"processor", fmt::format("{:.2f}", now.processors),
+      {"CPU", fmt::format("{:.2f}", now.processors),
        brush.grey(fmt::format("of {} cores", plan.threads)),
        history(timeline, &Sample::processors)},
       {"memory",
        bytes_text(static_cast<double>(now.resident_bytes)),
        fmt::format("{:.0f} {}", static_cast<double>(now.resident_bytes) / rows,
-                   brush.grey("bytes a member and engine")),
+                   brush.grey("bytes per member per engine")),
        {}},
       {},
-      {"queued", grouped(now.queued), brush.grey("statements to gossip"), {}},
+      {"queued", grouped(now.queued), brush.grey("updates to gossip"), {}},
       {"suspicions",
        grouped(now.suspicions),
        fmt::format("{} {}", grouped(now.refutations), brush.grey("refuted so far")),
        {}},
       {"failures",
        grouped(now.failures),
-       fmt::format("{} {}", alarm(now.false_failures), brush.grey("of them false")),
+       fmt::format("{} {}", alarm(now.false_failures), brush.grey("false positives")),
        {}},
   };
 }
@@ -134,15 +135,15 @@ std::vector<Row> rows_of(const Picture& picture, const Brush& brush) {
 std::vector<std::string> acts_of(const Picture& picture, const Brush& brush, std::size_t rows) {
   std::vector<std::string> lines;
   const auto& acts = picture.plan->options.acts;
-  const auto& done = picture.so_far->acts;
-  // The newest are shown, and those to come as far as there is room.
+  const auto& done = picture.result->acts;
+  // Show the most recent steps, then as many upcoming steps as fit.
   const std::size_t first = done.size() + 1 > rows ? done.size() + 1 - rows : 0;
   for (std::size_t i = first; i < acts.size() && lines.size() < rows; ++i) {
     const std::string name = fitted(acts[i].text, 20);
     if (i < done.size()) {
       lines.push_back(fmt::format(" {} {} {}", done[i].passed ? brush.good("✓") : brush.bad("✗"),
                                   name, done[i].verdict));
-    } else if (i == done.size() && picture.so_far->build_up.converged) {
+    } else if (i == done.size() && picture.result->build_up.converged) {
       lines.push_back(fmt::format(" {} {}", brush.busy("▸"), name));
     } else {
       lines.push_back("   " + brush.grey(name));
@@ -178,7 +179,7 @@ std::vector<std::string> frame(const Picture& picture, const FrameSize& size, bo
 }
 
 std::string progress_line(const Picture& picture) {
-  const Sample& now = picture.so_far->timeline.newest();
+  const Sample& now = picture.result->timeline.newest();
   return fmt::format(
       "{}  {}: {:.1f} %, known {} to {}, {:.0f} packets/s, {} suspicions, {:.2f} cores, {}",
       clock_text(picture.elapsed), picture.doing, 100 * picture.progress, now.known_min,
@@ -191,7 +192,7 @@ View::View(std::ostream& out, const Options& options) : out_(out), options_(opti
 void View::close() {
   if (!open_) return;
   open_ = false;
-  // Own page off, cursor on.
+  // Leave the alternate screen and show the cursor.
   out_ << "\x1b[?1049l\x1b[?25h" << std::flush;
 }
 
@@ -216,16 +217,16 @@ void View::show_page(const Picture& picture) {
     page += lines[i];
     if (i + 1 < lines.size()) page += "\r\n";
   }
-  // One write, so that nobody sees half a page.
+  // A single write avoids displaying a partial page.
   out_ << page << "\x1b[J" << std::flush;
 }
 
 void View::show_lines(const Picture& picture, Instant now) {
-  const std::vector<StepResult>& acts = picture.so_far->acts;
+  const std::vector<StepResult>& acts = picture.result->acts;
   for (; acts_shown_ < acts.size(); ++acts_shown_) {
-    const StepResult& act = acts[acts_shown_];
+    const StepResult& outcome = acts[acts_shown_];
     out_ << fmt::format("{}  {} {}: {}\n", clock_text(picture.elapsed),
-                        act.passed ? "passed" : "FAILED", act.act.text, act.verdict);
+                        outcome.passed ? "passed" : "FAILED", outcome.step.text, outcome.verdict);
   }
   if (picture.doing == last_doing_ && now < next_) return;
   last_doing_ = picture.doing;

@@ -1,7 +1,7 @@
-// View: a swarm while it runs, as a calm page on a terminal or as plain lines.
+// View: displays a running swarm, either full-screen on a terminal or as plain lines.
 //
-// frame() is a pure function of the picture. View decides when to draw, at most five times a
-// second, and puts the terminal back as it was when it goes. Used by the director's thread.
+// frame() is a pure function of the run's status. View redraws at most five times per second and
+// restores the terminal on destruction. Only the controller's thread uses it.
 #pragma once
 
 #include <optional>
@@ -17,17 +17,17 @@ struct FrameSize {
   std::size_t columns = 80;
   std::size_t rows = 24;
 };
-// At most `rows` lines of exactly `columns` columns.
+// Returns at most `rows` lines, each exactly `columns` wide.
 std::vector<std::string> frame(const Picture& picture, const FrameSize& size, bool coloured);
-// One line of progress.
+// Returns one line of progress.
 std::string progress_line(const Picture& picture);
 
 class View {
  public:
   struct Options {
-    bool page = false;      // a page that is redrawn; otherwise lines
-    bool coloured = false;  // the page
-    int descriptor = 1;     // the terminal, for its size
+    bool page = false;      // redraw a full-screen page instead of printing lines
+    bool coloured = false;  // use ANSI colors on the page
+    int descriptor = 1;     // the terminal's file descriptor, used to query its size
   };
   View(std::ostream& out, const Options& options);
   ~View() { close(); }
@@ -35,7 +35,7 @@ class View {
   View& operator=(const View&) = delete;
 
   void show(const Picture& picture, Instant now);
-  // Back to the terminal's own page.
+  // Leaves the terminal's alternate screen.
   void close();
 
  private:

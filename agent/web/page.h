@@ -1,4 +1,4 @@
-// The web page: page.html, which embed.py turns into a source file when the agent is built.
+// The web page. At build time, embed.py generates the definitions from page.html.
 #pragma once
 
 #include <string_view>
@@ -6,8 +6,8 @@
 namespace starling::agent {
 
 extern const std::string_view page_html;
-// Its Content-Security-Policy: nothing runs but the page's own script, and nobody is asked but the
-// agent.
+// The page's Content-Security-Policy. It allows only the page's own script, and requests only to
+// the agent.
 extern const std::string_view page_policy;
 
 }  // namespace starling::agent

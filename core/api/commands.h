@@ -1,9 +1,12 @@
-// Commands: what the owner of an engine asks of it. Values that travel through a byte ring.
+// Commands: requests from the application to the engine, serialized through a byte ring.
 //
-// The control thread (or the embedder, or the simulator) holds the CommandWriter and the shard
-// drains the other end in poll(). A command is a token and one of the structs of namespace
-// commands. Every command with a nonzero token is answered by exactly one event with that token, at
-// once or when the work has ended: events::Done, or events::Stats where that was asked for.
+// One application thread sends commands with the CommandWriter, and shard 0 reads them in poll(). A
+// command is a request id and one struct from namespace `commands`. Sending copies the data behind
+// all views; a struct's `views` member lists those fields for serialization.
+//
+// Every command with a nonzero request id produces exactly one completion event with that id,
+// either immediately or when the work ends: events::Stats for commands::Stats, and events::Done
+// otherwise. The errors named below are values of events::Done::result.
 #pragma once
 
 #include <variant>
@@ -21,167 +24,190 @@ namespace starling {
 
 namespace commands {
 
-// Exchanges states with a member, as a join.
+// Joins the cluster by exchanging state with the member at `at`. Errors: not_alive, no_capacity,
+// refused, timed_out, peer_error, bad_response, versions.
 struct Join {
   Endpoint at;
   bool announce = false;    // broadcast a join intent on success
   bool ignore_old = false;  // skip user events older than this join
 };
-// Broadcasts a join intent. Serf does so after a join that reached somebody.
+// Broadcasts a join intent, as Serf does after a successful join. Error: not_alive.
 struct Announce {};
-// Every hosted member leaves; done after the propagate delay.
+// Makes all hosted members leave gracefully. Completes after the last member's
+// SerfOptions::leave_propagate_delay. Error: leave_in_progress.
 struct Leave {};
-// A failed member has left.
+// Marks the failed member `name` as left by broadcasting a leave intent on its behalf. Completes
+// when the broadcast has been sent. Errors: too_large, no_capacity, broadcast_timeout.
 struct ForceLeave {
   std::string_view name;
-  bool prune = false;  // and is forgotten
+  bool prune = false;  // also remove the member from the member list
   static constexpr auto views = std::tuple(&ForceLeave::name);
 };
-// Metadata of a hosted member; without a name that of the engine's first.
+// Replaces the metadata (encoded tags, at most 512 bytes) of the hosted member `name`, or of the
+// first hosted member if `name` is empty. Completes when the update has been broadcast. Errors:
+// not_hosted, too_large, no_capacity, broadcast_timeout.
 struct SetMeta {
   std::string_view name;
   Bytes meta;
   static constexpr auto views = std::tuple(&SetMeta::name, &SetMeta::meta);
 };
+// Broadcasts a user event and delivers it locally. Completes when the event is queued for gossip.
+// Error: too_large, if it exceeds SerfOptions::user_event_bytes_max.
 struct UserEvent {
   std::string_view name;
   Bytes payload;
-  bool coalesce = false;
-  StopRule gossip;  // by which rule it travels among members of our kind
-  Bytes stamp;      // its place among others: wire/stamp.h. Then all must fit into a datagram
+  bool coalesce = false;  // receivers may coalesce events with the same name
+  StopRule gossip;        // stop rule for gossip among starling peers
+  Bytes stamp;  // ordering metadata (wire/stamp.h); a stamped event must fit in one datagram
   static constexpr auto views =
       std::tuple(&UserEvent::name, &UserEvent::payload, &UserEvent::stamp);
 };
 
-// Takes a member in.
+// Adds a hosted member. Errors: name_taken, hosting_full, no_capacity, and too_large for any field
+// that validate(HostedView) rejects.
 struct Host {
   Endpoint advertise;
   std::string_view name;
   Bytes meta;
   static constexpr auto views = std::tuple(&Host::name, &Host::meta);
 };
-// A hosted member leaves; done when it has left, then its place is free.
+// Makes a hosted member leave gracefully, then stops hosting it. Completes when the member has
+// left. Errors: not_hosted, leave_in_progress.
 struct Unhost {
   std::string_view name;
   static constexpr auto views = std::tuple(&Unhost::name);
 };
-// A hosted member ends without a word, as if its machine had died.
+// Stops hosting a member without notifying peers, as if its machine had crashed. Error: not_hosted.
 struct Abandon {
   std::string_view name;
   static constexpr auto views = std::tuple(&Abandon::name);
 };
-// A hosted member has died, as its host knows, and everybody is told: it has failed. It is not
-// hosted any more.
+// Stops hosting a member and broadcasts that it has failed. Errors: not_hosted, leave_in_progress.
 struct Fail {
   std::string_view name;
   static constexpr auto views = std::tuple(&Fail::name);
 };
 
+// Requests the statistics of the whole node. Completes with events::Stats.
 struct Stats {};
-// Where a member is in the network. Done with a payload as acks carry it, or none if unknown.
+// Requests the network coordinate of member `name`. Done::payload is encoded as in an ack, and is
+// empty if the coordinate is unknown.
 struct Coordinate {
   std::string_view name;
   static constexpr auto views = std::tuple(&Coordinate::name);
 };
-// Why a member is what it is. Done with a payload, see explanation.h.
+// Requests the engine's state for member `name`. Decode Done::payload with decode_explanation().
 struct Explain {
   std::string_view name;
   static constexpr auto views = std::tuple(&Explain::name);
 };
 
-// Changes the keyring while everything runs, see core/shard/rekey.h.
+// Changes this node's keyring at run time; see core/shard/rekey.h. Completes when all shards use
+// the new keyring. Errors: key_refused, and no_capacity while another change is in progress.
 struct ChangeKeys {
   enum class Change : std::uint8_t {
-    install,  // the key is understood from now on
-    use,      // a known key: to encrypt with
-    remove,   // not understood any more
+    install,  // accept the key for decryption
+    use,      // make an installed key the primary key, which encrypts
+    remove,   // stop accepting the key; the primary key cannot be removed
   };
   Change change{};
   Bytes key;  // 16, 24 or 32 bytes
   static constexpr auto views = std::tuple(&ChangeKeys::key);
 };
 
-// Asks the cluster. Done when it is on its way, then events::QueryAck, QueryResponse and at last
-// QueryDone with this token.
+// Starts a query. Completes when the query is queued for gossip. On success, events::QueryAck and
+// events::QueryResponse follow, and finally one events::QueryDone, all with the same request id.
+// Errors: not_alive, too_large (SerfOptions::query_bytes_max), no_capacity.
 struct Query {
   std::string_view name;
   Bytes payload;
-  Bytes filters;  // encoded elements, as write_filters makes them
+  Bytes filters;  // `filter_count` filters, encoded by write_filters()
   std::uint32_t filter_count = 0;
-  Duration timeout{};  // zero or less: by Serf's formula
-  bool want_acks = false;
-  std::uint8_t relay_factor = 0;
-  std::uint32_t flags = 0;  // further starling::Query::flag_* bits
+  Duration timeout{};             // zero or negative selects Serf's default; capped at one year
+  bool want_acks = false;         // request an ack from each matching member
+  std::uint8_t relay_factor = 0;  // members that relay an extra copy of each ack and response
+  std::uint32_t flags = 0;        // additional starling::Query::flag_* bits
   static constexpr auto views = std::tuple(&Query::name, &Query::payload, &Query::filters);
 };
-// Answers the query of an events::Query, for a hosted member (a query without filters only), or
-// without a name for the engine's first.
+// Responds to an events::Query as the hosted member `name`, or as the first hosted member if `name`
+// is empty. Other members than the first may respond only to queries without filters. Errors:
+// too_late, not_hosted, refused, too_large, already_responded.
 struct Respond {
   std::uint64_t query = 0;  // events::Query::number
   std::string_view name;
   Bytes payload;
   static constexpr auto views = std::tuple(&Respond::name, &Respond::payload);
 };
-// A hosted member acks a seen query: its filters let it.
+// Acks an events::Query as the hosted member `name`, after the application has matched the query's
+// tag filters against that member. Errors: too_late, not_hosted.
 struct Acknowledge {
   std::uint64_t query = 0;  // events::Query::number
   std::string_view name;
   static constexpr auto views = std::tuple(&Acknowledge::name);
 };
-// Everybody has answered what a command asked: its QueryDone comes soon.
+// Ends a query early, for example because all members have responded. Its events::QueryDone follows
+// within 200 ms. Succeeds even if the query is not open.
 struct EndQuery {
-  std::uint64_t asked_by = 0;  // the token of that command
+  std::uint64_t asked_by = 0;  // request id of the commands::Query
 };
 
-// How the newest event of this name has travelled: events::DeliveryReport of our own, then one for
-// each of `sample` random members of our kind that answers, then Done with how many were asked.
-// Without a name our own tales of the `sample` newest events. Nothing but Done when there is no
-// such event.
+// Traces how the newest user event named `name` spread. Produces one events::DeliveryReport for
+// this node and one for each of `sample` random starling peers that responds. Done::number is then
+// the number of peers asked. If `name` is empty, produces this node's reports for the `sample`
+// newest events instead. If no event matches, only Done follows. Error: no_capacity, while another
+// trace is in progress.
 struct TraceEvent {
   std::string_view name;
-  std::uint32_t sample = 0;  // at most delivery_reports_max count
+  std::uint32_t sample = 0;  // capped at delivery_reports_max
   static constexpr auto views = std::tuple(&TraceEvent::name);
 };
+// Upper bound on TraceEvent::sample.
 inline constexpr std::uint32_t delivery_reports_max = 250;
 
-// Says something to the owner of another node of our kind: to the member of this name; or to
-// whoever has sent us a note from `at`; or else to a random member.
+// Sends a best-effort datagram to the application of a starling peer. The recipient is the member
+// named `to`; if `to` is empty, the node at `at`; if `at` has no port either, a random starling
+// peer. Requires SwimOptions::digests. Errors: no_recipient, too_large.
 struct DirectMessage {
   std::string_view to;
   Endpoint at;
-  SyncCookie shown{};  // that came from there
-  Bytes content;       // at most direct_message_bytes_max
+  SyncCookie shown{};  // events::DirectMessage::cookie from the recipient, if known
+  Bytes content;       // at most direct_message_bytes_max bytes
   static constexpr auto views = std::tuple(&DirectMessage::to, &DirectMessage::content);
 };
 
+// Any one command.
 using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
                          Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
                          Acknowledge, EndQuery, TraceEvent, DirectMessage>;
 
 }  // namespace commands
 
+// A command and its request id. The views in `what` do not own their data.
 struct Command {
-  std::uint64_t request_id = 0;  // 0: nobody waits for the answer
+  std::uint64_t request_id = 0;  // chosen by the application; 0 suppresses the completion event
   commands::Any what{};
 };
 
-// The control side's end. Move-only; one thread holds it.
+// The application's end of the command ring. Move-only, and used by one thread at a time.
 class CommandWriter {
  public:
   explicit CommandWriter(RingWriter ring) : ring_(std::move(ring)) {}
-  // False when the ring is full: nothing was sent, try again after the shard has turned. A command
-  // of half the ring's length (CapacityOptions::command_ring_bytes) or more is never taken.
+  // Copies `command` into the ring without blocking. The caller must then poll or wake shard 0.
+  // Returns false and sends nothing if the ring is full; retry after shard 0 has been polled. A
+  // command of half of CapacityOptions::command_ring_bytes or more never fits.
   bool send(const Command& command);
-  // The same with what record_of() has made.
+  // Like send(), but takes a command that record_of() has serialized.
   bool send_record(Bytes record) { return ring_.write(record); }
 
  private:
   RingWriter ring_;
 };
 
-// A command that owns what it names: to be kept until the ring takes it.
+// Serializes `command` into a buffer that owns all of its data, for example to hold it while the
+// ring is full.
 std::vector<std::byte> record_of(const Command& command);
-// The views point into the record.
+// Decodes a record made by record_of() or CommandWriter, without validating it. The views in the
+// result point into `record`.
 Command decode_command(Bytes record);
 
 }  // namespace starling

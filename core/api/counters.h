@@ -1,6 +1,7 @@
-// What a shard counts, and the snapshot of state that a stats command returns.
+// The counters of a shard, and the statistics that commands::Stats returns.
 //
-// One writer (the shard), plain integers; readers get copies through the event ring.
+// Counters are plain integers that only the shard writes. The application receives copies through
+// the event ring.
 #pragma once
 
 #include <algorithm>
@@ -10,17 +11,20 @@
 
 namespace starling {
 
+// Totals since the engine was created. counters.def describes each field.
 struct Counters {
 #define COUNTER(name, help) std::uint64_t name = 0;
 #include "core/api/counters.def"
 #undef COUNTER
 };
 
-// The counters of probes by how long they took; each counts the shorter ones, too.
+// One bucket of the cumulative histogram of probe durations: `counter` counts the probes that took
+// at most `nanoseconds_max`.
 struct ProbeBucket {
   std::uint64_t nanoseconds_max;
   std::uint64_t Counters::*counter;
 };
+// The histogram's buckets, in ascending order.
 inline constexpr std::array<ProbeBucket, 10> probe_buckets{{
     {500'000, &Counters::probes_within_500us},
     {1'000'000, &Counters::probes_within_1ms},
@@ -34,10 +38,12 @@ inline constexpr std::array<ProbeBucket, 10> probe_buckets{{
     {500'000'000, &Counters::probes_within_500ms},
 }};
 
+// The name and description of a counter. Both are static, NUL-terminated strings.
 struct CounterText {
   std::string_view name;
   std::string_view help;
 };
+// One entry per field of Counters, in the same order.
 inline constexpr CounterText counter_texts[] = {
 #define COUNTER(name, help) {#name, help},
 #include "core/api/counters.def"
@@ -46,30 +52,34 @@ inline constexpr CounterText counter_texts[] = {
 inline constexpr std::size_t counter_count = sizeof(counter_texts) / sizeof(counter_texts[0]);
 static_assert(sizeof(Counters) == counter_count * sizeof(std::uint64_t));
 
-// The numbers behind `serf info` and a metrics page. Trivially copyable: it travels as bytes.
+// The statistics behind `serf info` and /metrics. Trivially copyable, so that it can pass through
+// the event ring as bytes.
 struct Stats {
   Counters counters;
+  // The size of Serf's member list, and its members by status.
   std::uint32_t members = 0, members_failed = 0, members_left = 0;
-  std::uint32_t members_alive = 0, members_leaving = 0;  // the leaving count as alive, too
-  std::uint32_t nodes = 0;         // memberlist's node list, ourselves included
-  std::uint32_t health_score = 0;  // of the first hosted member, as is `incarnation`
-  std::uint32_t hosted = 0;        // members that the engine hosts
-  std::uint32_t hosted_alive = 0;  // of them those that members_alive counts
+  std::uint32_t members_alive = 0, members_leaving = 0;  // members_alive includes members_leaving
+  std::uint32_t nodes = 0;         // size of memberlist's node list, including this node
+  std::uint32_t health_score = 0;  // Lifeguard score of the first hosted member; 0 is healthy
+  std::uint32_t hosted = 0;        // members that this engine hosts
+  std::uint32_t hosted_alive = 0;  // hosted members included in members_alive
+  // Serf's three Lamport clocks.
   std::uint64_t member_time = 0, event_time = 0, query_time = 0;
+  // Number of messages in each broadcast queue.
   std::uint32_t membership_queue = 0, intent_queue = 0, event_queue = 0, query_queue = 0;
-  // For how long the oldest in each queue has waited.
+  // Age of the oldest message in each broadcast queue.
   std::uint32_t membership_age_ms = 0, intent_age_ms = 0, event_age_ms = 0, query_age_ms = 0;
-  std::uint64_t broadcasts_dropped = 0;  // because a queue was full or the message too long
-  std::uint32_t incarnation = 0;
-  std::uint32_t incarnation_max = 0;  // of all hosted members
-  std::uint32_t suspicions = 0;
-  std::uint32_t streams = 0;
-  bool encrypted = false;
-  // Where the member table stands (core/digest); zero without digests.
+  std::uint64_t broadcasts_dropped = 0;  // because a queue was full or the message was too long
+  std::uint32_t incarnation = 0;         // of the first hosted member
+  std::uint32_t incarnation_max = 0;     // highest among all hosted members
+  std::uint32_t suspicions = 0;          // members that are currently suspect
+  std::uint32_t streams = 0;             // stream sessions in use
+  bool encrypted = false;                // a keyring is installed
+  // Root sum and row count of the member table's digest (core/digest). Zero if digests are off.
   std::uint64_t digest_root = 0;
   std::uint32_t digest_count = 0;
 
-  // Adds what another shard of the same node counts.
+  // Merges the statistics of another shard of the same node into this object.
   void add(const Stats& other);
 };
 
@@ -84,8 +94,8 @@ inline void Stats::add(const Stats& other) {
   members_leaving += other.members_leaving;
   nodes += other.nodes;
   health_score = std::max(health_score, other.health_score);
-  hosted = std::max(hosted, other.hosted);  // every shard knows all of them
-  hosted_alive += other.hosted_alive;       // by their homes
+  hosted = std::max(hosted, other.hosted);  // every shard counts all hosted members
+  hosted_alive += other.hosted_alive;       // each is counted by its owner shard only
   member_time = std::max(member_time, other.member_time);
   event_time = std::max(event_time, other.event_time);
   query_time = std::max(query_time, other.query_time);
@@ -98,11 +108,11 @@ inline void Stats::add(const Stats& other) {
   event_age_ms = std::max(event_age_ms, other.event_age_ms);
   query_age_ms = std::max(query_age_ms, other.query_age_ms);
   broadcasts_dropped += other.broadcasts_dropped;
-  incarnation = std::max(incarnation, other.incarnation);  // only its home knows it
+  incarnation = std::max(incarnation, other.incarnation);  // nonzero only on the owner shard
   incarnation_max = std::max(incarnation_max, other.incarnation_max);
   suspicions += other.suspicions;
   streams += other.streams;
-  digest_root += other.digest_root;  // sums add up
+  digest_root += other.digest_root;  // the digest is additive
   digest_count += other.digest_count;
 }
 

@@ -27,9 +27,9 @@ std::string_view to_text(CommandResult result) {
     case CommandResult::timed_out:
       return "timed out";
     case CommandResult::peer_error:
-      return "the peer answered with an error";
+      return "peer returned an error";
     case CommandResult::bad_answer:
-      return "the peer's answer cannot be decoded";
+      return "cannot decode the peer's response";
     case CommandResult::versions:
       return "protocol versions do not overlap";
     case CommandResult::not_alive:
@@ -45,7 +45,7 @@ std::string_view to_text(CommandResult result) {
     case CommandResult::not_hosted:
       return "no hosted member has this name";
     case CommandResult::name_taken:
-      return "another member is alive under this name";
+      return "name is in use by another live member";
     case CommandResult::key_refused:
       return "key refused";
     case CommandResult::no_capacity:
@@ -55,9 +55,9 @@ std::string_view to_text(CommandResult result) {
     case CommandResult::too_late:
       return "response is past the deadline";
     case CommandResult::hosting_full:
-      return "no room for another hosted member";
+      return "hosted member limit reached";
     case CommandResult::no_reader:
-      return "no such member takes notes";
+      return "no matching live starling peer";
   }
   std::unreachable();
 }
@@ -119,11 +119,11 @@ std::string_view to_text(TraceKind kind) {
     case TraceKind::query_seen:
       return "query-seen";
     case TraceKind::answer_seen:
-      return "answer-seen";
+      return "reply-received";
     case TraceKind::answer_stray:
-      return "answer-stray";
+      return "reply-unmatched";
     case TraceKind::answer_relayed:
-      return "answer-relayed";
+      return "reply-relayed";
     case TraceKind::flap:
       return "flap";
     case TraceKind::reconnect:
@@ -131,17 +131,17 @@ std::string_view to_text(TraceKind kind) {
     case TraceKind::query_for_others:
       return "query-for-others";
     case TraceKind::quorum_result:
-      return "jury-found";
+      return "quorum-result";
     case TraceKind::silence_failed:
-      return "silence-failed";
+      return "heartbeat-failed";
     case TraceKind::host_failed:
-      return "fell-with-host";
+      return "host-failed";
     case TraceKind::silence_ended:
-      return "silence-ended";
+      return "heartbeat-resumed";
     case TraceKind::dry_run_failure:
-      return "silence-on-trial";
+      return "dry-run-failure";
     case TraceKind::too_far:
-      return "too-far";
+      return "rtt-too-long";
     case TraceKind::process_ended:
       return "process-ended";
   }

@@ -1,16 +1,16 @@
-// Events: everything a shard reports to its owner. Values that travel through a byte ring.
+// Events: everything that a shard reports to the application, serialized through a byte ring.
 //
-// The owner of the engine holds the EventReader. What becomes of an event while the ring is full:
+// The application reads events with the EventReader. An event struct's `views` member lists the
+// fields that point into the ring. While the ring is full:
 //
-//   never lost     Done, Stats, QueryDone: whoever asked gets an answer; it waits for room, and no
-//                  further command is taken meanwhile
-//   never lost     Member: carries the whole row, so that a reader can keep a mirror of the member
-//                  list from them alone; rows that had to wait come as one event with the newest
-//                  content, a join with an update as a join
-//   may be lost    QueryAck, QueryResponse, DeliveryReport (once many of them wait), User, Query,
-//   Note:
-//                  counted; Conflict: comes again with the next claim; Trace: counted, nothing
-//                  depends on it
+// - Done, Stats and QueryDone are never lost. They are queued, and the engine executes no further
+//   command until they are delivered.
+// - Member is never lost. Each event carries the member's full row, so the application can mirror
+//   the member list from these events alone. Delayed events about one member are merged into one
+//   with the newest content; a join followed by an update is reported as a join.
+// - QueryAck, QueryResponse and DeliveryReport are dropped once many of them are queued.
+// - User, Query, DirectMessage and Trace are dropped and counted.
+// - Conflict is dropped, and is reported again on the next conflicting claim.
 #pragma once
 
 #include <optional>
@@ -30,119 +30,123 @@
 
 namespace starling {
 
-// How a command ended.
+// The outcome of a command. `number`, `text` and `error` refer to the fields of events::Done.
 enum class CommandResult : std::uint8_t {
   ok,
-  refused,     // connection refused, reset or unreachable: `number` is the errno
-  timed_out,   // no answer within the deadline
-  peer_error,  // the peer answered with an error: `text`
-  bad_answer,  // the peer's answer could not be decoded: `error`
+  refused,     // connection failed (`number` is the errno), or response not allowed (see `text`)
+  timed_out,   // the peer did not respond before the deadline
+  peer_error,  // the peer returned the error in `text`
+  bad_answer,  // the peer's response could not be decoded: see `error` and `text`
   versions,    // protocol versions do not overlap
-  not_alive,   // join after leave or shutdown
-  leave_in_progress,
-  already_left,
-  broadcast_timeout,  // the broadcast was not sent out in time
-  too_large,          // `number` is the limit, `text` Serf's sentence
+  not_alive,   // the node is leaving or has left
+  leave_in_progress,  // a leave has already started
+  already_left,       // the member has already left
+  broadcast_timeout,  // the broadcast was not sent within SerfOptions::broadcast_timeout
+  too_large,          // `number` is the limit in bytes, `text` the error message
   not_hosted,         // no hosted member has this name
-  name_taken,         // another member is alive under this name
-  no_capacity,        // a bound of CapacityOptions is reached: `text` names it
-  key_refused,        // the keyring stays as it is: `text` says why
-  already_answered,   // respond: one answer for each query
-  too_late,           // respond: past the query's deadline, or forgotten among newer ones
-  hosting_full,       // host: CapacityOptions::hosted_max members are hosted
-  no_reader,          // note: no living member of our kind has this name, or there is none at all
+  name_taken,         // a live member already has this name
+  no_capacity,        // a capacity limit was reached; `text` names it
+  key_refused,        // the keyring is unchanged; `text` gives the reason
+  already_answered,   // Respond: this member has already responded to the query
+  too_late,           // Respond: the query has expired or was evicted by newer ones
+  hosting_full,       // Host: CapacityOptions::hosted_max is reached
+  no_reader,          // DirectMessage: no matching live starling peer
 };
+// Returns a static error message for `result`.
 std::string_view to_text(CommandResult result);
 
-// What happened inside, for logs and traces. Names are those of fields of events::Trace.
+// The kinds of diagnostic events, for logs and traces. Quoted names are fields of events::Trace.
 enum class TraceKind : std::uint8_t {
   probe,               // a ping was sent to `name`
-  probe_acked,         // `number`: round trip in ns
-  probe_indirect,      // no direct ack from `name`: `number` relays asked
-  probe_stream_acked,  // only the stream ping of `name` was answered
-  probe_failed,        // `name` answered nothing
-  suspect_started,     // `name` suspected by `from`; `number` incarnation
-  suspect_confirmed,   // a further accuser `from` of `name`; `number`: confirmations
-  suspect_timed_out,   // declared dead here; `number`: confirmations
-  refuted,             // we answered an accusation; `number`: our new incarnation
-  member_alive,        // swim state of `name` became alive; `number` incarnation
-  member_dead,         // ... dead, said by `from`; `number` incarnation
-  member_left,         // ... left; the same
-  member_reaped,       // `name` dropped from the node list
-  conflict,            // `name` also claimed at `endpoint`; `number`: 1 if it is ours
-  alive_ignored,       // versions out of order, address not allowed, capacity reached
-  packet_dropped,      // `error`, from `endpoint`; `name`: the packet's label
-  message_dropped,     // `error`, from `endpoint`; or a ping for `name`, who is not hosted here
-  stream_failed,       // `error` or `number` (errno), with `endpoint`; `name`: a strange label
-  push_pull_sent,      // an exchange with `endpoint` finished; `number`: nodes received
-  push_pull_served,    // the same, begun by `endpoint`
-  push_pull_refused,   // the merge was refused: `text` says why
-  sync_ended,        // an exchange by digests with `endpoint` is over; `number`: rows that differed
-  health_changed,    // `number`: the new health score
-  queue_warning,     // `text`: which queue; `number`: its depth
-  intent_refuted,    // an older leave intent about us was answered by a join intent
-  event_dropped,     // a user event was too old; `number` its time
-  query_seen,        // a query passed by (re-broadcast); `name`
-  answer_seen,       // an ack or a response came from `from`
-  answer_stray,      // ... to a query that we did not ask, or not so: `text`; `number`: its time
-  answer_relayed,    // one for somebody else was passed on to `endpoint`
-  flap,              // `name` came back shortly after failing
-  reconnect,         // trying a failed member again
-  query_for_others,  // the query that was seen last, `name`, is for nobody hosted here
-  quorum_result,     // others were asked about `name`, `text`: what it is; `number`: who were there
-  silence_failed,    // `name` was silent and nobody reaches it: failed; `number`: who were there
-  host_failed,       // nobody answers any more where `name` lives: failed
-  silence_ended,     // `name` answers again; `number`: it did not for so many ns
-  dry_run_failure,   // the same; without `trial` it would have been called failed
-  too_far,           // `name`'s round trips, `number` ns, are too long for its detection time
-  process_ended,     // the machine of `name` says that nobody listens there any more: failed
+  probe_acked,         // `number`: round-trip time in ns
+  probe_indirect,      // no direct ack from `name`; `number`: relays asked
+  probe_stream_acked,  // `name` acked only the TCP fallback ping
+  probe_failed,        // `name` acked no ping
+  suspect_started,     // `from` suspects `name`; `number`: incarnation
+  suspect_confirmed,   // `from` also suspects `name`; `number`: confirmations
+  suspect_timed_out,   // this node declared `name` dead; `number`: confirmations
+  refuted,             // this node sent a refutation; `number`: the new incarnation
+  member_alive,        // SWIM state of `name` became alive; `number`: incarnation
+  member_dead,         // `from` declared `name` dead; `number`: incarnation
+  member_left,         // `name` left; `number`: incarnation
+  member_reaped,       // `name` was removed from the node list
+  conflict,            // `endpoint` also claims `name`; `number`: 1 if hosted here
+  alive_ignored,       // alive message for `name` was not fully applied; `text`: reason
+  packet_dropped,      // `error` in a packet from `endpoint`; `name`: the packet's label
+  message_dropped,     // `error` from `endpoint`, or a ping for `name`, not hosted here
+  stream_failed,       // `error` or errno `number` with `endpoint`; `name`: wrong label
+  push_pull_sent,      // push/pull to `endpoint` finished; `number`: nodes received
+  push_pull_served,    // push/pull from `endpoint` finished; `number`: nodes received
+  push_pull_refused,   // the remote state was not merged; `text`: reason
+  sync_ended,          // digest exchange with `endpoint` ended; `number`: differing rows
+  health_changed,      // `number`: the new health score
+  queue_warning,       // `text`: queue name; `number`: queue depth
+  intent_refuted,      // a join intent refuted a stale leave intent for a hosted member
+  event_dropped,       // a user event was too old; `number`: its Lamport time
+  query_seen,          // the new query `name` was seen
+  answer_seen,         // a query ack or response was received from `from`
+  answer_stray,        // a reply matched no query; `text`: reason; `number`: Lamport time
+  answer_relayed,      // a query ack or response was relayed to `endpoint`
+  flap,                // `name` rejoined shortly after failing
+  reconnect,           // reconnecting to the failed member `name` at `endpoint`
+  query_for_others,    // the query last seen, `name`, matches no hosted member
+  quorum_result,       // quorum probe of `name`; `text`: result; `number`: voters responding
+  silence_failed,      // `name` failed by heartbeat timeout; `number`: voters responding
+  host_failed,         // `name` failed because its host is unreachable
+  silence_ended,       // `name` acks heartbeats again; `number`: the gap in ns
+  dry_run_failure,     // like heartbeat_resumed, but only dry-run mode prevented a failure
+  too_far,             // RTT to `name`, `number` ns, is too long for its detection time
+  process_ended,       // `name` failed because its machine refuses connections to it
 };
+// Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);
-// Its bit in a TraceSet.
+// Returns the bit for `kind` in a TraceSet.
 constexpr std::uint64_t trace_bit(TraceKind kind) {
   return std::uint64_t{1} << static_cast<unsigned>(kind);
 }
 
 namespace events {
 
-// What changed about a member, and its whole row.
+// A change to a member, with the member's full row. Also reported for hosted members.
 struct Member {
-  // nullopt when only the status or the clock moved (alive to leaving), which Serf reports to
-  // nobody but shows in its member list.
+  // nullopt if only the status or its time changed, such as from alive to leaving. Serf shows such
+  // a change in its member list but raises no event.
   std::optional<MemberEventKind> change;
   MemberStatus status = MemberStatus::none;
-  // The member's own until it is reaped, below Engine::numbers_end(): to index tables with.
+  // The member's index, below Engine::member_index_limit(). It does not change until the member is
+  // reaped, so the application can index its own arrays with it.
   std::uint32_t number = 0;
-  LamportTime time{};  // of the status
+  LamportTime time{};  // Lamport time of the last status change
   Endpoint endpoint;
   Versions versions;
   std::string_view name;
-  Bytes meta;
+  Bytes meta;  // encoded tags
   static constexpr auto views = std::tuple(&Member::name, &Member::meta);
 };
 
+// A user event, from a peer or from this node.
 struct User {
   LamportTime time{};
-  bool coalesce = false;
-  bool repeated = false;  // it was told before, without its stamp
+  bool coalesce = false;  // the sender allows coalescing with events of the same name
+  bool repeated = false;  // the event was already delivered once, without its stamp
   std::string_view name;
   Bytes payload;
-  Bytes stamp;  // of an ordered event: wire/stamp.h
+  Bytes stamp;  // ordering metadata (wire/stamp.h); empty for an unordered event
   static constexpr auto views = std::tuple(&User::name, &User::payload, &User::stamp);
 };
 
-// A query has reached this engine and is for it, or may be. A filter by tags is not judged in the
-// engine: then filter_count is not zero, `filters` are the query's as they came, and the owner must
-// judge them for each hosted member, send the acks (flag_ack) that are due, and answer only if they
-// let it.
+// A query that matches, or may match, a member hosted here. The engine does not evaluate tag
+// filters. If the query has any, `filter_count` is nonzero and `filters` holds the filters as
+// received. The application must then evaluate them for each hosted member, send
+// commands::Acknowledge for each match if flag_ack is set, and respond only if they match.
 struct Query {
-  std::uint64_t number = 0;  // names it for commands::Respond and Acknowledge
+  std::uint64_t number = 0;  // identifies the query in commands::Respond and Acknowledge
   LamportTime time{};
-  std::uint32_t id = 0;
+  std::uint32_t id = 0;     // random id chosen by the originator
   std::uint32_t flags = 0;  // starling::Query::flag_*
-  Instant deadline{};
-  Endpoint asker;  // where answers go
-  std::string_view from;
+  Instant deadline{};       // responses are rejected after this time
+  Endpoint asker;           // destination of acks and responses
+  std::string_view from;    // name of the originating member
   std::string_view name;
   Bytes payload;
   std::uint32_t filter_count = 0;
@@ -150,55 +154,59 @@ struct Query {
   static constexpr auto views =
       std::tuple(&Query::from, &Query::name, &Query::payload, &Query::filters);
 };
-// `from` has received the query that command `token` asked.
+// Member `from` acked the query that the command with `request_id` started.
 struct QueryAck {
   std::uint64_t request_id = 0;
   std::string_view from;
   static constexpr auto views = std::tuple(&QueryAck::from);
 };
-// `from` answers it.
+// Member `from` responded to the query that the command with `request_id` started.
 struct QueryResponse {
   std::uint64_t request_id = 0;
   std::string_view from;
   Bytes payload;
   static constexpr auto views = std::tuple(&QueryResponse::from, &QueryResponse::payload);
 };
-// Its deadline has passed: nothing more comes.
+// The query has ended. No further event with `request_id` follows.
 struct QueryDone {
   std::uint64_t request_id = 0;
 };
 
-// A member hosted here is claimed by another node.
+// The node at `endpoint` claims the name of a member hosted here.
 struct Conflict {
   Endpoint endpoint;
   std::string_view name;
   static constexpr auto views = std::tuple(&Conflict::name);
 };
 
-// What another owner says, see wire/direct_message.h.
+// A message from the application of another node; see wire/direct_message.h.
 struct DirectMessage {
-  Endpoint at;          // where answers go,
-  SyncCookie cookie{};  // with this shown
-  bool proven = false;  // it has shown ours: its address is true, and answers may be long
+  Endpoint at;          // the source address, to which replies go
+  SyncCookie cookie{};  // echo this value in a reply (commands::DirectMessage)
+  // the sender echoed this node's cookie, so `at` is genuine and replies may be large
+  bool proven = false;
   Bytes content;
   static constexpr auto views = std::tuple(&DirectMessage::content);
 };
 
-// The end of a command.
+// The completion of a command. CommandResult describes `number` and `text` for each result.
 struct Done {
   std::uint64_t request_id = 0;
   CommandResult result = CommandResult::ok;
   std::uint64_t number = 0;
   std::string_view text;
-  WireError error;  // with bad_answer
-  Bytes payload;    // what the command says
+  WireError error;  // set with bad_response
+  Bytes payload;    // result data of commands::Coordinate and commands::Explain
   static constexpr auto views = std::tuple(&Done::text, &Done::payload);
 };
+// The completion of commands::Stats, with totals over all shards.
 struct Stats {
   std::uint64_t request_id = 0;
   starling::Stats stats;
 };
 
+// A diagnostic event, reported if `kind` is in EngineOptions::traces. TraceKind describes the
+// fields.
 struct Trace {
   TraceKind kind{};
   std::string_view name;
@@ -206,66 +214,73 @@ struct Trace {
   Endpoint endpoint;
   std::uint64_t number = 0;
   std::string_view text;
-  WireError error;  // its texts are static strings of this process
+  WireError error;  // its strings are static
   static constexpr auto views = std::tuple(&Trace::name, &Trace::from, &Trace::text);
 };
 
-// What one node knows of an event, for commands::TraceEvent.
+// How one node received a user event. Produced by commands::TraceEvent.
 struct DeliveryReport {
   std::uint64_t request_id = 0;
-  Endpoint at;        // who says so; no address: this node
-  bool has = false;   // the event; otherwise nothing of what follows is known
-  Instant came{};     // by our clock,
-  Duration within{};  // which may be wrong by so much
+  Endpoint at;        // the reporting node; no address for this node
+  bool has = false;   // the node has the event; if false, the fields below are unset
+  Instant came{};     // arrival time, on this node's clock
+  Duration within{};  // maximum error of the arrival time
   DeliveryStats account;
-  // Only this node tells:
+  // The remaining fields are set only in this node's own report.
   LamportTime time{};
   std::uint32_t payload_bytes = 0;
   StopRule gossip;
-  std::uint32_t members = 0;  // living ones of our kind, with this node
+  std::uint32_t members = 0;  // live starling members, including this node
   std::string_view name;
   static constexpr auto views = std::tuple(&DeliveryReport::name);
 };
 
+// Any one event.
 using Any = std::variant<Member, User, Query, QueryAck, QueryResponse, QueryDone, Conflict, Done,
                          Stats, Trace, DeliveryReport, DirectMessage>;
 
 }  // namespace events
 
+// An event and the time at which the shard reported it. The views in `what` do not own their data.
 struct Event {
   Instant at{};
   events::Any what{};
 
-  // What it is, if it is one of these; otherwise nullptr.
+  // Returns the event as a `Kind`, or nullptr if it has another type.
   template <class Kind>
   const Kind* as() const {
     return std::get_if<Kind>(&what);
   }
 };
+// The serialization format of the event ring.
 using EventRecords = Records<Instant, events::Any>;
 
-// The shard's end. Members must get through, so the shard learns when the ring is full.
+// The shard's end of an event ring; used only by the shard's thread. A full ring is reported to the
+// caller, so that member events can be retried.
 class EventWriter {
  public:
   explicit EventWriter(RingWriter ring) : ring_(std::move(ring)) {}
-  // False: the ring has no room now. A record of half its length or more never gets any.
+  // Copies `event` into the ring. Returns false if the ring is full. A record of half the ring's
+  // size or more never fits.
   template <class Kind>
   bool send(Instant at, const Kind& event) {
     const bool written = EventRecords::send(ring_, at, event);
     sent_ |= written;
     return written;
   }
-  // The same with a record that another EventWriter has made.
+  // Like send(), but takes a record that another EventWriter has serialized.
   bool send_record(Bytes record);
+  // Returns whether `event` fits into an empty ring.
   template <class Kind>
   bool ever_takes(const Kind& event) const {
     return EventRecords::bytes(event) <= ring_.record_bytes_max();
   }
-  // Whether anything was sent since the last call.
+  // Returns whether any event was sent since the last call.
   bool take_sent() { return std::exchange(sent_, false); }
-  // True while about a quarter of the ring is free: traces stop before members do.
+  // Returns true while about a quarter of the ring is free. Traces stop below that level, which
+  // reserves the rest for member events.
   bool roomy() const;
-  // True while at least half of the ring is free.
+  // Returns true while at least half of the ring is free.
   bool half_free() const { return ring_.space() == ring_.record_bytes_max(); }
 
  private:
@@ -273,18 +288,20 @@ class EventWriter {
   bool sent_ = false;
 };
 
-// Decodes a record made by EventWriter. The views point into the record.
+// Decodes a record made by EventWriter, without validating it. The views in the result point into
+// `record`.
 Event decode_event(Bytes record);
 
-// The owner's end.
+// The application's end of the event rings. Used by one thread at a time.
 class EventReader {
  public:
   explicit EventReader(RingReader ring) { rings_.push_back(std::move(ring)); }
-  // One ring for each shard of the engine.
+  // Takes one ring per shard.
   explicit EventReader(std::vector<RingReader> rings) : rings_(std::move(rings)) {}
 
-  // Calls on_event(const Event&) for at most `events_max` events; how many there were. Events about
-  // one member come in order; those of different shards interleave as they like.
+  // Calls on_event(const Event&) for up to `events_max` pending events, removes them, and returns
+  // their number. Never blocks. The event and its views are valid only during the callback. Events
+  // about one member arrive in order; events from different shards interleave arbitrarily.
   template <class OnEvent>
   std::size_t drain(std::size_t events_max, OnEvent&& on_event) {
     std::size_t drained = 0;
@@ -293,7 +310,7 @@ class EventReader {
       drained +=
           ring.drain(events_max - drained, [&](Bytes record) { on_event(decode_event(record)); });
     }
-    first_ = (first_ + 1) % rings_.size();  // so that a busy shard does not hide the others
+    first_ = (first_ + 1) % rings_.size();  // rotate, so a busy shard cannot starve the others
     return drained;
   }
 

@@ -1,9 +1,9 @@
-// Explanation: all that a shard knows of one name, for the engine's owner to show.
+// Explanation: a shard's complete state for one member name, in response to commands::Explain.
 //
-// The answer to commands::Explain. protocol/memberlist sections 9 to 13 and protocol/serf
-// section 6: the row with its state and incarnation, Serf's status, the running suspicion with who
-// accused and when it ends, and an intent heard of a name without a row. Accusers are given as
-// hashes of their names: their rows may be another shard's, or gone.
+// It covers the member's SWIM state and incarnation, its Serf status, any running suspicion, and
+// any intent received for a name that has no row (protocol/memberlist sections 9 to 13,
+// protocol/serf section 6). Accusers are given as name hashes, because their rows may belong to
+// another shard or may have been reaped.
 #pragma once
 
 #include <array>
@@ -19,48 +19,49 @@
 
 namespace starling {
 
-// A value that travels as bytes between a shard and its owner, in one process.
+// Passed as raw bytes from a shard to the application, within one process. All instants are on the
+// clock given to Shard::poll().
 struct Explanation {
-  Instant now{};
-  bool known = false;   // it has a row; without one only the intent below can be there
-  bool listed = false;  // memberlist knows it; Serf may remember it longer
-  bool hosted = false;  // by this engine
+  Instant now{};        // when the shard built this explanation
+  bool known = false;   // the member has a row; if false, only the intent can be set
+  bool listed = false;  // in memberlist's node list; Serf may keep a member longer
+  bool hosted = false;  // hosted by this engine
   MemberState state{};
   Incarnation incarnation{};
   Instant state_changed{};
   MemberStatus status = MemberStatus::none;
   LamportTime status_time{};
-  Instant gone_since{};  // status leaving, left or failed: since when
+  Instant gone_since{};  // when the status became leaving, left or failed
   Endpoint endpoint;
-  bool event_ids = false;  // it understands ids of events; others get them as Serf's members do
+  bool event_ids = false;  // the member is a starling peer and accepts events by id
 
-  // An intent that came before the member, see RecentIntents.
+  // An intent that arrived before the member was known; see RecentIntents.
   bool has_intent = false;
   IntentKind intent = IntentKind::join;
   LamportTime intent_time{};
 
-  bool suspicion = false;  // one runs
+  bool suspicion = false;  // a suspicion is running; the fields below describe it
   Instant suspicion_started{}, suspicion_ends{};
   std::uint32_t confirmations = 0, confirmations_needed = 0;
-  std::array<NameHash, 1 + Suspicions::confirmers_max> accusers{};  // 1 + confirmations of them
+  // the first 1 + confirmations entries are valid
+  std::array<NameHash, 1 + Suspicions::confirmers_max> accusers{};
 
-  // How soon its failure is to be known, and what we know of that as one of its watchers
-  // (core/swim/heartbeat_table.h). After a verdict: how many others were asked, and how many were
-  // there.
+  // The member's detection time, and its heartbeat state if this node is one of its observers
+  // (core/swim/heartbeat_table.h).
   DetectTime detect;
-  bool watched = false;
-  Instant answered{};
-  Duration round_trip{}, longest_silence{};
-  Instant verdict{};
-  std::uint32_t voters = 0, voters_responded = 0;
+  bool watched = false;  // this node sends it heartbeats; the fields below are valid
+  Instant answered{};    // time of the last heartbeat ack
+  Duration round_trip{}, longest_silence{};  // smoothed RTT, and the longest heartbeat gap
+  Instant verdict{};  // when the heartbeat failure was decided; zero if there is none
+  std::uint32_t voters = 0, voters_responded = 0;  // of the quorum probe behind that decision
 
-  // hosted: how well it thinks the engine does, and how far its leave is.
+  // Hosted members only: the Lifeguard health score and the progress of a graceful leave.
   std::int32_t health = 0;
   LeaveStage leave = LeaveStage::none;
 };
 static_assert(std::is_trivially_copyable_v<Explanation>);
 
-// What such an answer's payload says; nullopt: it is not one.
+// Decodes the events::Done::payload of a commands::Explain. Returns nullopt if its size is wrong.
 std::optional<Explanation> decode_explanation(Bytes payload);
 
 }  // namespace starling

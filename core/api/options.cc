@@ -59,7 +59,7 @@ std::optional<std::string> validate(const EngineOptions& options) {
   const auto at_most = [](const char* name, std::size_t value,
                           std::size_t bound) -> std::optional<std::string> {
     if (value <= bound) return std::nullopt;
-    return std::string(name) + " is " + std::to_string(value) + ", the bound is " +
+    return std::string(name) + " is " + std::to_string(value) + ", must be at most " +
            std::to_string(bound);
   };
   if (options.name.empty()) return "name is empty";
@@ -76,7 +76,7 @@ std::optional<std::string> validate(const EngineOptions& options) {
     return problem;
   }
   if (!options.keyring.empty() && options.entropy == Entropy{}) {
-    return "entropy is missing: a keyring needs 32 random bytes, new ones for every start";
+    return "entropy is missing: a keyring requires 32 fresh random bytes at every start";
   }
   if (options.versions.protocol_current < 1 || options.versions.protocol_current > 5) {
     return "protocol version " + std::to_string(options.versions.protocol_current) +
@@ -87,10 +87,10 @@ std::optional<std::string> validate(const EngineOptions& options) {
   if (options.shards < 1) return "shards is 0";
   if (auto problem = at_most("shards", options.shards, shards_max)) return problem;
   if (options.shards > 1 && capacity.shard_queue_bytes < (std::size_t{64} << 10)) {
-    return "mail_ring_bytes is below 65536";
+    return "shard_queue_bytes is below 65536";
   }
   if (auto problem = at_most("coordinates_max", capacity.coordinates_max, 1u << 24)) return problem;
-  // Room for further lives and refutations.
+  // Leaves headroom for restarts and refutations.
   if (auto problem = at_most("earlier_incarnation", to_number(options.earlier_incarnation),
                              earlier_incarnation_max)) {
     return problem;
@@ -108,10 +108,10 @@ std::optional<std::string> validate(const EngineOptions& options) {
     if (!problem.empty()) return "hosted member \"" + member.name + "\": " + std::string(problem);
   }
   if (!options.swim.streams && !options.swim.digests) {
-    return "digests are off: without streams tables are compared by them alone";
+    return "digests must be enabled when streams are disabled";
   }
-  if (capacity.heartbeat_targets_max < 1) return "watched_max is 0";
-  if (auto problem = at_most("watched_max", capacity.heartbeat_targets_max, 1u << 20))
+  if (capacity.heartbeat_targets_max < 1) return "heartbeat_targets_max is 0";
+  if (auto problem = at_most("heartbeat_targets_max", capacity.heartbeat_targets_max, 1u << 20))
     return problem;
   if (capacity.open_queries_max < 1) return "open_queries_max is 0";
   if (auto problem = at_most("open_queries_max", capacity.open_queries_max, 1u << 16)) {
@@ -152,13 +152,14 @@ std::optional<std::string> validate(const EngineOptions& options) {
   AllowList networks;
   for (const std::string& network : swim.cidrs_allowed) {
     if (!networks.add(network)) {
-      return "cidrs_allowed: \"" + network + "\" is not a network, or is one too many";
+      return "cidrs_allowed: \"" + network +
+             "\" is not a valid CIDR network, or the list is too long";
     }
   }
   if (options.serf.user_event_bytes_max > user_event_bytes_sane) {
     return std::string(user_event_limit_error);
   }
-  // Queries and answers are built in scratch memory of 64 KiB.
+  // Queries and responses are encoded in a 64 KiB scratch buffer.
   if (auto problem = at_most("query_bytes_max", options.serf.query_bytes_max, 32'768)) {
     return problem;
   }

@@ -1,8 +1,8 @@
-// Everything an engine can be told before it starts, with memberlist's and Serf's defaults.
+// The engine's configuration, with the defaults of memberlist and Serf.
 //
-// protocol/memberlist section 8 and protocol/serf section 8. A plain value: the agent fills it from
-// flags and files, the simulator from a seed, an embedder by hand. Nothing reads it after start
-// except the shard, which keeps its own copy.
+// See protocol/memberlist section 8 and protocol/serf section 8. The options are a plain value.
+// Each shard keeps its own copy, so changes after Engine::create() have no effect. validate()
+// checks the bounds.
 #pragma once
 
 #include <algorithm>
@@ -20,133 +20,158 @@
 
 namespace starling {
 
-// Shards that one node may have: sets of them are bit masks of 32 bits.
+// Maximum number of shards per node. Sets of shards are stored as 32-bit masks.
 inline constexpr std::uint32_t shards_max = 32;
 
+// memberlist's timing presets; see SwimOptions::of().
 enum class Profile : std::uint8_t { lan, wan, local };
 
+// Parses "lan", "wan" or "local". Returns nullopt for any other text.
 std::optional<Profile> profile_from(std::string_view text);
 
-// SWIM and Lifeguard constants. An interval of zero switches its task off.
+// SWIM and Lifeguard parameters. An interval of zero disables its task.
 struct SwimOptions {
-  Duration probe_interval = std::chrono::seconds(1);
-  Duration probe_timeout = std::chrono::milliseconds(500);
-  unsigned indirect_checks = 3;
-  bool stream_pings = true;  // TCP fallback ping beside indirect probes
-  unsigned awareness_max_multiplier = 8;
+  Duration probe_interval = std::chrono::seconds(1);        // between probes of each hosted member
+  Duration probe_timeout = std::chrono::milliseconds(500);  // wait for a direct ack
+  unsigned indirect_checks = 3;                             // relays per indirect probe, at most 14
+  bool stream_pings = true;               // send a TCP fallback ping along with indirect probes
+  unsigned awareness_max_multiplier = 8;  // poor local health stretches probes up to this factor
 
+  // A suspicion lasts at least suspicion_mult (1 to 10) * max(1, log10(members)) probe intervals.
+  // Without confirmations it lasts suspicion_max_timeout_mult times as long.
   unsigned suspicion_mult = 4;
   unsigned suspicion_max_timeout_mult = 6;
 
-  Duration gossip_interval = std::chrono::milliseconds(200);
-  unsigned gossip_nodes = 3;
-  // What gossip may send while more updates wait than the packets of a tick hold (rounds/gossip.h).
-  // As long as they do hold them, this changes nothing. A thousand updates a second of 100 bytes
-  // need 3 MB/s in a cluster of a million (28 transmissions each). Zero: memberlist's fixed number
-  // of packets, whatever waits; so does less than that number of packets a tick.
+  Duration gossip_interval = std::chrono::milliseconds(200);  // between gossip rounds
+  unsigned gossip_nodes = 3;                                  // peers per round, at most 14
+  // Bandwidth limit for extra gossip while more updates are queued than one tick's packets can hold
+  // (rounds/gossip.h); at most 10^9. It has no effect without such a backlog. In a cluster of a
+  // million, 1,000 updates per second of 100 bytes need 3 MB/s (28 transmissions each). Zero, or
+  // any rate below the regular packets of a tick, gives memberlist's fixed number of packets.
   std::uint64_t gossip_bytes_per_second_max = 4'000'000;
+  // Each update is transmitted retransmit_mult * ceil(log10(members + 1)) times.
   unsigned retransmit_mult = 4;
+  // How long a dead member still receives gossip, so that it can refute.
   Duration gossip_to_the_dead_time = std::chrono::seconds(30);
-  std::size_t udp_buffer_bytes = 1400;
+  std::size_t udp_buffer_bytes = 1400;  // target datagram size, 512 to 60000
 
+  // Time between anti-entropy exchanges. The engine scales it up in large clusters.
   Duration push_pull_interval = std::chrono::seconds(30);
-  // Compare tables with peers of this kind by digests, see core/exchange/digest_sync.h. Go peers
-  // see an unknown key in pings and acks, which they skip.
+  // Compare member tables with starling peers by digest; see core/exchange/digest_sync.h. Serf
+  // peers ignore the extra key in pings and acks.
   bool digests = true;
-  Duration stream_timeout = std::chrono::seconds(10);
-  // Appliances often have no TCP where their packets are. Without streams a node joins by datagrams
-  // alone, through members of this kind, and needs digests. What those do not carry (who has left,
-  // who has failed) comes by gossip.
+  Duration stream_timeout = std::chrono::seconds(10);  // per TCP exchange; must be positive
+  // Use TCP streams. Disable this where the packet path has no TCP stack. The node then joins over
+  // UDP through a starling peer, which requires `digests`. Digests do not carry left and failed
+  // members; the node learns of those by gossip.
   bool streams = true;
 
-  // Members that do not say how soon their failure is to be known are watched as if they said this
-  // (rounds/heartbeat.h). None: memberlist's probes alone find out.
+  // Detection time applied to members that do not set their own (rounds/heartbeat.h). If unset,
+  // only SWIM probes detect their failure.
   DetectTime detect_others;
 
-  Duration dead_node_reclaim_time = Duration::zero();  // zero: off
-  std::vector<std::string> cidrs_allowed;              // empty: everything
+  // Time after which a dead member's name may be claimed from another address. Zero disables this.
+  Duration dead_node_reclaim_time = Duration::zero();
+  // Networks in CIDR notation from which members are admitted. Empty admits all.
+  std::vector<std::string> cidrs_allowed;
 
+  // Returns memberlist's defaults for `profile`.
   static SwimOptions of(Profile profile);
 };
 
-// Constants of the Serf layer.
+// Parameters of the Serf layer.
 struct SerfOptions {
+  // Maximum wait for a broadcast to be sent during a leave, forced leave or tag change.
   Duration broadcast_timeout = std::chrono::seconds(5);
+  // Wait at the end of a leave, so that its broadcasts can spread.
   Duration leave_propagate_delay = std::chrono::seconds(1);
+  // Time between scans for failed and left members that have expired.
   Duration reap_interval = std::chrono::seconds(15);
+  // How long a join or leave intent for an unknown member is kept.
   Duration recent_intent_timeout = std::chrono::minutes(5);
+  // Time between attempts to reconnect to a failed member.
   Duration reconnect_interval = std::chrono::seconds(30);
-  Duration reconnect_timeout = std::chrono::hours(24);
-  Duration tombstone_timeout = std::chrono::hours(24);
-  Duration flap_timeout = std::chrono::seconds(60);
+  Duration reconnect_timeout = std::chrono::hours(24);  // until a failed member is reaped
+  Duration tombstone_timeout = std::chrono::hours(24);  // until a left member is reaped
+  Duration flap_timeout = std::chrono::seconds(60);     // a faster rejoin after failing is a flap
+  // Time between checks of the broadcast queues against the next two limits.
   Duration queue_check_interval = std::chrono::seconds(30);
-  std::size_t queue_depth_warning = 128;
-  std::size_t queue_depth_max = 4096;
-  std::size_t event_slots = 512;
-  std::size_t query_slots = 512;
+  std::size_t queue_depth_warning = 128;  // messages at which a queue_warning trace is reported
+  std::size_t queue_depth_max = 4096;     // messages above which a queue is pruned
+  std::size_t event_slots = 512;          // Lamport times remembered to deduplicate user events
+  std::size_t query_slots = 512;          // Lamport times remembered to deduplicate queries
+  // The default query timeout is gossip_interval * query_timeout_mult * ceil(log10(members + 1)).
   unsigned query_timeout_mult = 16;
-  std::size_t user_event_bytes_max = 512;  // at most 9216
-  std::size_t query_bytes_max = 1024;      // both counted as encoded, the type byte included
+  std::size_t user_event_bytes_max = 512;  // encoded size of a sent user event; at most 9216
+  // Encoded sizes of a query and of a response, including the type byte; each at most 32768.
+  std::size_t query_bytes_max = 1024;
   std::size_t query_response_bytes_max = 1024;
 
-  // Network coordinates: estimated round trips to other members (core/node/coordinate_update.h).
+  // Maintain Vivaldi network coordinates, which estimate RTTs (core/node/coordinate_update.h).
   bool coordinates = true;
 
-  // Clocks and minima restored from an earlier run (protocol/serf section 3).
+  // Lamport clocks, and the lowest event and query times to accept, restored from an earlier run
+  // (protocol/serf section 3).
   LamportTime member_clock{}, event_clock{}, query_clock{};
   LamportTime event_minimum{}, query_minimum{};
 };
 
-// What memory is reserved for. Every bound here is hard: beyond it starling refuses and counts.
+// Hard limits that determine the engine's memory footprint. The engine rejects and counts anything
+// beyond a limit.
 struct CapacityOptions {
-  std::uint32_t members_max = 16'384;
-  std::uint32_t hosted_max = 64;   // members that this engine hosts at a time, the first included
-  std::uint32_t streams_max = 64;  // sessions at a time, both directions
-  // Of those, streams from one source (core/base/source.h) that wait for the rest of their request;
-  // what one sends in a burst may be more for a moment. 0: three quarters.
+  std::uint32_t members_max = 16'384;  // rows, including failed and left members; 1 to 2^24
+  std::uint32_t hosted_max = 64;       // hosted members, including the first; 1 to 2^20
+  std::uint32_t streams_max = 64;      // concurrent sessions in both directions; 4 to 4096
+  // Streams from one source (core/base/source.h) that may be waiting for the rest of their request.
+  // A burst may exceed this briefly. 0 selects three quarters of streams_max.
   std::uint32_t streams_per_source_max = 0;
-  std::uint32_t relays_max = 1'024;  // indirect probes served at a time
-  // Network coordinates kept, of the peers probed most recently: 160 bytes each, more than a
-  // member's row. 0: of all members in a table of up to 16384, of that many in a larger one.
+  std::uint32_t relays_max = 1'024;  // concurrent indirect probes served for peers
+  // Network coordinates cached for the most recently probed peers. Each takes 160 bytes, more than
+  // a member's row. 0 selects members_max, up to 16384.
   std::uint32_t coordinates_max = 0;
-  // Members that one shard looks after, see rounds/successors.h. Among starlings they are three.
+  // Members to which one shard sends heartbeats; see rounds/successors.h. In a cluster of starling
+  // peers a node needs three.
   std::uint32_t heartbeat_targets_max = 4'096;
-  std::uint32_t open_queries_max = 256;          // asked here, until their deadline
-  std::uint32_t answerable_queries_max = 1'024;  // seen here; newer ones replace the oldest
-  std::size_t name_bytes_max = 255;
-  std::size_t member_slab_bytes = 0;  // 0: derived from members_max, see slab_bytes()
-  std::size_t event_slab_bytes = 4u << 20;
-  std::size_t queue_slab_bytes = 16u << 20;
-  std::size_t event_ring_bytes = 8u << 20;           // shard to control
-  std::size_t command_ring_bytes = 1u << 20;         // control to shard
-  std::size_t shard_queue_bytes = 1u << 20;          // from each shard to each other
+  std::uint32_t open_queries_max = 256;          // queries started here that have not expired
+  std::uint32_t answerable_queries_max = 1'024;  // received queries; the oldest is evicted first
+  std::size_t name_bytes_max = 255;              // length of a member name, at most 1024
+  std::size_t member_slab_bytes = 0;          // names and metadata; 0 derives it, see slab_bytes()
+  std::size_t event_slab_bytes = 4u << 20;    // storage for recent user events
+  std::size_t queue_slab_bytes = 16u << 20;   // storage for queued broadcasts
+  std::size_t event_ring_bytes = 8u << 20;    // from each shard to the application
+  std::size_t command_ring_bytes = 1u << 20;  // from the application to shard 0
+  std::size_t shard_queue_bytes = 1u << 20;   // per ordered pair of shards; at least 64 KiB
   std::size_t stream_compress_bytes_max = 1u << 20;  // larger states are sent uncompressed
-  std::size_t stream_frame_bytes_max = 20u << 20;  // an encrypted frame, as Go refuses larger ones
-  // Such frames that are not whole yet, of all streams together: who has no key can send them.
+  std::size_t stream_frame_bytes_max = 20u << 20;    // one encrypted frame; memberlist's own limit
+  // Total size of incomplete encrypted frames over all streams. A sender needs no key to fill these
+  // buffers. Must be at least stream_frame_bytes_max.
   std::size_t stream_frames_bytes_max = 64u << 20;
 
+  // Returns the effective value of streams_per_source_max.
   std::uint32_t source_streams() const {
     return streams_per_source_max != 0 ? streams_per_source_max : streams_max - streams_max / 4;
   }
 
-  // Acks and responses of every member, and once more, up to 131072.
+  // Returns how many query acks and responses are tracked for deduplication: twice one ack and one
+  // response per member, up to 131072.
   std::uint32_t answers_max() const { return std::min<std::uint32_t>(members_max, 1u << 15) * 4; }
 
-  // Room for all names and metadata. By default a name and metadata of an ordinary size each; a
-  // table full of the largest ones takes fewer rows.
+  // Returns the effective value of member_slab_bytes. The default assumes names and metadata of
+  // typical size; with maximum-size metadata the slab fills before the table does.
   std::size_t slab_bytes() const {
     if (member_slab_bytes != 0) return member_slab_bytes;
     return (std::size_t{1} << 20) + std::size_t{members_max} * 320;
   }
 };
 
-// A member that an engine hosts besides its first.
+// An additional member that an engine hosts. `name` and `meta` have the bounds given in
+// EngineOptions.
 struct HostedMember {
   std::string name;
-  Endpoint advertise;  // may be the same for all: pings carry the name they are for
+  Endpoint advertise;  // members may share an endpoint, because pings name their target
   std::string meta;
 };
-// The same without owning anything.
+// A non-owning HostedMember. The name and metadata must outlive the view.
 struct HostedView {
   HostedView(std::string_view its_name, const Endpoint& its_advertise, Bytes its_meta)
       : name(its_name), advertise(its_advertise), meta(its_meta) {}
@@ -157,72 +182,77 @@ struct HostedView {
   Bytes meta;
 };
 
-// Which traces an owner wants, one bit for each TraceKind (core/api/events.h). What nobody reads
-// costs nothing.
+// A set of trace kinds, with one bit per TraceKind (see trace_bit() in core/api/events.h). The
+// engine skips disabled traces entirely.
 using TraceSet = std::uint64_t;
 inline constexpr TraceSet all_traces = ~TraceSet{0};
 
-// The largest EngineOptions::earlier_incarnation: half of what an incarnation can count.
+// Upper bound on EngineOptions::earlier_incarnation: half of the incarnation range.
 inline constexpr std::uint32_t earlier_incarnation_max = 1u << 31;
 
-// What our own push/pull state may be at the most: what every peer takes (protocol/memberlist
-// section 15). A larger table is told in part, see core/exchange/local_state.h.
+// Limits on the push/pull state that this node sends. The defaults are the most that every peer
+// accepts (protocol/memberlist section 15). A larger table is sent in part; see
+// core/exchange/local_state.h.
 struct StateLimits {
-  std::size_t bytes_max = 40u << 20;
-  std::size_t sealed_bytes_max = 20u << 20;  // encrypted
+  std::size_t bytes_max = 40u << 20;         // without encryption
+  std::size_t sealed_bytes_max = 20u << 20;  // with encryption
   std::uint32_t nodes_max = 1'048'576;
 };
 
+// All settings of an engine. `name` and `advertise` are required.
 struct EngineOptions {
-  std::string name;                  // this member's name, 1..name_bytes_max bytes
-  Endpoint advertise;                // what peers are told; also the Source of our pings
+  std::string name;                  // name of the first member, 1 to name_bytes_max bytes
+  Endpoint advertise;                // address announced to peers, also as the Source of pings
   std::string meta;                  // encoded tags, at most 512 bytes
-  std::vector<HostedMember> hosted;  // further members, see core/node/hosted.h
-  Versions versions;                 // protocol_current 1..5, delegate_* are Serf's
-  std::uint64_t seed = 0;            // every random choice of the engine, but for secrets
-  // 32 bytes from the system's source of random numbers (getrandom), drawn anew for every start.
-  // Nonces come from it: with a keyring there has to be some, and the same once more gives away
-  // what was sent. Without a keyring it keeps strangers from forging cookies (wire/sync.h).
+  std::vector<HostedMember> hosted;  // additional members; see core/node/hosted.h
+  Versions versions;                 // protocol_current is 1 to 5; delegate_* are Serf's
+  std::uint64_t seed = 0;            // seeds all non-secret random choices
+  // 32 bytes from a secure random source (getrandom), fresh for every start. Required with a
+  // keyring: nonces derive from it, so reusing it exposes encrypted traffic. Without a keyring it
+  // prevents untrusted senders from forging cookies (wire/sync.h).
   Entropy entropy{};
-  std::uint32_t shards = 1;  // shards of the node, each driven by a thread of its own
-  // The last incarnation of an earlier life, or one above it: members start beyond it, so that no
-  // statement about that life overrules them. 0: none.
+  std::uint32_t shards = 1;  // number of shards, 1 to shards_max; each may have its own thread
+  // The last incarnation of an earlier run, or any higher value. Hosted members start above it, so
+  // that updates about the earlier run cannot override them. 0 if there is none.
   Incarnation earlier_incarnation{};
 
-  Keyring keyring;
-  std::string label;
-  bool skip_inbound_label_check = false;
-  bool verify_incoming = true;
-  bool verify_outgoing = true;
-  bool compress = true;
-  TraceSet traces = all_traces;
+  Keyring keyring;    // AES keys; empty disables encryption
+  std::string label;  // memberlist's cluster label, at most label_bytes_max bytes
+  bool skip_inbound_label_check = false;  // the label is removed before input reaches the engine
+  bool verify_incoming = true;            // with a keyring, reject unencrypted input
+  bool verify_outgoing = true;            // with a keyring, encrypt output
+  bool compress = true;                   // compress outgoing messages
+  TraceSet traces = all_traces;           // kinds reported as events::Trace
 
   SwimOptions swim;
   SerfOptions serf;
   CapacityOptions capacity;
-  EnvelopeLimits envelope_limits;
-  PushPullLimits push_pull_limits;  // of what peers send
+  EnvelopeLimits envelope_limits;   // for decoding received datagrams
+  PushPullLimits push_pull_limits;  // for push/pull states received from peers
   StateLimits state_limits;
 
-  // The port that statements without a port mean (protocol/memberlist section 6).
+  // Returns the port assumed for member updates that carry none (protocol/memberlist section 6).
   std::uint16_t bind_port() const {
     return bind_port_or_zero != 0 ? bind_port_or_zero : advertise.port;
   }
-  std::uint16_t bind_port_or_zero = 0;  // 0: the same as advertise.port
+  std::uint16_t bind_port_or_zero = 0;  // 0 selects advertise.port
 
-  // Coordinates that are kept at the most.
+  // Returns the effective value of CapacityOptions::coordinates_max.
   std::uint32_t coordinates_max() const {
     if (capacity.coordinates_max != 0) return capacity.coordinates_max;
     return std::min(capacity.members_max, 16'384u);
   }
 
-  // The room every blank TxPacket must offer: the gossip budget and what no budget counts.
+  // Returns the minimum size of TxPacket::buffer: the target datagram size plus overhead that the
+  // gossip budget does not count.
   std::size_t tx_buffer_bytes() const { return swim.udp_buffer_bytes + 512; }
 };
 
-// A sentence naming the option and the bound it breaks; nullopt when the options can run.
+// Returns a message that names the first invalid option and its bound, or nullopt if `options` are
+// valid.
 std::optional<std::string> validate(const EngineOptions& options);
-// The same for one hosted member; empty when it can run.
+// Returns a static message that names the first invalid field of `member`, or an empty view if
+// `member` is valid.
 std::string_view validate(const HostedView& member, const CapacityOptions& capacity);
 
 }  // namespace starling

@@ -1,7 +1,7 @@
-// Datagrams as a shard sees them: received ones are views, blank ones are rooms to fill.
+// The datagram types of Shard::poll(): received packets, transmit buffers and the poll result.
 //
-// The buffers belong to the port (a kernel buffer ring, an mbuf, a simulator's vector). A shard
-// reads received bytes only during poll() and never keeps a view. Values; one thread.
+// The transport owns all buffers, such as a kernel buffer ring or DPDK mbufs. A shard accesses them
+// only during poll() and keeps no reference.
 #pragma once
 
 #include <cstdint>
@@ -11,31 +11,32 @@
 
 namespace starling {
 
-// The datagrams that a shard is best handed in one turn. A caller that hands over so many in each
-// of many turns is taken to have more waiting: then the shard gossips less, so that everybody can
-// catch up.
+// The preferred number of datagrams per poll. If many consecutive polls pass at least this many,
+// the shard assumes a backlog and gossips less, so that the cluster can catch up.
 inline constexpr std::size_t burst_usual = 64;
 
+// A received datagram.
 struct RxPacket {
-  Endpoint from;  // the datagram's source as the port saw it
-  Bytes bytes;
-  std::uintptr_t user_data;  // the port's own handle on the buffer; the shard does not look at it
+  Endpoint from;             // source address
+  Bytes bytes;               // UDP payload
+  std::uintptr_t user_data;  // the transport's handle for the buffer; the shard ignores it
 };
 
+// A transmit buffer, which the shard fills with one datagram.
 struct TxPacket {
-  Endpoint to;
-  MutableBytes buffer;      // at least EngineOptions::tx_buffer_bytes()
-  std::uint32_t bytes = 0;  // filled by the shard
-  std::uintptr_t user_data = 0;
+  Endpoint to;                   // out: destination address
+  MutableBytes buffer;           // in: at least EngineOptions::tx_buffer_bytes()
+  std::uint32_t bytes = 0;       // out: length of the datagram in `buffer`
+  std::uintptr_t user_data = 0;  // the transport's handle for the buffer; the shard ignores it
 };
 
-// What one turn of a shard did.
+// The outcome of one Shard::poll().
 struct PollResult {
-  std::uint32_t rx_consumed = 0;     // packets consumed from the front of rx; offer the rest again
-  std::uint32_t tx_count = 0;        // packets written into the front of tx
-  Instant next_due{};                // poll again no later than this
-  std::uint32_t shards_to_wake = 0;  // other shards that were sent mail, as a bit mask: wake them
-  bool events_ready = false;  // events were reported or commands taken: wake the engine's owner
+  std::uint32_t rx_consumed = 0;  // leading entries of rx that were processed; pass the rest again
+  std::uint32_t tx_count = 0;     // leading entries of tx that were filled; send them
+  Instant next_due{};             // latest time for the next poll; Instant::max() if none
+  std::uint32_t shards_to_wake = 0;  // bit mask of shards that were sent messages; wake them
+  bool events_ready = false;  // events were reported or commands consumed; wake the application
 };
 
 }  // namespace starling

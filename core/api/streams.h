@@ -1,13 +1,15 @@
-// Streams (TCP) as a shard sees them: events come in, operations go out, both plain values.
+// The TCP interface of a shard: the transport passes in StreamEvents and performs StreamOps.
 //
-// A port owns the sockets. The shard names a stream by its StreamId: the shard draws ids for
-// streams it dials, the port draws ids with the top bit set for streams it accepts. An id is used
-// again only after its `closed` or `failed` event was delivered or its `close` operation was taken.
+// The transport owns the sockets. A StreamId identifies each stream. The shard assigns ids to
+// outgoing streams, and the transport assigns ids with the top bit set to accepted streams. An id
+// may be reused only after its `closed` or `failed` event was delivered or its `close` operation
+// was taken.
 //
-// Life of a dialled stream:  connect -> connected | failed;  write -> written...;  readable...;
-// close at any time. `keep` once a stream is connected or accepted. After `closed` (the peer's end
-// of stream), `failed` or `close` no further event of that id comes. Deadlines belong to the shard:
-// it sends `close` when its own timer fires, also for a pending connect.
+// An outgoing stream starts with `connect`, which results in `connected` or `failed`. Each `write`
+// results in `written`, and `readable` may occur any number of times. The shard may issue `close`
+// at any time, and `keep` once the stream is connected or accepted. No event for an id follows
+// `closed`, `failed` or `close`. The shard enforces all timeouts, including the connect timeout, by
+// issuing `close`.
 #pragma once
 
 #include <cstdint>
@@ -16,20 +18,24 @@
 
 namespace starling {
 
+// Identifies an open stream.
 enum class StreamId : std::uint32_t {};
+// Set in the ids of accepted streams.
 inline constexpr std::uint32_t stream_accepted_bit = 0x8000'0000U;
+// Returns whether `id` belongs to an accepted stream rather than an outgoing one.
 constexpr bool is_accepted(StreamId id) {
   return (static_cast<std::uint32_t>(id) & stream_accepted_bit) != 0;
 }
 
+// Socket activity, passed to Shard::on_stream().
 struct StreamEvent {
   enum class Kind : std::uint8_t {
-    accepted,   // a peer dialled us; `peer` is its address
-    connected,  // our connect succeeded
-    readable,   // `bytes` arrived; valid only during this call, all of it is taken
-    written,    // the bytes of the last write operation are all handed to the kernel
-    closed,     // the peer ended its side; nothing more will be readable
-    failed,     // connect refused, reset, or unreachable; `error_number` is an errno value
+    accepted,   // a peer connected to this node; `peer` is its address
+    connected,  // a `connect` operation succeeded
+    readable,   // `bytes` were received; the shard consumes all of them during the call
+    written,    // all bytes of the last `write` were passed to the kernel
+    closed,     // the peer closed its side; no more data follows
+    failed,     // connection refused, reset or unreachable; `error_number` is an errno value
   };
   Kind kind;
   StreamId stream;
@@ -38,15 +44,18 @@ struct StreamEvent {
   int error_number = 0;
 };
 
+// A socket operation for the transport to perform, from Shard::take_stream_ops().
 struct StreamOp {
   enum class Kind : std::uint8_t {
-    connect,  // to `to`
-    write,    // `bytes` stay valid until written, failed or close; one write at a time per stream
-    close,    // frees the stream; pending writes are abandoned
-    finish,   // half-close after the last write has left in order; `readable` may still come, then
-              // `closed` when the peer ends its side or a second has passed
-    keep,     // it is to last: it takes no room from others any more, and the system looks now and
-              // then whether the peer's machine is still there
+    connect,  // open a connection to `to`
+    write,    // send `bytes`, valid until `written`, `failed` or `close`; one at a time per stream
+    close,    // close the stream and discard pending writes
+    // Half-close after the last write. `readable` events may follow, then `closed` when the peer
+    // closes its side or after one second.
+    finish,
+    // The stream is long-lived: it stops counting against the transport's stream limit, and the
+    // transport enables TCP keepalive.
+    keep,
   };
   Kind kind;
   StreamId stream;

@@ -1,9 +1,9 @@
-// Arena: hands out one block of memory piece by piece; Footprint sums the pieces beforehand.
+// Arena is a bump allocator over one block of memory. Footprint computes the block size in advance.
 //
-// A shard owns its block (fresh from mmap, so zeroed) and gives it to an Arena once, at start.
-// Nothing is given back before the whole block goes. Every piece starts on a cache line, so sizes
-// add up in any order: the sum of the parts' footprints is the size of the block. An exhausted
-// arena is a wrong sum, hence a CHECK. Used by the thread that builds the shard.
+// A shard owns its block (fresh from mmap, so zeroed) and passes it to an Arena at startup.
+// Allocations are never freed individually. Each starts on a cache line, so footprints can be
+// summed in any order to give the block size. Exhaustion means that the sum was wrong, so it fails
+// a CHECK. Used only by the thread that constructs the shard.
 #pragma once
 
 #include <cstddef>
@@ -20,11 +20,11 @@ namespace starling {
 
 constexpr std::size_t cache_line_bytes = 64;
 
-// Fetches a line that is about to be written, from whichever core has it. The compiler knows only
-// how to ask for a copy to read.
+// Prefetches a cache line in exclusive state. On x86-64 the compiler builtin emits only a read
+// prefetch.
 inline void prefetch_to_write(const void* at) {
 #ifdef __x86_64__
-  // Processors that do not know it take it for nothing.
+  // CPUs without this instruction treat it as a no-op.
   asm volatile("prefetchw %0" : : "m"(*static_cast<const char*>(at)));
 #else
   __builtin_prefetch(at, 1);
@@ -35,14 +35,14 @@ constexpr std::size_t round_up(std::size_t value, std::size_t multiple) {
   return (value + multiple - 1) / multiple * multiple;
 }
 
-// Memory whose bytes are all zero is a valid array of these.
+// Types for which zeroed memory is a valid array.
 template <class T>
 concept ZeroBytesAreAValue = std::is_trivially_copyable_v<T> && std::is_trivially_destructible_v<T>;
 
 class Arena {
  public:
-  // `memory` must be zeroed and outlive everything made here. A start that is not on a cache line
-  // costs the bytes up to the next one.
+  // `memory` must be zeroed and must outlive all allocations. If it does not start on a cache line,
+  // the bytes before the first boundary are skipped.
   explicit Arena(MutableBytes memory) : memory_(memory) {
     const auto start = reinterpret_cast<std::uintptr_t>(memory.data());
     used_ = round_up(start, cache_line_bytes) - start;
@@ -51,23 +51,23 @@ class Arena {
   Arena(const Arena&) = delete;
   Arena& operator=(const Arena&) = delete;
 
-  // An array of value-initialised T. Types without default initialisers are zero because the
-  // block is: their memory is not touched, so a large table costs no page until it is used.
+  // Allocates an array of value-initialized T. Trivially constructible types rely on the zeroed
+  // block: their memory is not touched, so the pages of a large table are committed only when used.
   template <class T>
   std::span<T> make(std::size_t count) {
-    static_assert(std::is_trivially_destructible_v<T>, "nobody destroys what lies in an arena");
-    T* const first = place<T>(count);
+    static_assert(std::is_trivially_destructible_v<T>, "arena objects are never destroyed");
+    T* const first = allocate_array<T>(count);
     if constexpr (!std::is_trivially_default_constructible_v<T>) {
       std::uninitialized_value_construct_n(first, count);
     }
     return {first, count};
   }
 
-  // The same for types with default initialisers where all bits zero serves as well: the memory
-  // is not touched.
+  // Allocates an array of T without running default initializers or touching the memory. All-zero
+  // bytes must be a usable value of T.
   template <ZeroBytesAreAValue T>
   std::span<T> make_zeroed(std::size_t count) {
-    return {place<T>(count), count};
+    return {allocate_array<T>(count), count};
   }
 
   MutableBytes bytes(std::size_t count, std::size_t align = cache_line_bytes) {
@@ -75,7 +75,7 @@ class Arena {
     const std::size_t at =
         round_up(start + used_, align < cache_line_bytes ? cache_line_bytes : align) - start;
     CHECK(at <= memory_.size() && count <= memory_.size() - at);
-    // The last piece may end inside a cache line that the block does not have in full.
+    // The last allocation may end in a cache line that is only partly inside the block.
     used_ = std::min(round_up(at + start + count, cache_line_bytes) - start, memory_.size());
     return memory_.subspan(at, count);
   }
@@ -85,7 +85,7 @@ class Arena {
 
  private:
   template <class T>
-  T* place(std::size_t count) {
+  T* allocate_array(std::size_t count) {
     CHECK(count <= memory_.size() / sizeof(T));
     return std::launder(reinterpret_cast<T*>(bytes(count * sizeof(T), alignof(T)).data()));
   }
@@ -94,7 +94,7 @@ class Arena {
   std::size_t used_ = 0;
 };
 
-// The same calls as Arena, but only counting.
+// Mirrors the Arena interface, but only sums the sizes.
 class Footprint {
  public:
   template <class T>
@@ -106,11 +106,12 @@ class Footprint {
     make<T>(count);
   }
   void bytes(std::size_t count, std::size_t align = cache_line_bytes) {
-    // An alignment above the cache line may cost up to the difference, wherever the block starts.
+    // An alignment larger than a cache line can waste up to the difference, depending on the
+    // block's address.
     total_ += round_up(count, cache_line_bytes);
     if (align > cache_line_bytes) total_ += align - cache_line_bytes;
   }
-  // Adds what another class says it needs.
+  // Adds the footprint of another component.
   void add(std::size_t footprint) { total_ += round_up(footprint, cache_line_bytes); }
 
   std::size_t total() const { return total_; }

@@ -1,7 +1,7 @@
-// Bucket: the top twelve bits of a member's name hash. The same on every node.
+// Bucket is the top twelve bits of a member's name hash, and is the same on every node.
 //
-// Buckets are what members are dealt out by (core/node/bucket_map.h) and what tables are compared
-// by (core/digest/digest_table.h). Values and pure functions.
+// Buckets are the unit for assigning members to shards (core/node/bucket_map.h) and for comparing
+// member tables (core/digest/digest_table.h).
 #pragma once
 
 #include <cstddef>

@@ -1,8 +1,8 @@
-// Places: where an address leads, however it is written.
+// Compares addresses and endpoints regardless of how an IPv4 address is encoded.
 //
-// An IPv4 address stands on the wire in four bytes, or mapped into sixteen (::ffff:a.b.c.d), as
-// Go's default agent advertises it. IpAddress keeps what was said; who asks whether two are one
-// host, or one port of it, asks here. Pure.
+// On the wire, an IPv4 address has 4 bytes or is mapped into 16 (::ffff:a.b.c.d), the form that the
+// Go agent advertises by default. IpAddress preserves the received form, so use these functions to
+// test whether two values refer to the same host or port.
 #pragma once
 
 #include <array>
@@ -11,7 +11,7 @@
 
 namespace starling {
 
-// An IPv4 address in sixteen bytes.
+// Whether `address` is an IPv4-mapped IPv6 address.
 inline bool is_mapped_ipv4(const IpAddress& address) {
   constexpr std::array<std::byte, 12> prefix{
       {{}, {}, {}, {}, {}, {}, {}, {}, {}, {}, std::byte{0xff}, std::byte{0xff}}};
@@ -19,7 +19,7 @@ inline bool is_mapped_ipv4(const IpAddress& address) {
   return raw.size() == 16 && equal(raw.first(prefix.size()), prefix);
 }
 
-// 4 bytes where the address is IPv4 in either form; otherwise unchanged.
+// Returns the 4-byte form of an IPv4 address. Returns other addresses unchanged.
 inline IpAddress unmapped(const IpAddress& address) {
   return is_mapped_ipv4(address) ? IpAddress(address.bytes().last(4)) : address;
 }

@@ -1,8 +1,8 @@
-// Hashes of names and bytes: XXH3, inlined.
+// Inlined XXH3 hashes of names and bytes.
 //
-// Pure functions. Fast and well spread, but no defence against somebody who constructs collisions:
-// whoever looks up by hash compares the bytes as well, and whoever stores by hash what strangers
-// name takes the place from a HashKey.
+// XXH3 is fast and well distributed, but does not resist crafted collisions. A lookup by hash must
+// also compare the bytes. A table that stores names from untrusted senders must derive its indexes
+// with a HashKey.
 #pragma once
 
 #define XXH_INLINE_ALL
@@ -15,7 +15,7 @@
 
 namespace starling {
 
-// XXH3 with 64 bits of a member's name. The same on every node, so buckets are cut from it.
+// The 64-bit XXH3 of a member's name. It is the same on every node, so buckets are derived from it.
 enum class NameHash : std::uint64_t {};
 
 constexpr std::uint64_t to_number(NameHash hash) {
@@ -30,19 +30,19 @@ inline std::uint64_t hash_bytes(Bytes bytes, std::uint64_t seed) {
   return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 
-// Places of names in a table that strangers fill. Anybody can make names with equal hashes, or with
-// hashes that lie side by side; without the secret nobody can make names whose places do. Drawn at
-// start, one for each table. A value.
+// A secret seed for hash tables that untrusted senders can fill. An attacker can craft names with
+// equal or adjacent hashes, but cannot predict table indexes without the secret. Each table gets
+// its key at startup.
 class HashKey {
  public:
   explicit constexpr HashKey(std::uint64_t secret) : secret_(secret) {}
 
-  // Names with equal hashes share it.
+  // Names with equal hashes get the same result.
   std::uint64_t of(NameHash hash) const {
     const std::uint64_t number = to_number(hash);
     return XXH3_64bits_withSeed(&number, sizeof number, secret_);
   }
-  // Names with equal hashes do not.
+  // Hashes the name itself, so names with equal NameHash values get independent results.
   std::uint64_t of(std::string_view name) const {
     return XXH3_64bits_withSeed(name.data(), name.size(), secret_);
   }

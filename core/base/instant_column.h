@@ -1,10 +1,9 @@
-// InstantColumn: one instant a row in four bytes, for tables of a million rows.
+// InstantColumn stores one instant per row in four bytes, for tables with a million rows.
 //
-// The idea: counts of 1/64 s, kept modulo 2^32 and read back relative to the newest instant
-// written. So a row is right as long as it was written within the last 2.1 years before that,
-// however long the program runs. Rounding is upwards: what is read is never before what was written
-// and less than 1/64 s after it, so "longer ago than x" is never true too early; whole seconds stay
-// exact. Owned by the table whose rows it times, used by its thread.
+// Instants are stored as ticks of 1/64 s modulo 2^32, and are read relative to the newest instant
+// written. A row is therefore correct if it was written within 2.1 years of the newest, however
+// long the process runs. Values are rounded up by less than 1/64 s, so a test for "older than x"
+// never passes early. Whole seconds are exact. Owned by its table and used on that table's thread.
 #pragma once
 
 #include <algorithm>
@@ -27,16 +26,17 @@ class InstantColumn {
     return sum.total();
   }
 
-  // Instants at or before Instant{} are kept as Instant{}.
+  // Instants at or before Instant{} are stored as Instant{}.
   void set(std::size_t row, Instant at) {
     if (at <= Instant{}) return clear(row);
     auto count = static_cast<std::uint64_t>((at - Instant{} + tick - Duration(1)) / tick);
-    // The one count in 2^32 that looks like "never" is a tick late.
+    // The one tick in 2^32 that equals `never` is stored as the next tick.
     if (static_cast<std::uint32_t>(count) == never) ++count;
     newest_ = std::max(newest_, count);
     ticks_[row] = static_cast<std::uint32_t>(count);
   }
-  // Reads as Instant{}. Does not write to a row that reads so already: untouched pages stay so.
+  // Resets a row to Instant{}. Skips the write if the row is already clear, to keep its page
+  // untouched.
   void clear(std::size_t row) {
     if (ticks_[row] != never) ticks_[row] = never;
   }
@@ -51,7 +51,7 @@ class InstantColumn {
   static constexpr std::uint32_t never = 0;
 
   std::span<std::uint32_t> ticks_;
-  std::uint64_t newest_ = 0;  // of all ever written, in ticks
+  std::uint64_t newest_ = 0;  // the latest instant ever written, in ticks
 };
 
 }  // namespace starling

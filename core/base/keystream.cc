@@ -8,7 +8,7 @@ namespace starling {
 
 namespace {
 
-// The same word of several blocks, which cost hardly more than one.
+// A SIMD vector of the same word from several blocks, which together cost little more than one.
 using Words __attribute__((vector_size(4 * Keystream::blocks_at_once))) = std::uint32_t;
 
 std::uint32_t little_endian_word(const std::byte* at) {
@@ -20,7 +20,7 @@ void put_little_endian(std::byte* at, std::uint32_t word) {
   for (int i = 0; i < 4; ++i) at[i] = static_cast<std::byte>(word >> (8 * i) & 0xff);
 }
 
-// Word: std::uint32_t for one block, Words for several.
+// `Word` is std::uint32_t for one block, or Words for several.
 template <class Word>
 struct Chacha {
   std::array<Word, 16> state;

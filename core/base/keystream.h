@@ -1,9 +1,9 @@
-// Keystream: bytes that nobody can foretell or repeat who does not know the key. ChaCha20 (RFC
-// 8439).
+// Keystream generates bytes that are unpredictable without the key, using ChaCha20 (RFC 8439).
 //
-// For what an attacker sees and must not guess: nonces and cookies. Rng is for everything else. The
-// key comes from the owner of the engine, drawn anew for each start; every use of it has a purpose
-// of its own, and every shard its own stream. Values without allocation; one thread each.
+// Use it for values that an attacker sees and must not guess: nonces and cookies. Use Rng for
+// everything else. The application supplies a fresh random key at each start. Each use of the key
+// has its own purpose number, and each shard has its own stream. Does not allocate; not
+// thread-safe.
 #pragma once
 
 #include <array>
@@ -13,10 +13,11 @@
 
 namespace starling {
 
-// 32 bytes from the system's source of random numbers.
+// 32 bytes from the system's random number generator.
 using Entropy = std::array<std::byte, 32>;
 
-// One block: the key and sixteen bytes that must not come twice with it if the block is to be new.
+// One ChaCha20 block, computed from the key and a 16-byte input. Reusing an input repeats the
+// block.
 using KeystreamBlock = std::array<std::byte, 64>;
 KeystreamBlock keystream_block(const Entropy& key, const std::array<std::uint32_t, 4>& input);
 
@@ -24,11 +25,11 @@ class Keystream {
  public:
   static constexpr std::size_t blocks_at_once = 4;
 
-  // Streams of another `purpose` or `shard` have nothing in common.
+  // Streams with a different `purpose` or `shard` are independent.
   Keystream(const Entropy& key, std::uint32_t purpose, std::uint32_t shard)
       : key_(key), purpose_(purpose), shard_(shard) {}
 
-  // Bytes that were not given before; at most 256.
+  // Fills `out` with fresh bytes. `out` must not exceed 256 bytes.
   void fill(MutableBytes out);
 
  private:

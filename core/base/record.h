@@ -1,7 +1,8 @@
-// Messages of several kinds as records in a byte ring: commands, events, and mail between shards.
+// Serializes typed messages as records in a byte ring. Used for commands, events and shard
+// messages.
 //
-// Each kind is a small struct of plain values, and a message is a std::variant of them. What has no
-// fixed length are views, which the struct names:
+// Each message kind is a small struct of plain values, and a message is a std::variant of kinds.
+// Variable-length fields are views, which the struct lists in `views`:
 //
 //   struct Conflict {
 //     Endpoint at;
@@ -9,9 +10,9 @@
 //     static constexpr auto views = std::tuple(&Conflict::name);
 //   };
 //
-// A record holds the struct as it lies in memory and, behind it, the bytes of its views; the views
-// of a message that was read point into its record. Both ends are compiled together, so the layout
-// is the machine's own; nothing of it reaches the wire. Nothing allocates.
+// A record holds the raw bytes of the struct, followed by the bytes of its views. After a read, the
+// views point into the record. Both ends are compiled together, so the layout is native and never
+// appears on the wire. Nothing here allocates.
 #pragma once
 
 #include <array>
@@ -37,7 +38,7 @@ constexpr void for_each_view(Kind& message, Fn&& fn) {
   }
 }
 
-// `Header`: what all of these messages carry.
+// `Header` holds the fields that all message kinds share.
 template <class Header, class Message>
 class Records;
 
@@ -59,7 +60,7 @@ class Records<Header, std::variant<Kinds...>> {
     return std::visit([](const auto& kind) { return bytes(kind); }, message);
   }
 
-  // `room` has the length that bytes() says.
+  // `buffer` must have the size that bytes() returns.
   template <class Kind>
   static void write(MutableBytes buffer, const Header& header, const Kind& message) {
     std::size_t at = write_struct(buffer, header, message);
@@ -71,10 +72,12 @@ class Records<Header, std::variant<Kinds...>> {
   static void write(MutableBytes buffer, const Header& header, const Message& message) {
     std::visit([&](const auto& kind) { write(buffer, header, kind); }, message);
   }
-  // Everything but the bytes of the views, which the caller puts behind it; their place.
+  // Writes everything except the bytes of the views. Returns the offset at which the caller must
+  // append them.
   template <class Kind>
   static std::size_t write_struct(MutableBytes buffer, const Header& header, const Kind& message) {
-    // Each part by itself: a label that was just put together would be waited for when it is read.
+    // Copies each field separately. Reading back a freshly assembled Label would stall on store
+    // forwarding.
     constexpr std::uint32_t kind = number_of<Kind>();
     if constexpr (!std::is_empty_v<Header>) std::memcpy(buffer.data(), &header, sizeof header);
     std::memcpy(buffer.data() + offsetof(Label, kind), &kind, sizeof kind);
@@ -82,7 +85,7 @@ class Records<Header, std::variant<Kinds...>> {
     return sizeof(Label) + sizeof message;
   }
 
-  // False when the ring has no room: nothing is written. `Kind` is one of them, or a Message.
+  // Returns false and writes nothing if the ring is full. `Kind` is one of `Kinds`, or Message.
   template <class Kind>
   static bool send(RingWriter& ring, const Header& header, const Kind& message) {
     const MutableBytes buffer = ring.claim(bytes(message));
@@ -111,7 +114,7 @@ class Records<Header, std::variant<Kinds...>> {
   static consteval std::uint32_t number_of() {
     constexpr std::array<bool, sizeof...(Kinds)> same{std::is_same_v<Kind, Kinds>...};
     std::uint32_t number = 0;
-    while (!same[number]) ++number;  // does not compile for a kind that is none of them
+    while (!same[number]) ++number;  // fails to compile if Kind is not one of Kinds
     return number;
   }
   static Label label_of(Bytes record) {

@@ -28,12 +28,12 @@ MutableBytes RingWriter::claim(std::size_t bytes_max) {
   const std::size_t padding = need <= capacity - at ? 0 : capacity - at;
 
   if (tail_ + padding + need - head_seen_ > capacity) {
-    // Pairs with the release store of head in RingReader::drain(): the reader is done with
-    // everything before it.
+    // Pairs with the release store of head in RingReader::drain(). The reader has finished with all
+    // bytes before head.
     head_seen_ = memory_->head.load(std::memory_order_acquire);
     if (tail_ + padding + need - head_seen_ > capacity) return {};
   }
-  // Not visible to the reader before commit moves the tail past it.
+  // The reader cannot see the padding until commit() moves the tail past it.
   if (padding != 0) write_length(*memory_, tail_, RingRecord::padding);
   claimed_at_ = tail_ + padding;
   claimed_bytes_ = bytes_max;
@@ -46,7 +46,8 @@ void RingWriter::commit(std::size_t bytes) {
   write_length(*memory_, claimed_at_, static_cast<std::uint32_t>(bytes));
   tail_ = claimed_at_ + round_up(RingRecord::header_bytes + bytes, 8);
   claimed_bytes_ = 0;
-  // A ring is larger than the caches, and its reader had these lines last.
+  // Prefetches ahead: a ring is larger than the caches, and the reader was the last to use these
+  // lines.
   for (const std::size_t lines : {6, 7, 8}) {
     prefetch_to_write(memory_->bytes +
                       ((tail_ + lines * cache_line_bytes) & (memory_->capacity - 1)));
@@ -69,7 +70,8 @@ std::size_t RingWriter::space() const {
   const std::size_t capacity = memory_->capacity;
   const std::size_t free = capacity - static_cast<std::size_t>(tail_ - head);
   const std::size_t to_end = capacity - (static_cast<std::size_t>(tail_) & (capacity - 1));
-  // In one piece: before the end of the buffer, or from its start after padding.
+  // A record must be contiguous: either before the end of the buffer, or at its start after
+  // padding.
   const std::size_t piece = free <= to_end ? free : std::max(to_end, free - to_end);
   if (piece <= RingRecord::header_bytes) return 0;
   return std::min(piece - RingRecord::header_bytes, record_bytes_max());

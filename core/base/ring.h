@@ -1,10 +1,10 @@
-// Byte ring between two shards: one writer, one reader, records of any length, nobody waits.
+// A wait-free single-producer, single-consumer ring of variable-length records.
 //
-// Ownership is who holds the end: both ends are move-only and an end lives in exactly one shard (or
-// both in one). The writer claims room for a record, fills it in place and commits what it used;
-// the reader drains records in order. Records start on 8-byte borders and never wrap: the rest of
-// the buffer is skipped by a padding record. A full ring returns no room and the record is lost;
-// the caller counts it. A reader sees a record only after its commit.
+// Both ends are move-only, and each belongs to exactly one shard (possibly the same one). The
+// writer claims space for a record, fills it in place and commits the bytes it used. The reader
+// drains committed records in order. Records are 8-byte aligned and never wrap: a padding record
+// skips the rest of the buffer. If the ring is full, the claim fails and the caller counts the
+// drop.
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@
 
 namespace starling {
 
-// Shared by both ends. Positions grow without bound; the low bits are the place in the buffer.
+// State shared by both ends. Positions grow without bound; their low bits are the buffer offset.
 struct RingMemory {
   alignas(cache_line_bytes) std::atomic<std::uint64_t> tail{0};  // written up to here
   alignas(cache_line_bytes) std::atomic<std::uint64_t> head{0};  // read up to here
@@ -30,7 +30,8 @@ struct RingMemory {
 
 struct RingRecord {
   static constexpr std::size_t header_bytes = 8;
-  static constexpr std::uint32_t padding = 0xffff'ffff;  // in place of a length: skip to the start
+  // a length value that means: skip to the start
+  static constexpr std::uint32_t padding = 0xffff'ffff;
 };
 
 class RingWriter {
@@ -38,17 +39,17 @@ class RingWriter {
   RingWriter(RingWriter&&) noexcept = default;
   RingWriter& operator=(RingWriter&&) noexcept = default;
 
-  // Room for one record of up to `bytes_max` bytes, at least one; empty when the ring is too full,
-  // or too small for such a record (see record_bytes_max): then there is nothing to commit. A claim
-  // that is not committed is forgotten.
+  // Reserves space for one record of up to `bytes_max` bytes, which must be at least 1. Returns an
+  // empty span if the ring is too full or the size exceeds record_bytes_max(); do not commit then.
+  // The next claim discards an uncommitted one.
   MutableBytes claim(std::size_t bytes_max);
-  // Publishes the first `bytes` bytes of the claim; without an argument all of it.
+  // Publishes the first `bytes` bytes of the claim, or the whole claim if `bytes` is omitted.
   void commit(std::size_t bytes);
   void commit() { commit(claimed_bytes_); }
-  // claim, copy, commit; false when there was no room.
+  // Claims, copies and commits a record. Returns false if the ring is full.
   bool write(Bytes record);
 
-  // The longest record that a claim would get now; 0 when there is no room.
+  // Returns the largest size that claim() would currently accept, or 0 if the ring is full.
   std::size_t space() const;
   std::size_t record_bytes_max() const { return memory_->capacity / 2 - RingRecord::header_bytes; }
 
@@ -57,8 +58,8 @@ class RingWriter {
   explicit RingWriter(RingMemory& memory) : memory_(&memory) {}
 
   RingMemory* memory_;
-  std::uint64_t tail_ = 0;       // our own index, also in memory_->tail
-  std::uint64_t head_seen_ = 0;  // the reader's index as last read: saves a cache miss
+  std::uint64_t tail_ = 0;       // local copy of memory_->tail
+  std::uint64_t head_seen_ = 0;  // cached copy of memory_->head, to avoid a cache miss
   std::uint64_t claimed_at_ = 0;
   std::size_t claimed_bytes_ = 0;
 };
@@ -68,8 +69,8 @@ class RingReader {
   RingReader(RingReader&&) noexcept = default;
   RingReader& operator=(RingReader&&) noexcept = default;
 
-  // Calls on_record(Bytes) for up to records_max records; the bytes are valid during the call.
-  // Returns how many. Their room is free for the writer when drain returns.
+  // Calls on_record(Bytes) for up to records_max records and returns their number. The bytes are
+  // valid only during the callback. The writer can reuse the space once drain() returns.
   template <std::invocable<Bytes> OnRecord>
   std::size_t drain(std::size_t records_max, OnRecord&& on_record) {
     // Pairs with the release store of tail in commit().
@@ -87,14 +88,14 @@ class RingReader {
       head_ += round_up(RingRecord::header_bytes + length, 8);
       ++records;
     }
-    // Pairs with the acquire load of head in RingWriter::claim() and room().
+    // Pairs with the acquire load of head in RingWriter::claim() and space().
     memory_->head.store(head_, std::memory_order_release);
     return records;
   }
 
-  // The record that drain would take next, without taking it; nothing when there is none.
+  // Returns the next record without consuming it, or an empty span if there is none.
   Bytes front();
-  // Whether drain would find nothing.
+  // Whether the ring holds no records.
   bool empty() const;
 
  private:
@@ -102,7 +103,7 @@ class RingReader {
   explicit RingReader(RingMemory& memory) : memory_(&memory) {}
 
   RingMemory* memory_;
-  std::uint64_t head_ = 0;  // our own index, also in memory_->head
+  std::uint64_t head_ = 0;  // local copy of memory_->head
 };
 
 // `bytes` is rounded up to a power of two, at least 64.

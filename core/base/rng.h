@@ -1,7 +1,7 @@
-// Rng: the one source of chance of a shard, seeded, so that a run can be repeated.
+// Rng is a shard's only random number generator. It is seeded, so that runs are reproducible.
 //
-// xoshiro256++ with its state drawn from the seed by splitmix64. A value owned by one shard; not
-// for secrets.
+// The algorithm is xoshiro256++, with its state initialized from the seed by splitmix64. Owned by
+// one shard. Not suitable for secrets.
 #pragma once
 
 #include <array>
@@ -36,8 +36,7 @@ class Rng {
     return result;
   }
 
-  // Uniform in [0, bound), without bias: the high half of a product, with the few products whose
-  // low half would favour small results drawn again.
+  // Returns an unbiased uniform value in [0, bound), using Lemire's multiply-and-reject method.
   template <std::integral T>
   T below(T bound) {
     CHECK(bound > 0);
@@ -52,7 +51,7 @@ class Rng {
     return static_cast<T>(static_cast<std::uint64_t>(product >> 64));
   }
 
-  // Uniform in [0, 1), 53 bits.
+  // Returns a uniform value in [0, 1) with 53 bits of precision.
   double uniform() { return static_cast<double>(next() >> 11) * 0x1.0p-53; }
 
   bool chance(double probability) { return uniform() < probability; }

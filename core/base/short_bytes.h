@@ -1,7 +1,8 @@
-// Comparing and copying names and tags: most are so short that a call of the C library costs more
-// than the work. Two pieces of a fixed length that may overlap cover all lengths up to twice that.
+// Inlined compare and copy for names and tags, which are usually so short that a libc call would
+// dominate the cost. Two possibly overlapping accesses of a fixed size cover any length up to twice
+// that size.
 //
-// Right for any length. Pure.
+// Both functions are correct for any length.
 #pragma once
 
 #include <cstring>
@@ -24,7 +25,7 @@ namespace starling {
   return (size <= 16 ? ends : ends | difference(8) | difference(size - 16)) == 0;
 }
 
-// `to` has room for them, and lies elsewhere.
+// `to` must hold `size` bytes and must not overlap `from`.
 [[gnu::always_inline]] inline void copy_short(const void* from, std::size_t size, std::byte* to) {
   const auto* const bytes = static_cast<const std::byte*>(from);
   if (size >= 8 && size <= 16) {

@@ -15,7 +15,7 @@ constexpr std::size_t class_bytes(std::size_t size_class) {
 }
 static_assert(class_bytes(Slab::classes - 1) == 65536);
 
-// The smallest that holds so many bytes.
+// Returns the smallest size class that holds `block_bytes`.
 constexpr std::size_t class_for(std::size_t block_bytes) {
   if (block_bytes <= class_bytes(0)) return 0;
   const auto halves = static_cast<std::size_t>(std::bit_width(block_bytes - 1)) - 5;
@@ -28,7 +28,7 @@ static_assert(class_for(65535) == 24 && class_for(65536) == 24 && class_for(4915
 }  // namespace
 
 Slab::Slab(Arena& arena, std::size_t bytes)
-    // The first unit is never a block: reference zero means none.
+    // The first unit is never allocated, because reference zero means none.
     : memory_(arena.bytes(bytes + unit_bytes)), carved_bytes_(unit_bytes) {
   CHECK(memory_.size() / unit_bytes <= 0xffff'ffff);
 }
@@ -84,14 +84,14 @@ SlabRef Slab::take_block(std::size_t size_class) {
     const auto header = static_cast<Header>(size_class << class_shift);
     std::memcpy(memory_.data() + carved_bytes_, &header, sizeof header);
     carved_bytes_ += fresh_bytes;
-    // What is carved next has never been in a cache.
+    // Prefetches the memory that is carved next, which has never been cached.
     for (const std::size_t lines : {4, 5}) {
       const std::size_t ahead = carved_bytes_ + lines * cache_line_bytes;
       if (ahead < memory_.size()) prefetch_to_write(&memory_[ahead]);
     }
     return ref;
   }
-  // A block that is too large beats a refusal.
+  // Falls back to a larger free block instead of failing.
   for (std::size_t candidate = size_class; candidate < classes; ++candidate) {
     const SlabRef ref = free_[candidate];
     if (ref == SlabRef::none) continue;

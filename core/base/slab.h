@@ -1,9 +1,10 @@
-// Slab: byte strings of changing length (names, metas, queued messages) inside one fixed block.
+// Slab allocates variable-length byte strings (names, metadata, queued messages) from one fixed
+// region.
 //
-// Blocks come in 25 sizes: powers of two from 16 to 65536 bytes and one size halfway between each
-// two. They are carved from the block in order of need and go to a free list per size afterwards;
-// a string takes the smallest size that holds it and its header of 4 bytes, or, when there is no
-// room left to carve, the next larger free one. Owned by one shard, used by its thread.
+// There are 25 size classes: the powers of two from 16 to 65536 bytes, and the midpoints between
+// them. Blocks are carved from the region on demand and return to a free list per class. A string
+// uses the smallest class that holds it and its 4-byte header. Once the region is fully carved, it
+// may use a larger free block. Owned by one shard and used only on its thread.
 #pragma once
 
 #include <array>
@@ -17,7 +18,7 @@
 
 namespace starling {
 
-// Names one stored string. Knows its length through the block's header. Zero is none.
+// A handle to a stored string. The length is in the block header.
 enum class SlabRef : std::uint32_t { none = 0 };
 
 class Slab {
@@ -26,15 +27,16 @@ class Slab {
   static constexpr std::size_t bytes_max = 65536 - header_bytes;  // of one string
   static constexpr std::size_t classes = 25;
 
-  // `bytes`: room for all blocks together; at most 32 GiB.
+  // `bytes` is the total capacity for blocks, at most 32 GiB.
   Slab(Arena& arena, std::size_t bytes);
   static std::size_t footprint(std::size_t bytes);
 
-  // Copies `bytes` in. SlabRef::none when the slab is full, or the string longer than bytes_max.
+  // Stores a copy of `bytes`. Returns SlabRef::none if the slab is full or the string exceeds
+  // bytes_max.
   SlabRef put(Bytes bytes);
-  // The same, but the owner fills the string in with edit(); until then its bytes are anything.
+  // Like put(), but leaves the string uninitialized. The caller fills it through edit().
   SlabRef reserve(std::size_t string_bytes);
-  // Valid until release(ref).
+  // The result is valid until release(ref).
   Bytes get(SlabRef ref) const {
     DCHECK(ref != SlabRef::none);
     const Header header = header_of(block(ref));
@@ -48,15 +50,15 @@ class Slab {
   void release(SlabRef ref);
   void prefetch(SlabRef ref) const { __builtin_prefetch(block(ref)); }
 
-  // Whole blocks in use, headers and rounding included.
+  // Returns the total size of the blocks in use, including headers and rounding.
   std::size_t used_bytes() const { return used_bytes_; }
-  // What one string of this length takes.
+  // Returns the block size for a string of this length.
   static std::size_t block_bytes(std::size_t string_bytes);
 
  private:
   static constexpr std::size_t unit_bytes = 8;
-  // Before each string, in one word, so that nothing waits for its parts to be put together: the
-  // string's length, the size class of its block, and whether it is live.
+  // Precedes each string and holds its length, its size class and a live bit. It is a single word
+  // to avoid store-forwarding stalls.
   using Header = std::uint32_t;
   static_assert(sizeof(Header) == header_bytes);
   static constexpr Header length_mask = 0xffff, live_bit = 1u << 24;

@@ -1,7 +1,7 @@
-// A source: the addresses that one machine can surely use. Connections are counted by their
-// sender's source.
+// Maps an address to its source, the unit for per-sender connection limits.
 //
-// An IPv4 address, or the /64 network of an IPv6 address, of which every host may use all. Pure.
+// A source is the range of addresses that one machine can be assumed to control: a single IPv4
+// address, or an IPv6 /64 network.
 #pragma once
 
 #include <array>
@@ -10,7 +10,7 @@
 
 namespace starling {
 
-// IPv4 addresses that are mapped into IPv6 count as IPv4.
+// IPv4-mapped IPv6 addresses count as IPv4.
 inline IpAddress source_of(const IpAddress& address) {
   const IpAddress plain = unmapped(address);
   const Bytes raw = plain.bytes();

@@ -1,14 +1,14 @@
-// Instants and durations for protocol code: a clock type that cannot be read.
+// Time types for protocol code, based on a clock that cannot be read.
 //
-// Values only. Time enters the core as an argument `Instant now`; whoever calls the core reads the
-// real or the virtual clock.
+// Time enters the core only as an `Instant now` argument. The caller reads the real or virtual
+// clock.
 #pragma once
 
 #include <chrono>
 
 namespace starling {
 
-// A clock without now(): protocol code can hold and compare instants, never read them.
+// A clock without now(). Protocol code can store and compare instants but cannot read the time.
 struct Monotonic {
   using duration = std::chrono::nanoseconds;
   using rep = duration::rep;

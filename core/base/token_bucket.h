@@ -1,6 +1,7 @@
-// TokenBucket: an allowance that grows with time, in bytes, up to what an interval brings.
+// TokenBucket is a rate limiter that counts bytes.
 //
-// For traffic that may follow the load up to a rate. Owned by whoever sends, used by its thread.
+// It limits traffic that grows with load to a maximum rate. Owned by the sender and used on its
+// thread.
 #pragma once
 
 #include <algorithm>
@@ -14,8 +15,8 @@ namespace starling {
 class TokenBucket {
  public:
   struct Rate {
-    std::uint64_t bytes_per_second = 0;  // at most bytes_per_second_max; zero: never any allowance
-    Duration burst{};                    // the allowance is at most what this long brings; <= 1 s
+    std::uint64_t bytes_per_second = 0;  // at most bytes_per_second_max; zero allows nothing
+    Duration burst{};                    // capacity, as time at the full rate; at most 1 s
   };
   static constexpr std::uint64_t bytes_per_second_max = 1'000'000'000;
 
@@ -26,7 +27,7 @@ class TokenBucket {
     CHECK(rate.burst >= Duration::zero() && rate.burst <= second);
   }
 
-  // What may be sent at `now`, which never goes back.
+  // Returns the number of bytes that may be sent at `now`. `now` must never decrease.
   std::uint64_t allowance(Instant now) {
     const Duration passed = now - refilled_;
     if (passed >= rate_.burst) {
@@ -36,19 +37,19 @@ class TokenBucket {
     }
     const std::uint64_t gained = bytes_in(passed);
     if (gained == 0) return allowance_;
-    // Only the time that whole bytes took is used up, so that no fraction is lost.
+    // Consumes only the time that corresponds to whole bytes, so that fractions carry over.
     refilled_ +=
         Duration(static_cast<std::int64_t>(gained * ns_per_second / rate_.bytes_per_second));
     allowance_ = std::min(allowance_ + gained, bytes_in(rate_.burst));
     return allowance_;
   }
-  // Sending more than the allowance leaves none, no debt.
+  // Overspending empties the bucket but incurs no debt.
   void spend(std::uint64_t bytes) { allowance_ -= std::min(allowance_, bytes); }
 
  private:
   static constexpr Duration second = std::chrono::seconds(1);
   static constexpr std::uint64_t ns_per_second = 1'000'000'000;
-  // At most one second: the product fits 64 bits.
+  // `duration` is at most one second, so the product fits in 64 bits.
   std::uint64_t bytes_in(Duration duration) const {
     return rate_.bytes_per_second * static_cast<std::uint64_t>(duration.count()) / ns_per_second;
   }

@@ -61,7 +61,7 @@ Instant TimerWheel::next_due() const {
 
 std::uint64_t TimerWheel::tick_after(Instant due) const {
   if (due <= start_) return 0;
-  // Unsigned: the difference of two instants may not fit their own type.
+  // Uses unsigned arithmetic, because the difference of two instants can overflow the signed type.
   const std::uint64_t since = static_cast<std::uint64_t>(due.time_since_epoch().count()) -
                               static_cast<std::uint64_t>(start_.time_since_epoch().count());
   return std::min(since / tick_ns + (since % tick_ns != 0 ? 1 : 0), tick_max_);
@@ -94,7 +94,7 @@ void TimerWheel::append(std::uint32_t head, std::uint32_t node) {
   nodes_[node].previous = last;
   nodes_[last].next = node;
   nodes_[head].previous = node;
-  mark(head);
+  update_occupied(head);
 }
 
 void TimerWheel::detach(std::uint32_t node) {
@@ -102,8 +102,8 @@ void TimerWheel::detach(std::uint32_t node) {
   const std::uint32_t previous = nodes_[node].previous;
   nodes_[previous].next = next;
   nodes_[next].previous = previous;
-  // The last one out: both neighbours are the head.
-  if (next == previous) mark(next);
+  // If the list is now empty, both neighbors are its head.
+  if (next == previous) update_occupied(next);
 }
 
 void TimerWheel::unlink(std::uint32_t node) {
@@ -123,12 +123,12 @@ void TimerWheel::splice(std::uint32_t from, std::uint32_t to) {
   nodes_[last].next = to;
   nodes_[to].previous = last;
   nodes_[from].next = nodes_[from].previous = from;
-  mark(from);
-  mark(to);
+  update_occupied(from);
+  update_occupied(to);
 }
 
-// Brings the slot's bit in line with its list.
-void TimerWheel::mark(std::uint32_t head) {
+// Sets or clears the slot's bit in occupied_ to match its list.
+void TimerWheel::update_occupied(std::uint32_t head) {
   if (head < slot_heads || head >= far_head) return;
   const std::uint32_t level = (head - slot_heads) / slots;
   const std::uint32_t slot = (head - slot_heads) % slots;
@@ -138,8 +138,8 @@ void TimerWheel::mark(std::uint32_t head) {
 }
 
 bool TimerWheel::next_event(std::uint64_t& tick, std::uint32_t& head) const {
-  // A slot of a lower level always comes before one of a higher level: it shares more bytes with
-  // the current tick.
+  // A slot in a lower level is always due before one in a higher level, because it shares more high
+  // bytes with the current tick.
   for (std::uint32_t level = 0; level < levels; ++level) {
     const std::uint32_t shift = level * slot_bits;
     const auto now_slot = static_cast<std::uint32_t>(current_ >> shift) % slots;
@@ -169,11 +169,11 @@ bool TimerWheel::step(std::uint64_t target) {
     return false;
   }
   current_ = tick;
-  // Takes the list out first: far timers may go back to the list they came from.
+  // Detaches the list first, because timers in the overflow list may be appended to it again.
   const std::uint32_t first = nodes_[head].next;
   const std::uint32_t last = nodes_[head].previous;
   nodes_[head].next = nodes_[head].previous = head;
-  mark(head);
+  update_occupied(head);
   for (std::uint32_t node = first;;) {
     const std::uint32_t next = nodes_[node].next;
     append(head_for(nodes_[node].tick, firing_head), node);

@@ -1,10 +1,10 @@
-// TimerWheel: many timers by number, armed and cancelled in constant time.
+// TimerWheel is a hierarchical timing wheel (Varghese, Lauck 1987) with O(1) arm and cancel.
 //
-// Four levels of 256 slots with ticks of 1 ms cover 49.7 days; what is due later waits in a list
-// of its own. A timer sits at the level of the highest byte in which its tick differs from the
-// current tick, so all timers of one tick are in one list at any time and fire in the order in
-// which they were armed: simulation depends on it. A timer never fires early: a due time inside a
-// millisecond counts as the end of it. Owned by one shard; no callbacks are stored.
+// Four levels of 256 slots with 1 ms ticks cover 49.7 days; later timers wait in an overflow list.
+// A timer is stored at the level of the highest byte in which its tick differs from the current
+// tick. All timers of one tick are therefore in one list and fire in the order they were armed,
+// which the simulator relies on. Due times are rounded up to a tick, so a timer never fires early.
+// Timers are plain ids without callbacks. Owned by one shard.
 #pragma once
 
 #include <array>
@@ -19,31 +19,34 @@
 
 namespace starling {
 
-// 0 .. timers_max-1; the owner decides what each number stands for.
+// A value from 0 to timers_max - 1. The caller assigns the meaning of each id.
 enum class TimerId : std::uint32_t {};
 
 class TimerWheel {
  public:
-  // `start` is tick 0. Unused timers cost address space, not memory.
+  // `start` is tick 0. Unused timers consume address space but no physical memory.
   TimerWheel(Arena& arena, std::uint32_t timers_max, Instant start);
   static std::size_t footprint(std::uint32_t timers_max);
 
   // Re-arming moves the timer behind those already armed for that tick. A due time in the past
-  // counts as the current tick; armed from within on_fire it fires in the next advance.
+  // counts as the current tick; if such a timer is armed from on_fire, it fires in the next
+  // advance().
   void arm(TimerId id, Instant due);
   void cancel(TimerId id);  // no-op when not armed
   bool armed(TimerId id) const { return nodes_[node_of(id)].next != nil; }
-  // When an armed timer fires: its due time rounded up to the tick.
+  // Returns when an armed timer fires: its due time rounded up to a tick.
   Instant due(TimerId id) const;
 
-  // When to call advance again: exact when the next timer is due within the current 256 ms,
-  // otherwise a time not later than that, at which advance sorts timers more finely. A time not
-  // after `now` when an advance was stopped. Instant::max() when nothing is armed.
+  // Returns when to call advance() next. The result is exact if the next timer is due in the
+  // current 256 ms window. Otherwise it is a lower bound, at which advance() cascades timers to a
+  // finer level. After a stopped advance() it is not later than `now`. Returns Instant::max() if no
+  // timer is armed.
   Instant next_due() const;
   std::uint32_t armed_count() const { return armed_count_; }
 
-  // Fires what is due by `now`, in order of due tick, then of arming. on_fire may arm and cancel
-  // any timer and returns false to stop: the rest stays due. Returns false when stopped.
+  // Fires the timers due by `now`, ordered by tick and then by arming order. on_fire may arm or
+  // cancel any timer. If on_fire returns false, advance() stops and returns false, and the
+  // remaining timers stay due.
   template <std::predicate<TimerId> OnFire>
   bool advance(Instant now, OnFire&& on_fire) {
     const std::uint64_t target = std::max(tick_before(now), current_);
@@ -53,7 +56,7 @@ class TimerWheel {
         const std::uint32_t node = nodes_[firing_head].next;
         unlink(node);
         if (!on_fire(TimerId{node - timers_first})) {
-          // What was armed meanwhile comes after what is still due.
+          // Timers armed during this advance go after those that are still due.
           splice(ready_head, firing_head);
           splice(firing_head, ready_head);
           return false;
@@ -71,12 +74,12 @@ class TimerWheel {
 
   static constexpr std::uint32_t levels = 4;
   static constexpr std::uint32_t slots = 256;
-  // Node numbers. Zero is nil, so zeroed memory is a wheel of unarmed timers.
+  // Node indexes. Zero is nil, so all timers in zeroed memory are unarmed.
   static constexpr std::uint32_t nil = 0;
-  static constexpr std::uint32_t slot_heads = 1;  // levels * slots of them
+  static constexpr std::uint32_t slot_heads = 1;  // first of levels * slots list heads
   static constexpr std::uint32_t far_head = slot_heads + levels * slots;
-  static constexpr std::uint32_t ready_head = far_head + 1;     // due, for the next advance
-  static constexpr std::uint32_t firing_head = ready_head + 1;  // due, in this advance
+  static constexpr std::uint32_t ready_head = far_head + 1;     // due; fires in the next advance
+  static constexpr std::uint32_t firing_head = ready_head + 1;  // due; fires in this advance
   static constexpr std::uint32_t timers_first = firing_head + 1;
 
   std::uint32_t node_of(TimerId id) const {
@@ -88,21 +91,22 @@ class TimerWheel {
   std::uint64_t tick_before(Instant now) const;  // rounded down
   Instant instant_of(std::uint64_t tick) const;
 
-  // The list for a timer of this tick; `due_head` when the tick has come.
+  // Returns the list for a timer at `tick`, or `due_head` if that tick has been reached.
   std::uint32_t head_for(std::uint64_t tick, std::uint32_t due_head) const;
   void append(std::uint32_t head, std::uint32_t node);
   void detach(std::uint32_t node);
-  void unlink(std::uint32_t node);  // detach, and the timer is no longer armed
+  void unlink(std::uint32_t node);  // detaches the timer and marks it as unarmed
   void splice(std::uint32_t from, std::uint32_t to);
-  void mark(std::uint32_t head);
-  // The next tick at which a slot is due or must be sorted, and that slot. False: none.
+  void update_occupied(std::uint32_t head);
+  // Finds the next slot that must fire or cascade, and its tick. Returns false if there is none.
   bool next_event(std::uint64_t& tick, std::uint32_t& head) const;
-  // Moves to the next such tick up to `target`; false when there is none: then current = target.
+  // Advances to the next such tick up to `target`. If there is none, moves to `target` and returns
+  // false.
   bool step(std::uint64_t target);
 
   std::span<Node> nodes_;
   std::array<std::array<std::uint64_t, slots / 64>, levels> occupied_{};
-  std::uint64_t current_ = 0;  // every earlier tick is done; timers of this one go to ready
+  std::uint64_t current_ = 0;  // earlier ticks are done; timers for this tick go to ready_head
   Instant start_;
   std::uint64_t tick_max_;
   std::uint32_t timers_max_;

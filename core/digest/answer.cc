@@ -11,7 +11,7 @@ namespace starling {
 
 namespace {
 
-// Cells of an opening digest that are tried, on the stack.
+// Maximum coded symbols to decode from an opening message. The decoder is on the stack.
 constexpr std::size_t opening_cells_max = 32;
 
 class Responder {
@@ -54,7 +54,7 @@ class Responder {
   bool is_too_long(const SyncRangeWanted& message) const;
 
   void operator()(const SyncRecords& message) {
-    if (message.of_range()) return;  // only a responder sends those
+    if (message.of_range()) return;  // only a responder sends range pages
     take(message);
   }
   void take(const SyncRecords& message) {
@@ -63,7 +63,7 @@ class Responder {
 
   void operator()(const SyncFinished& message) { say_finished(message.serial); }
 
-  // What only a responder sends.
+  // Ignored: only a responder sends these messages.
   void operator()(const SyncDiffering&) {}
   void operator()(const SyncCellsPart&) {}
 
@@ -71,7 +71,8 @@ class Responder {
   void say_finished(std::uint8_t serial) {
     out_.send(header_, SyncFinished{serial, digest_.root().sum, digest_.count()});
   }
-  // Whether the difference could be told from the cells of the opening; if so all is sent.
+  // Tries to decode the difference from the opening's coded symbols. On success, sends the complete
+  // response and returns true.
   bool decode_opening(const SyncDigest& message);
   void send_differences(std::span<const Difference> differences);
   std::uint32_t cells_after(const SyncDigest& message, std::uint32_t differing,
@@ -91,16 +92,15 @@ bool Responder::decode_opening(const SyncDigest& message) {
   SmallDecoderSpace<opening_cells_max> space;
   Decoder decoder(space.space());
   digest_.copy_cells(0, decoder.begin(digest_.key(), static_cast<std::uint32_t>(cells)));
-  for (std::uint32_t i = 0; i < cells; ++i) decoder.give(i, cell_of(message.cells[i]));
-  if (decoder.decode_envelope() != Decoder::Progress::decoded || decoder.differences().empty())
-    return false;
+  for (std::uint32_t i = 0; i < cells; ++i) decoder.add_remote(i, cell_of(message.cells[i]));
+  if (decoder.peel() != Decoder::Progress::decoded || decoder.differences().empty()) return false;
   std::ranges::sort(decoder.differences(), {}, &Difference::symbol);
   send_differences(decoder.differences());
   return true;
 }
 
-// Ours go out. Theirs are wanted, unless we have sent a row of the same name: if theirs is newer
-// they will say so.
+// Sends the local rows and requests the peer's. A peer's row is not requested if a local row of the
+// same name is sent: the peer replies with its row if that is newer.
 void Responder::send_differences(std::span<const Difference> differences) {
   std::array<Symbol, opening_cells_max> ours;
   std::size_t ours_count = 0;
@@ -124,8 +124,8 @@ void Responder::send_differences(std::span<const Difference> differences) {
   if (want) out_.send(header_, SyncWant{.last = true, .symbols = SyncSymbols(wants.written())});
 }
 
-// How many cells are sent without being asked for. Not where sums alone were asked for, nor where
-// they cannot tell how many cells would do.
+// Returns the number of coded symbols to send without a request. Returns 0 if the initiator sent
+// only sums, or if the sums give no usable estimate of the difference.
 std::uint32_t Responder::cells_after(const SyncDigest& message, std::uint32_t differing,
                                      std::uint32_t groups) const {
   if (message.cells.size() == 0 || is_saturated(differing, groups)) return 0;
@@ -162,7 +162,7 @@ void Responder::say_differing(const SyncDigest& message, bool whole) {
   };
   Writer out = out_.tx_buffer();
   encode(header_, answer, out);
-  if (!out.ok()) return;  // more groups than a message of this room can tell of
+  if (!out.ok()) return;  // the bitmap of this many groups does not fit in one message
   std::uint32_t sent = 0;
   for (; sent < cells.size() && out.space() >= sync_cell_bytes; ++sent) {
     put_cell(wire_cell(cells[sent]), out);
@@ -171,17 +171,17 @@ void Responder::say_differing(const SyncDigest& message, bool whole) {
   send_cells(header_, root.sum, sent, cells.subspan(sent), out_);
 }
 
-// Whoever asks knows about how many rows there are, and asks for range_rows at a time. Rows that
-// came meanwhile make it more; more than this is nobody's exchange.
+// An initiator knows the approximate table size and requests about range_rows rows at a time. The
+// factor of four allows for rows added since then. No legitimate exchange requests more.
 bool Responder::is_too_long(const SyncRangeWanted& message) const {
   constexpr std::uint64_t rows_max = 4 * range_rows;
   return message.buckets > 1 &&
          std::uint64_t{digest_.count()} * message.buckets > rows_max * bucket_count;
 }
 
-// Pages are cut where a datagram is full, so the rows before a page are packed again to find its
-// start: a range is some pages only. Of `of` shards that have rows of the range each has every
-// `of`th page for its own; the peer knows how many there are once each has sent its first.
+// A page ends where its datagram is full, so the preceding rows are packed again to find where a
+// page starts. This is cheap because a range has few pages. The shards that own rows of the range
+// serve pages round-robin. The peer knows the page count once each shard has sent its first page.
 void Responder::operator()(const SyncRangeWanted& message) {
   if (is_too_long(message)) return;
   const Bucket first{message.first_bucket};
@@ -192,14 +192,14 @@ void Responder::operator()(const SyncRangeWanted& message) {
                                .last_page = message.page,
                                .sum = digest_.sum(first, message.buckets)}};
   if (answer.range.sum == message.sum) return out_.send(header_, answer);
-  std::array<std::byte, sync_message_bytes_max> rest;  // pages that are not asked for
+  std::array<std::byte, sync_message_bytes_max> rest;  // scratch space for the other pages
   Writer wanted = out_.tx_buffer();
   Writer other(MutableBytes(rest).first(out_.space()));
   encode(header_, answer, wanted);
   encode(header_, answer, other);
   const std::size_t head = wanted.size();
   const RecordSource::PageShare turn = source_.turn_at(first, message.buckets);
-  std::uint32_t page = turn.place;
+  std::uint32_t page = turn.position;
   std::optional<SyncRecordWriter> records;
   records.emplace(page == message.page ? wanted : other);
   auto visit = [&](const MemberRecord& record) {
@@ -211,7 +211,7 @@ void Responder::operator()(const SyncRangeWanted& message) {
     return page < range_pages_max;
   };
   source_.for_each_in_buckets(first, message.buckets, RecordVisitor(visit));
-  // The others' first pages are to be asked for in any case.
+  // The peer must always request the first page of every other shard.
   const std::uint32_t last = std::max(page, turn.of - 1);
   page = std::max(std::min(last, range_pages_max - 1), std::uint32_t{message.page});
   wanted.patch_u16(sync_last_page_offset, static_cast<std::uint16_t>(page));

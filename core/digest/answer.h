@@ -1,9 +1,10 @@
-// The responder's side of reconciliation: one message in, messages out, nothing remembered.
+// The responder side of set reconciliation. It is stateless: each received message produces zero or
+// more responses.
 //
-// Each answer is made from the table as it is, so a peer that lies, repeats itself or goes away
-// leaves nothing behind. The work for one message is bounded: a decoding of 32 cells, or the rows
-// of 64 buckets, or those of one range, about a thousand. What may be sent for one message is
-// bounded, too: some ten datagrams, or one for each of 64 rows. The caller decides who may ask.
+// Each response is computed from the current table, so a peer that sends false data, repeats itself
+// or disappears leaves no state behind. The work per message is bounded: decoding 32 coded symbols,
+// or scanning the rows of 64 buckets or of one range (about a thousand). The output per message is
+// also bounded: about ten datagrams, or one for each of 64 rows. The caller authorizes the sender.
 #pragma once
 
 #include "core/digest/record_source.h"
@@ -11,15 +12,15 @@
 
 namespace starling {
 
-// The smallest room for a message: the largest record with its header.
+// Minimum message buffer size: the largest record plus the message header.
 inline constexpr std::size_t sync_room_min = 900;
 
-// Answers a message from an initiator (not header.from_responder) to `from`. `room`: the longest
-// message to send, at least sync_room_min.
+// Responds to a message that the initiator at `from` sent (header.from_responder is false). `space`
+// is the maximum size of a response, at least sync_room_min.
 void answer(const Endpoint& from, const SyncMessage& message, std::size_t space,
             RecordSource& source);
-// Where several shards share a digest: what concerns the rows of this one in a message from `from`
-// that another shard has taken, or in its own name put together; of either side of the exchange.
+// Handles the part of a message that concerns this shard's rows. Another shard either received the
+// message from `from` or built it on that peer's behalf. Used on both sides of an exchange.
 void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
                  RecordSource& source);
 

@@ -6,11 +6,11 @@ namespace starling {
 
 namespace {
 
-// The head of a cells message: type, kind, exchange, cookie, root, first.
+// Header of a coded-symbols message: type, kind, exchange, cookie, root, first.
 constexpr std::size_t cells_head_bytes = 1 + 1 + 4 + 4 + 8 + 4;
 
-// Cells for each symbol. The paper's overhead is 1.45 at a hundred and falls to 1.35; the rest is
-// for the spread of that and of the estimate.
+// Coded symbols per source symbol. The overhead in the rateless IBLT paper is 1.45 at 100 symbols
+// and falls to 1.35. The margin covers the variance of that overhead and of the estimate.
 constexpr double few_factor = 1.5;
 constexpr double many_factor = 1.4;
 constexpr double many_symbols = 1000;
@@ -27,7 +27,7 @@ std::uint32_t cells_for(double rows, std::uint32_t count, std::uint32_t other_co
   const double differing = std::max(rows, static_cast<double>(lacking));
   const double symbols = 2 * differing - lacking;
   const double factor = symbols < many_symbols ? few_factor : many_factor;
-  // Counts are below 2^32, so this is below 2^34; what is beyond 32 bits is beyond every prefix.
+  // Counts are below 2^32, so the product is below 2^34. Clamping is safe: no prefix is that long.
   return static_cast<std::uint32_t>(std::min(factor * symbols + extra_cells, 4e9));
 }
 
@@ -53,7 +53,8 @@ void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t firs
 void send_cells(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
                 SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
-  const std::uint32_t held = digest.cells();  // once: another shard may let its cells go meanwhile
+  // Read once: another shard may drop its coded symbols concurrently.
+  const std::uint32_t held = digest.cells();
   if (first >= held) return;
   std::array<CodedSymbol, request_cells_max> buffer;
   const std::span<CodedSymbol> cells =

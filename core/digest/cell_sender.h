@@ -1,6 +1,6 @@
-// How many cells a difference needs, and sending them.
+// Estimates how many coded symbols a difference needs, and sends them.
 //
-// What both sides of an exchange have in common about cells. Pure functions but for the sending.
+// Used by both sides of an exchange. All functions except the sending ones are pure.
 #pragma once
 
 #include "core/digest/rateless.h"
@@ -16,25 +16,27 @@ inline CodedSymbol cell_of(const SyncCell& cell) {
   return {cell.sum, cell.check, cell.count};
 }
 
-// Nearly all groups differ: their number does not tell any more how many rows do.
+// Returns true if so many groups differ that their count no longer estimates the differing rows.
 bool is_saturated(std::uint32_t differing, std::uint32_t groups);
 
-// Cells that most likely tell `rows` differing rows of two tables of these sizes: 1.5 times the
-// symbols and a few, less for many. A changed row is two symbols, a row that one side lacks is one;
-// at least as many lack as the sizes differ.
+// Returns the number of coded symbols that very likely suffices to decode `rows` differing rows
+// between tables of `count` and `other_count` rows. That is 1.5 per source symbol (less for large
+// differences) plus a constant. A changed row is two source symbols; a row missing on one side is
+// one. The number of missing rows is at least the difference in table size.
 std::uint32_t cells_for(double rows, std::uint32_t count, std::uint32_t other_count);
 
-// The most that one request is answered with: about eight datagrams.
+// Returns the maximum number of coded symbols in response to one request: about eight datagrams.
 std::uint32_t cells_of_a_request(std::size_t space);
 inline constexpr std::uint32_t request_messages = 8;
 inline constexpr std::uint32_t request_cells_max =
     request_messages * (sync_message_bytes_max / sync_cell_bytes);
 
-// Sends these cells, from number `first` on, of the table with this root, in as many messages as
-// needed.
+// Sends coded symbols in as many messages as needed. `first` is the index of the first one, and
+// `root` identifies the table they were computed from.
 void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
                 std::span<const CodedSymbol> cells, SyncOutbox& out);
-// Sends our cells first..first+count-1, as far as there are such; request_cells_max at most.
+// Sends the local coded symbols [first, first + count), limited to those that exist and to
+// request_cells_max.
 void send_cells(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
                 SyncOutbox& out);
 

@@ -6,15 +6,16 @@ namespace starling {
 
 namespace {
 
-// One burst: this many datagrams of records, or rows wanted, which the peer answers with as many.
+// Limits of one burst: datagrams of records, and requested rows. The peer's response to that many
+// requested rows is about the same number of datagrams.
 constexpr std::uint32_t burst_messages = 16;
 constexpr std::uint32_t burst_wants = 512;
-// Rows that other shards are asked to send: about as many datagrams as above.
+// Rows per burst that other shards are asked to send. They fill about burst_messages datagrams.
 constexpr std::uint32_t burst_rows_of_others = 256;
-// Rows looked up at a time: a burst may become longer by them.
+// Rows looked up per batch. A burst can exceed its limit by one batch.
 constexpr std::size_t step = 32;
 
-// The rows that a burst wants, sent as messages of the permitted length.
+// Collects the row requests of a burst and sends them in messages of the permitted size.
 class Wants {
  public:
   Wants(const SyncHeader& header, SyncOutbox& out) : header_(header), out_(out) {}
@@ -47,8 +48,8 @@ void Delivery::begin(std::span<Difference> differences) {
   at_ = 0;
 }
 
-// Symbols of one name stand together. If we have a row of the name it is sent, and the peer's is
-// not asked for: if it is newer the peer will say so.
+// After sorting, symbols of the same name are adjacent. If a local row has that name, it is sent
+// and the peer's row is not requested: the peer replies with its row if that is newer.
 void Delivery::send_burst(const SyncHeader& header, SyncOutbox& out) {
   RecordSender sender(out, header, 0);
   Wants wants(header, out);
@@ -68,7 +69,7 @@ void Delivery::send_burst(const SyncHeader& header, SyncOutbox& out) {
       for (const Difference& difference : differences_.subspan(first, at_ - first)) {
         if (difference.holder == Holder::theirs && !have) wants.add(difference.symbol);
         if (difference.holder == Holder::theirs) continue;
-        // More rows than this share 24 bits of their names' hashes: only somebody who chose them.
+        // Only deliberately chosen names overflow the batch by sharing 24 bits of their hashes.
         if (ours_count < step) ours[ours_count++] = difference.symbol;
       }
     }

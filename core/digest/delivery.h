@@ -1,7 +1,7 @@
-// Delivery: sends our rows of a decoded difference and asks for the peer's, a burst at a time.
+// Delivery: sends the local rows of a decoded difference and requests the peer's rows, in bursts.
 //
-// A burst is what a socket's buffer surely takes; the exchange waits for the peer to say that it
-// has got through one before it sends the next. Part of an exchange.
+// A burst is small enough to fit in a socket buffer. The exchange waits for the peer to acknowledge
+// one burst before it sends the next. Owned by an Exchange.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ namespace starling {
 
 class Delivery {
  public:
-  // Sorts the differences, which must stay until done().
+  // Sorts `differences` in place. The span must remain valid until done().
   void begin(std::span<Difference> differences);
   bool done() const { return at_ == differences_.size(); }
   void send_burst(const SyncHeader& header, SyncOutbox& out);

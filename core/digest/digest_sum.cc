@@ -6,7 +6,8 @@ namespace starling {
 
 namespace {
 
-// A copy of all cells takes some 100 microseconds, a row's change less than one.
+// Maximum attempts at a consistent copy. Copying all coded symbols takes about 100 microseconds; a
+// row change takes less than one.
 constexpr int copies_max = 4;
 
 }  // namespace

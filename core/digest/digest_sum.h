@@ -1,11 +1,10 @@
-// DigestSum: what the digest tables of a node's shards add up to, read while the shards change
-// them.
+// DigestSum: a read-only view of the sum of all shards' digest tables, usable while they change.
 //
-// The root, the sums of buckets and the cells of the union of all rows, as if one table held them
-// (digest_table.h). Nothing is stored: each call reads the tables. Numbers of different shards may
-// be of different instants, which is as if the one shard's change had come a little earlier; the
-// cells of one shard are of one instant. With one shard it is that shard's table. A value; any
-// shard's thread.
+// It provides the root, bucket sums and coded symbols of the union of all rows, as if one table
+// held them (digest_table.h). It caches nothing: each call reads the tables. Different shards may
+// be read at different instants, which is equivalent to one shard's change happening slightly
+// earlier. The coded symbols of each shard are a consistent snapshot. With one shard, the view
+// equals that shard's table. Value type; usable on any shard's thread.
 #pragma once
 
 #include "core/digest/digest_table.h"
@@ -14,7 +13,8 @@ namespace starling {
 
 class DigestSum {
  public:
-  // At least one; the same key and number of cells. The span and the tables must stay.
+  // Requires at least one table. All tables must have the same key and number of coded symbols. The
+  // span and the tables must outlive this object.
   explicit DigestSum(std::span<const DigestTable* const> tables) : tables_(tables) {
     CHECK(!tables.empty());
   }
@@ -25,16 +25,18 @@ class DigestSum {
   // Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
-  // One byte, or the lowest 16 bits, of the sums of 2^log2 groups of buckets, log2 from 0 to 12:
-  // out.size() of them, from `first_group` on. `byte`: 0 the lowest, 7 the highest.
+  // Folds the buckets into 2^log2 groups, log2 from 0 to 12. Fills `out` with one byte, or the
+  // lowest 16 bits, of each group's sum, starting at `first_group`. `byte` 0 is the lowest, 7 the
+  // highest.
   void fold(std::uint32_t log2, std::uint32_t first_group, std::uint32_t byte,
             std::span<std::uint8_t> out) const;
   void fold(std::uint32_t log2, std::uint32_t first_group, std::span<std::uint16_t> out) const;
 
-  // How many cells there are; none while those of any table are not complete.
+  // Returns the number of coded symbols, or 0 while those of any table are incomplete.
   std::uint32_t cells() const;
-  // The cells from `first` on, and the root of the rows that they are of. Shards whose rows change
-  // all the time may make them useless; the peer's decoder then finds a contradiction, or nothing.
+  // Copies the coded symbols from index `first` on and returns the root of the rows they encode. If
+  // rows change continuously the copy may be inconsistent; the peer's decoder then finds a
+  // contradiction or decodes nothing.
   Root copy_cells(std::uint32_t first, std::span<CodedSymbol> out) const;
 
  private:

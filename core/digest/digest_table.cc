@@ -4,13 +4,13 @@ namespace starling {
 
 namespace {
 
-// Symbols whose cells are walked in step: each walk is a chain of slow divisions and square roots,
-// and several chains fill the time that one of them waits.
+// Number of source symbols whose index walks are interleaved. Each walk is a dependency chain of
+// slow divisions and square roots, and interleaving hides that latency.
 constexpr std::size_t in_step = 4;
 
-// Only the table's owner writes. It stores each word with release, after it has made the version
-// odd; who reads a new word with acquire therefore sees an odd or a later version afterwards. The
-// owner itself reads what it wrote as it is.
+// Only the table's owner writes. It makes the version odd and then stores each word with release. A
+// reader that loads a new word with acquire therefore sees an odd or later version afterwards. The
+// owner reads its own writes with plain loads.
 template <class Word>
 void put(Word& place, Word value) {
   // Pairs with the acquire load in get().
@@ -31,14 +31,14 @@ template <std::size_t count>
 void accumulate_in_step(const DigestKey& key, const std::array<Signed, count>& symbols,
                         std::span<CodedSymbol> cells) {
   struct Walker {
-    CellWalk walk;
+    CodedSymbolWalk walk;
     std::uint64_t symbol;
     std::uint32_t check;
     std::int32_t sign;
   };
   const auto walker = [&](const Signed& put) {
     const std::uint64_t hash = key.hash(put.symbol);
-    return Walker{CellWalk(hash), to_number(put.symbol), check_of(hash),
+    return Walker{CodedSymbolWalk(hash), to_number(put.symbol), check_of(hash),
                   static_cast<std::int32_t>(put.sign)};
   };
   std::array<Walker, count> walkers = [&]<std::size_t... i>(std::index_sequence<i...>) {
@@ -48,11 +48,11 @@ void accumulate_in_step(const DigestKey& key, const std::array<Signed, count>& s
   for (bool any = true; any;) {
     any = false;
     for (Walker& one : walkers) {
-      if (one.walk.cell() >= cells.size()) continue;
-      CodedSymbol& cell = cells[one.walk.cell()];
-      put(cell.sum, cell.sum ^ one.symbol);
-      put(cell.check, cell.check ^ one.check);
-      put(cell.count, cell.count + one.sign);
+      if (one.walk.index() >= cells.size()) continue;
+      CodedSymbol& coded = cells[one.walk.index()];
+      put(coded.sum, coded.sum ^ one.symbol);
+      put(coded.check, coded.check ^ one.check);
+      put(coded.count, coded.count + one.sign);
       one.walk.next();
       any = true;
     }
@@ -65,7 +65,7 @@ class DigestTable::Change {
  public:
   explicit Change(DigestTable& table)
       : table_(table), version_(table.version_.load(std::memory_order_relaxed)) {
-    // Seen by whoever sees a word that put() stores after this.
+    // Visible to any reader that sees a word stored by a later put().
     table_.version_.store(version_ + 1, std::memory_order_relaxed);
   }
   // Pairs with the first acquire load in add_cells().
@@ -81,7 +81,7 @@ class DigestTable::Change {
 DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t cells)
     : key_(key),
       leaves_(arena.make_zeroed<Leaf>(bucket_count)),
-      cells_(arena.make_zeroed<CodedSymbol>(cells)) {
+      coded_symbols_(arena.make_zeroed<CodedSymbol>(cells)) {
   CHECK(cells <= cells_most);
 }
 
@@ -112,15 +112,15 @@ inline void DigestTable::remove_from_leaf(const DigestTerm& mark) {
 void DigestTable::add(const DigestTerm& mark, InCells cells) {
   const Change change(*this);
   add_to_leaf(mark);
-  if (cells_.empty() || cells == InCells::no) return;
-  accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, cells_);
+  if (coded_symbols_.empty() || cells == InCells::no) return;
+  accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, coded_symbols_);
 }
 
 void DigestTable::remove(const DigestTerm& mark, InCells cells) {
   const Change change(*this);
   remove_from_leaf(mark);
-  if (cells_.empty() || cells == InCells::no) return;
-  accumulate_in_step<1>(key_, {{{mark.symbol, Sign::out}}}, cells_);
+  if (coded_symbols_.empty() || cells == InCells::no) return;
+  accumulate_in_step<1>(key_, {{{mark.symbol, Sign::out}}}, coded_symbols_);
 }
 
 void DigestTable::replace(const DigestTerm& before, const DigestTerm& after, InCells cells) {
@@ -128,8 +128,9 @@ void DigestTable::replace(const DigestTerm& before, const DigestTerm& after, InC
   const Change change(*this);
   remove_from_leaf(before);
   add_to_leaf(after);
-  if (cells_.empty() || cells == InCells::no) return;
-  accumulate_in_step<2>(key_, {{{before.symbol, Sign::out}, {after.symbol, Sign::in}}}, cells_);
+  if (coded_symbols_.empty() || cells == InCells::no) return;
+  accumulate_in_step<2>(key_, {{{before.symbol, Sign::out}, {after.symbol, Sign::in}}},
+                        coded_symbols_);
 }
 
 void DigestTable::add_all(std::span<const DigestTerm> marks) {
@@ -144,30 +145,31 @@ void DigestTable::add_to_cells(std::span<const DigestTerm> marks) {
 }
 
 void DigestTable::accumulate_all(std::span<const DigestTerm> marks) {
-  if (cells_.empty()) return;
+  if (coded_symbols_.empty()) return;
   for (; marks.size() >= in_step; marks = marks.subspan(in_step)) {
     std::array<Signed, in_step> symbols;
     for (std::size_t i = 0; i < in_step; ++i) symbols[i].symbol = marks[i].symbol;
-    accumulate_in_step(key_, symbols, cells_);
+    accumulate_in_step(key_, symbols, coded_symbols_);
   }
   for (const DigestTerm& mark : marks) {
-    accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, cells_);
+    accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, coded_symbols_);
   }
 }
 
 void DigestTable::drop_cells() {
   const Change change(*this);
-  // A reader that has seen that there were cells finds another version, or empty ones.
+  // A reader that already saw the complete flag finds a new version or empty coded symbols.
   cells_complete_.store(false, std::memory_order_relaxed);
-  // An empty table's are empty, and those of a new one in pages that nobody has touched.
+  // The coded symbols of an empty table are already zero. In a new table, clearing them would also
+  // fault in untouched pages.
   if (count() > 0) clear_cells();
 }
 
 void DigestTable::clear_cells() {
-  for (CodedSymbol& cell : cells_) {
-    put(cell.sum, std::uint64_t{0});
-    put(cell.check, std::uint32_t{0});
-    put(cell.count, std::int32_t{0});
+  for (CodedSymbol& coded : coded_symbols_) {
+    put(coded.sum, std::uint64_t{0});
+    put(coded.check, std::uint32_t{0});
+    put(coded.count, std::int32_t{0});
   }
 }
 
@@ -193,20 +195,20 @@ std::uint64_t DigestTable::sum(Bucket first, std::uint32_t buckets) const {
 }
 
 bool DigestTable::add_cells(std::uint32_t first, std::span<CodedSymbol> out, Root& sum) const {
-  CHECK(first <= cells_.size() && out.size() <= cells_.size() - first);
+  CHECK(first <= coded_symbols_.size() && out.size() <= coded_symbols_.size() - first);
   // Pairs with the release store in ~Change().
   const std::uint32_t version = version_.load(std::memory_order_acquire);
   for (std::size_t i = 0; i < out.size(); ++i) {
-    CodedSymbol& cell = cells_[first + i];
-    out[i].sum ^= get(cell.sum);
-    out[i].check ^= get(cell.check);
-    out[i].count += get(cell.count);
+    CodedSymbol& coded = coded_symbols_[first + i];
+    out[i].sum ^= get(coded.sum);
+    out[i].check ^= get(coded.check);
+    out[i].count += get(coded.count);
   }
   const Root here = root();
   sum.sum += here.sum;
   sum.count += here.count;
-  // Ordered behind the acquire loads above, which pair with put() and put_root(): a word of a later
-  // change brings that change's odd version with it.
+  // Ordered after the acquire loads above, which pair with put() and put_root(). If a word from a
+  // later change was read, that change's odd version is visible too.
   return version % 2 == 0 && version_.load(std::memory_order_relaxed) == version;
 }
 

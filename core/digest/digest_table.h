@@ -1,11 +1,13 @@
-// DigestTable: what a set of member rows adds up to, kept while rows come and go.
+// DigestTable: an incrementally updated digest of a set of member rows.
 //
-// For each of the 4096 buckets the sum of its rows' weights modulo 2^64 and their number; beside
-// that a prefix of the rateless cells of the rows' symbols (rateless.h). Two tables with the same
-// rows are equal; sums and cells of several tables add up to those of the union, so each shard
-// keeps its own (digest_sum.h adds them). Sums, not exclusive ors: a sum does not forget what is in
-// it twice. The weights are keyed (symbol.h). Owned by one shard and changed by its thread alone;
-// what is marked "any thread" the other shards of the node may call meanwhile.
+// For each of the 4096 buckets it stores the row count and the sum of the row weights modulo 2^64.
+// It also stores a prefix of the coded symbols that encode the rows' source symbols (rateless.h).
+// Tables with the same rows are equal. The sums and coded symbols of several tables add up to those
+// of the union, so each shard keeps its own table (digest_sum.h adds them). Weights are added
+// rather than XORed so that a duplicate does not cancel out. The weights are keyed (symbol.h).
+//
+// Only the owning shard's thread modifies a table. Other shards of the node may concurrently call
+// the functions labeled "Any thread".
 #pragma once
 
 #include <atomic>
@@ -18,7 +20,7 @@
 
 namespace starling {
 
-// Where a table stands. Equal roots and counts: equal rows, but for one chance in 2^64.
+// Summary of a table. Equal sums and counts imply equal rows, except with probability 2^-64.
 struct Root {
   std::uint64_t sum = 0;
   std::uint32_t count = 0;
@@ -27,11 +29,11 @@ struct Root {
 
 class DigestTable {
  public:
-  // 65536 cells tell tables apart that differ in about 24000 rows.
+  // 65536 coded symbols can decode a difference of about 24000 rows.
   static constexpr std::uint32_t cells_most = 65'536;
 
-  // `cells`: length of the prefix, 0 to cells_most. A row's change costs about 15 of them, whatever
-  // the length.
+  // The last parameter is the length of the coded-symbol prefix, from 0 to cells_most. A row change
+  // updates about 15 coded symbols, regardless of that length.
   DigestTable(Arena& arena, const DigestKey& key, std::uint32_t cells);
   static std::size_t footprint(std::uint32_t cells);
   DigestTable(const DigestTable&) = delete;
@@ -39,20 +41,21 @@ class DigestTable {
 
   const DigestKey& key() const { return key_; }
 
-  // Whether a change goes into the cells, too, or into the sums alone.
+  // Whether a change also updates the coded symbols, or only the sums.
   enum class InCells : bool { no, yes };
   void add(const DigestTerm& mark, InCells cells = InCells::yes);
-  // The mark must have been added.
+  // The term must have been added before.
   void remove(const DigestTerm& mark, InCells cells = InCells::yes);
   void replace(const DigestTerm& before, const DigestTerm& after, InCells cells = InCells::yes);
-  // For batches: fetches what a change of this member's row writes.
+  // Prefetches the bucket that a change of this member's row writes. For batch processing.
   void prefetch(NameHash hash) const { prefetch_to_write(&leaves_[to_number(bucket_of(hash))]); }
-  // Faster than one by one where there are cells.
+  // Faster than repeated add() if the table has coded symbols.
   void add_all(std::span<const DigestTerm> marks);
 
-  // The cells cost many times what the sums cost, and only exchanges of different tables read them.
-  // The owner may do without them: from then on nobody sees any. To have them again it puts the
-  // marks of all rows in, in portions, and then says that they are complete.
+  // Coded symbols cost many times more to maintain than the sums, and only exchanges between
+  // differing tables read them. The owner may drop them, after which readers see none. To rebuild
+  // them, the owner passes the terms of all rows to add_to_cells() in batches and then calls
+  // complete_cells().
   void drop_cells();
   void add_to_cells(std::span<const DigestTerm> marks);
   void complete_cells() {
@@ -61,10 +64,10 @@ class DigestTable {
   }
 
   void clear();
-  // Another key makes other marks of the same rows: empties the table.
+  // Sets a new key and clears the table, because the key determines every row's term.
   void rekey(const DigestKey& key);
 
-  // Any thread. The two halves may be of different instants while a row changes.
+  // Any thread. During a row change, the sum and the count may be from different instants.
   Root root() const {
     // Each pairs with the release store in put_root().
     return {root_sum_.load(std::memory_order_acquire), root_count_.load(std::memory_order_acquire)};
@@ -74,15 +77,15 @@ class DigestTable {
   // Any thread. Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
-  std::span<const CodedSymbol> cells() const { return cells_; }
-  // Any thread: how many; none while they are not complete.
+  std::span<const CodedSymbol> cells() const { return coded_symbols_; }
+  // Any thread. Returns the number of coded symbols, or 0 while they are incomplete.
   std::uint32_t cells_held() const {
     // Pairs with the release store in complete_cells().
     const bool complete = cells_complete_.load(std::memory_order_acquire);
-    return complete ? static_cast<std::uint32_t>(cells_.size()) : 0;
+    return complete ? static_cast<std::uint32_t>(coded_symbols_.size()) : 0;
   }
-  // Any thread. Adds the cells from `first` on to `out`, and where the table stands to `root`.
-  // False: a row changed meanwhile, so what was added may be of no instant at all.
+  // Any thread. Adds the coded symbols from index `first` on to `out`, and this table's root to
+  // `root`. Returns false if a row changed concurrently; the added values may then be inconsistent.
   bool add_cells(std::uint32_t first, std::span<CodedSymbol> out, Root& root) const;
 
  private:
@@ -91,7 +94,7 @@ class DigestTable {
     std::uint32_t count = 0;
   };
 
-  // While one lives the table is between two states; readers of several words notice.
+  // Write guard of a seqlock. While one exists, readers of several words detect a torn read.
   class Change;
 
   void put_root(const Root& root) {
@@ -106,7 +109,7 @@ class DigestTable {
 
   DigestKey key_;
   std::span<Leaf> leaves_;
-  std::span<CodedSymbol> cells_;
+  std::span<CodedSymbol> coded_symbols_;
   std::atomic<std::uint64_t> root_sum_{0};
   std::atomic<std::uint32_t> root_count_{0};
   std::atomic<bool> cells_complete_{true};

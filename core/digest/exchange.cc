@@ -10,26 +10,27 @@ namespace starling {
 
 namespace {
 
-// The opening: 512 groups of buckets and cells enough for about nine symbols, in 750 bytes.
+// The opening has 512 bucket groups and coded symbols for about nine source symbols: 750 bytes.
 constexpr std::uint32_t coarse_log2 = 9;
 constexpr std::uint32_t coarse_groups = 1U << coarse_log2;
 constexpr std::uint32_t opening_cells = 16;
-// Refining: all buckets in parts that fit into every room.
+// Refining sends all buckets, in parts that fit the minimum buffer size.
 constexpr std::uint32_t fine_parts = 8;
 constexpr std::uint32_t fine_part_groups = bucket_count / fine_parts;
 constexpr std::uint32_t all_parts = (1U << fine_parts) - 1;
-// Requests for cells under way, each answered with about eight datagrams.
+// Maximum coded-symbol requests in flight. Each response is about eight datagrams.
 constexpr std::uint32_t cell_requests_max = 4;
-// Gaps asked for at one time-out.
+// Maximum gaps to request again per timeout.
 constexpr std::uint32_t gaps_max = 16;
-// Wants of a responder that are followed in one round; it sends one.
+// Maximum row requests from the responder to serve per round. A correct responder sends one.
 constexpr std::uint32_t wants_max = 4;
-// A round that found no less than the one before was in vain, most likely: rows that one side
-// refuses. So few are tried again all the same, because loss may be the reason.
+// A round that finds no fewer differences than the previous one counts as a failed attempt; most
+// likely one side rejects those rows. Up to this many differences are retried anyway, because
+// packet loss may be the cause.
 constexpr std::uint32_t found_small = 64;
-// More may be in vain once: rows that were still on their way when both said where they stand.
+// One failed attempt is tolerated: rows may have been in flight when the roots were compared.
 constexpr std::uint32_t failed_attempts_max = 2;
-// What streaming found: more than any number of symbols.
+// Base value of found_ after streaming. It exceeds any number of decoded symbols.
 constexpr std::uint32_t found_streaming = UINT32_MAX / 2;
 
 }  // namespace
@@ -67,7 +68,7 @@ void Exchange::on_message(Instant now, const SyncMessage& message, std::size_t b
   if (!message.header.from_responder || message.header.cookie != cookie_) return;
   ++outcome_.messages_in;
   outcome_.bytes_in += bytes;
-  if (outcome_.messages_in > options_.messages_max) return end(ExchangeEnd::is_overloaded);
+  if (outcome_.messages_in > options_.messages_max) return end(ExchangeEnd::aborted);
   SyncOutbox out(source, peer_, options_.space);
   std::visit([&](const auto& body) { on(now, body, out); }, message.body);
   count(out);
@@ -75,7 +76,7 @@ void Exchange::on_message(Instant now, const SyncMessage& message, std::size_t b
 
 void Exchange::on_time(Instant now, RecordSource& source) {
   if (!running()) return;
-  if (now >= deadline_) return end(ExchangeEnd::is_overloaded);
+  if (now >= deadline_) return end(ExchangeEnd::aborted);
   SyncOutbox out(source, peer_, options_.space);
   if (phase_ == Phase::streaming) {
     if (!stream_.on_time(now, header(), out)) end(ExchangeEnd::silent);
@@ -127,7 +128,7 @@ void Exchange::ask_again(SyncOutbox& out) {
 // --- Opening ---
 
 void Exchange::open(Instant now, SyncOutbox& out) {
-  // Each round has a number of its own: what is late from the one before does not disturb.
+  // Each round has its own id, so late messages from the previous round are ignored.
   id_ = ExchangeId{to_number(first_id_) + outcome_.rounds};
   ++outcome_.rounds;
   delivery_.begin({});
@@ -163,7 +164,7 @@ void Exchange::send_opening(SyncOutbox& out) {
                     .fold_log2 = coarse_log2,
                     .sums = std::as_bytes(std::span(sums))},
          message);
-  for (const CodedSymbol& cell : cells) put_cell(wire_cell(cell), message);
+  for (const CodedSymbol& coded : cells) put_cell(wire_cell(coded), message);
   CHECK(message.ok());
   out.send(message.written());
 }
@@ -185,7 +186,7 @@ void Exchange::on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& 
   std::uint32_t differing = 0;
   for (std::uint32_t group = 0; group < coarse_groups; ++group) {
     if (!message.differs(group)) continue;
-    stream_.mark(coarse_log2, group);
+    stream_.select(coarse_log2, group);
     ++differing;
   }
   const double rows = estimate_difference(differing, coarse_groups);
@@ -197,10 +198,10 @@ void Exchange::on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& 
     wait_in(Phase::refining, now);
     return send_refining(out);
   }
-  // Sent without being asked for; but we may have let ours go meanwhile.
+  // The responder sends these unsolicited, but the local coded symbols may have been dropped.
   const bool cells_come = message.cells.size() > 0 && cells_usable(digest) > 0;
   if (!cells_come) return choose(now, rows, out);
-  // The responder reckons as we do: so many cells are on their way.
+  // The responder makes the same estimate, so this many coded symbols are in flight.
   const std::uint32_t target = cells_for(rows, opened_.count, message.count);
   fetch(now, std::min(target, cells_of_a_request(out.space())), target, out);
   begin_decoding(digest, std::min(peer_cells_, cells_usable(digest)));
@@ -261,7 +262,7 @@ void Exchange::on_fine(Instant now, const SyncDiffering& message, SyncOutbox& ou
   peer_cells_ = message.cells_held;
   for (std::uint32_t group = 0; group < message.buckets; ++group) {
     if (!message.differs(group)) continue;
-    stream_.mark(bucket_bits, message.first_bucket + group);
+    stream_.select(bucket_bits, message.first_bucket + group);
     ++fine_differing_;
   }
   if (parts_answered_ != all_parts) return;
@@ -269,7 +270,7 @@ void Exchange::on_fine(Instant now, const SyncDiffering& message, SyncOutbox& ou
   choose(now, estimate_difference(fine_differing_, bucket_count), out);
 }
 
-// --- Cells ---
+// --- Fetching coded symbols ---
 
 bool Exchange::too_many_for_cells(double rows) const {
   const std::uint32_t larger = std::max(opened_.count, peer_root_.count);
@@ -300,7 +301,7 @@ void Exchange::fetch(Instant now, std::uint32_t asked, std::uint32_t target,
 }
 
 void Exchange::ask_for_cells(SyncOutbox& out) {
-  // A peer may send more than it was asked for.
+  // A peer may send more than was requested.
   cells_asked_ = std::max(cells_asked_, decoder_.first_missing());
   const std::uint32_t request = cells_of_a_request(out.space());
   const std::uint32_t target = std::min(cells_target_, decoder_.cells_max());
@@ -325,7 +326,7 @@ void Exchange::ask_for_gaps(SyncOutbox& out) {
 
 void Exchange::on(Instant now, const SyncCellsPart& message, SyncOutbox& out) {
   if (phase_ != Phase::fetching) return;
-  // The peer's table has changed: its cells no longer fit those we have.
+  // The peer's table changed, so its new coded symbols do not match those already received.
   if (message.root != peer_root_.sum) return start_over(now, out);
   take_cells(now, message.first, message.cells, out);
 }
@@ -335,11 +336,11 @@ void Exchange::take_cells(Instant now, std::uint32_t first, const SyncCells& cel
   if (first >= decoder_.cells_max()) return;
   const std::size_t count = std::min<std::size_t>(cells.size(), decoder_.cells_max() - first);
   const std::uint32_t had = decoder_.cells();
-  for (std::uint32_t i = 0; i < count; ++i) decoder_.give(first + i, cell_of(cells[i]));
-  if (decoder_.cells() == had) return;  // a double
+  for (std::uint32_t i = 0; i < count; ++i) decoder_.add_remote(first + i, cell_of(cells[i]));
+  if (decoder_.cells() == had) return;  // duplicate
   due_ = now + options_.answer_wait;
   asks_ = 0;
-  switch (decoder_.decode_envelope()) {
+  switch (decoder_.peel()) {
     case Decoder::Progress::decoded: {
       found_ = static_cast<std::uint32_t>(decoder_.differences().size());
       outcome_.differences += found_;
@@ -352,7 +353,7 @@ void Exchange::take_cells(Instant now, std::uint32_t first, const SyncCells& cel
       break;
   }
   if (decoder_.first_missing() >= cells_target_) {
-    // A few per cent more at a time: cells are bytes, too few are round trips.
+    // Grow by a few percent at a time: too many coded symbols cost bytes, too few cost round trips.
     cells_target_ += std::max(64U, cells_target_ / 32);
   }
   if (decoder_.first_missing() >= cells_waited_for_) {
@@ -362,7 +363,7 @@ void Exchange::take_cells(Instant now, std::uint32_t first, const SyncCells& cel
   ask_for_cells(out);
 }
 
-// --- Delivering, and the end ---
+// --- Delivering and verifying ---
 
 void Exchange::deliver(Instant now, SyncOutbox& out) {
   if (!delivery_.done()) delivery_.send_burst(header(), out);
@@ -371,7 +372,7 @@ void Exchange::deliver(Instant now, SyncOutbox& out) {
 
 void Exchange::say_where_we_stand(Instant now, SyncOutbox& out) {
   ++serial_;
-  if (serial_ == 0) ++serial_;  // zero answers a digest
+  if (serial_ == 0) ++serial_;  // serial 0 is reserved for the response to a digest
   wait_in(Phase::delivering, now);
   ask_again(out);
 }
@@ -379,7 +380,7 @@ void Exchange::say_where_we_stand(Instant now, SyncOutbox& out) {
 void Exchange::on(Instant now, const SyncFinished& message, SyncOutbox& out) {
   const Root peer{message.root, message.count};
   if (phase_ == Phase::opening && message.serial == 0) {
-    // Equal to what we opened with, even if a row has changed since.
+    // Compare with the root sent in the opening, even if a row has changed since.
     if (peer == opened_) end(ExchangeEnd::converged);
     return;
   }
@@ -399,7 +400,7 @@ void Exchange::next_round(Instant now, SyncOutbox& out) {
   open(now, out);
 }
 
-// This round found nothing out, so it says nothing about whether the next is worth while.
+// This round produced no result, so it does not count toward the progress check.
 void Exchange::start_over(Instant now, SyncOutbox& out) {
   if (outcome_.rounds >= options_.rounds_max) return end(ExchangeEnd::differing);
   found_ = found_before_;
@@ -409,8 +410,8 @@ void Exchange::start_over(Instant now, SyncOutbox& out) {
 // --- Streaming ---
 
 void Exchange::stream(Instant now, SyncOutbox& out) {
-  // More than any number of symbols, less than before the first round: streamed again it is in
-  // vain.
+  // Above any number of symbols and below the initial value, so that streaming again counts as a
+  // failed attempt.
   found_ = UINT32_MAX - 1;
   phase_ = Phase::streaming;
   const RangeStream::Pace pace{.answer_wait = options_.answer_wait, .asks_max = options_.asks_max};
@@ -421,7 +422,7 @@ void Exchange::stream(Instant now, SyncOutbox& out) {
 void Exchange::after_stream(Instant now, SyncOutbox& out) {
   outcome_.round_trips += stream_.waves();
   outcome_.ranges += stream_.ranges();
-  // Streaming again is worth while for half as many ranges.
+  // Streaming again counts as progress if it needs about half as many ranges.
   found_ = found_streaming + static_cast<std::uint32_t>(std::bit_width(stream_.ranges()));
   outcome_.asked_again += stream_.asked_again();
   delivery_.begin({});

@@ -1,22 +1,24 @@
-// Exchange: makes two member tables equal with as few bytes as their difference needs.
+// Exchange: reconciles two member tables with traffic proportional to their difference.
 //
-// The initiator's side: all state of a reconciliation is here. The other side answers each message
-// from its table alone (answer.h). The course, cheapest first:
+// This is anti-entropy (Demers et al. 1987) using a rateless IBLT (Yang, Gilad, Alizadeh 2024).
+// Exchange is the initiator and holds all state; the responder is stateless (answer.h). The phases,
+// cheapest first:
 //
-//   opening     our digest, folded to 512 bytes, and the first 16 cells. Equal: finished. A few
-//               rows differ: the responder sends them and wants ours at once.
-//   fetching    more differ: the responder says which buckets, and sends cells for that many rows;
-//               more are asked for until they are decoded (rateless.h).
-//   refining    nearly all of 512 buckets differ: how many rows, tell 4096.
-//   delivering  decoded: our rows go out, the peer's are asked for, a burst at a time.
-//   streaming   too many differ, or one side is nearly empty: the rows of differing buckets are
-//               fetched, a window at a time, and our rows that did not come go the other way.
-//   verifying   both say where they stand. Not equal, but nearer than before: again.
+// - Opening: send the digest, folded to 512 bytes, and the first 16 coded symbols. If the tables
+//   are equal, the exchange ends. If few rows differ, the responder immediately sends its rows and
+//   requests the initiator's.
+// - Fetching: if more rows differ, the responder reports the differing buckets and sends coded
+//   symbols for the estimated difference. Request more until they decode (rateless.h).
+// - Refining: if nearly all 512 groups differ, estimate the difference from all 4096 buckets.
+// - Delivering: after decoding, send the local rows and request the peer's, in bursts.
+// - Streaming: if too many rows differ or one table is nearly empty, fetch the rows of the
+//   differing buckets, one window at a time. Then send the local rows that the peer did not list.
+// - Verifying: both sides send their roots. If they differ but the round made progress, repeat.
 //
-// Datagrams may be lost, doubled or reordered: what is missing is asked for again, a lost row shows
-// in verifying. Rows may change meanwhile: a later exchange finds what this one missed. A peer that
-// lies or falls silent costs bounded memory, messages and time. Owned by one shard, used by its
-// thread; reusable. Allocates nothing after construction.
+// Datagrams may be lost, duplicated or reordered. Requests are retried, and verifying detects a
+// lost row. Rows may change during an exchange; a later exchange finds the changes that this one
+// missed. A malicious or unresponsive peer costs bounded memory, messages and time. Owned by one
+// shard and used on its thread. Reusable; does not allocate after construction.
 #pragma once
 
 #include <cstdint>
@@ -33,44 +35,46 @@
 namespace starling {
 
 struct ExchangeOptions {
-  // Longest prefix of cells that is decoded; no more than the table has is of use. 40 bytes each.
+  // Maximum coded symbols to decode, at 40 bytes of memory each. A value above the table's prefix
+  // length has no benefit.
   std::uint32_t cells_max = 4096;
-  // Longest message, type byte included; at least sync_room_min, and of use up to
-  // sync_message_bytes_max.
+  // Maximum message size, including the type byte. At least sync_room_min; values above
+  // sync_message_bytes_max have no effect.
   std::size_t space = sync_message_bytes_max;
-  // How long to wait for an answer before asking again, and how often to ask.
+  // Time to wait for a response before retrying, and the maximum number of attempts.
   Duration answer_wait = std::chrono::milliseconds(300);
   std::uint32_t asks_max = 5;
-  // After this an exchange is given up, wherever it is. A million rows take seconds to stream.
+  // The exchange is aborted after this time, in any phase. Streaming a million rows takes seconds.
   Duration deadline = std::chrono::seconds(60);
-  // How often the whole course is gone through.
+  // Maximum number of passes through the phases.
   std::uint32_t rounds_max = 10;
-  // From so many differing rows on, or from this part of all rows, the rows are streamed. Fewer are
-  // too, when both sides' cells do not suffice. The first is as far as an estimate from 4096
-  // buckets goes; at the second, cells and the rows they name cost as much as all rows.
+  // Rows are streamed if at least this many, or this percentage of all rows, differ. Smaller
+  // differences are streamed too if either side has too few coded symbols. The row count is the
+  // limit of an estimate from 4096 buckets. At the percentage, the coded symbols plus the differing
+  // rows cost as much as all rows.
   std::uint32_t stream_rows_min = 15'000;
   std::uint32_t stream_percent_min = 25;
-  // Messages accepted from the peer: twice what a million rows of 60 bytes need.
+  // Maximum messages accepted from the peer: twice the number for a million rows of 60 bytes.
   std::uint32_t messages_max = 100'000;
 };
 
 enum class ExchangeEnd : std::uint8_t {
   running,
-  converged,      // both tables are equal
-  differing,      // everything was done and they are not: rows changed, or one side refuses some
-  silent,         // the peer stopped answering
-  is_overloaded,  // the deadline or messages_max was reached
+  converged,  // both tables are equal
+  differing,  // the tables still differ: rows changed, or one side rejects some
+  silent,     // the peer stopped responding
+  aborted,    // the deadline or messages_max was reached
 };
 
 struct ExchangeOutcome {
   ExchangeEnd end = ExchangeEnd::running;
-  std::uint64_t bytes_out = 0, bytes_in = 0;  // messages, type byte included
+  std::uint64_t bytes_out = 0, bytes_in = 0;  // message bytes, including the type byte
   std::uint32_t messages_out = 0, messages_in = 0;
-  std::uint32_t round_trips = 0;  // answers that had to be waited for, one after the other
-  std::uint32_t rounds = 0;       // times through the course
-  std::uint32_t differences = 0;  // symbols that one side had alone, found by cells; all rounds
-  std::uint32_t ranges = 0;       // streamed
-  std::uint32_t asked_again = 0;  // time-outs
+  std::uint32_t round_trips = 0;  // sequential waits for a response
+  std::uint32_t rounds = 0;       // passes through the phases
+  std::uint32_t differences = 0;  // decoded source symbols that only one side had, in all rounds
+  std::uint32_t ranges = 0;       // bucket ranges streamed
+  std::uint32_t asked_again = 0;  // retries after a timeout
   bool converged() const { return end == ExchangeEnd::converged; }
 };
 
@@ -79,24 +83,24 @@ class Exchange {
   Exchange(Arena& arena, const ExchangeOptions& options);
   static std::size_t footprint(const ExchangeOptions& options);
 
-  // Starts, from whatever state; sends. Answers are known by `id` and `cookie` alone, for behind a
-  // translation of addresses they may come from anywhere: draw the id at random. Each round adds
-  // one to it. `cookie`: what the peer gave us.
+  // Starts an exchange from any state and sends the opening. Responses are matched only by `id` and
+  // `cookie`, because with NAT they may arrive from any address, so `id` must be random. Each round
+  // increments it. `cookie` is the one that the peer issued to this node.
   void begin(Instant now, ExchangeId id, const Endpoint& peer, SyncCookie cookie,
              RecordSource& source);
-  // A message from the responder (header.from_responder). Whatever is not of this exchange is
-  // ignored. `bytes`: the message's length, for the outcome.
+  // Handles a message from the responder (header.from_responder). Messages of other exchanges are
+  // ignored. `bytes` is the message size, counted in the outcome.
   void on_message(Instant now, const SyncMessage& message, std::size_t bytes, RecordSource& source);
-  // To be called at next_due() or later.
+  // Call at or after next_due().
   void on_time(Instant now, RecordSource& source);
   std::optional<Instant> next_due() const;
-  // Ends it as if its time had run out: the digest begins anew.
+  // Ends the exchange as if its deadline had passed. Used when the digest is rebuilt.
   void abandon() {
-    if (running()) end(ExchangeEnd::is_overloaded);
+    if (running()) end(ExchangeEnd::aborted);
   }
 
   bool running() const { return outcome_.end == ExchangeEnd::running && phase_ != Phase::idle; }
-  // Of the messages that are expected now.
+  // The id that responses in the current round must carry.
   ExchangeId id() const { return id_; }
   const Endpoint& peer() const { return peer_; }
   const ExchangeOutcome& outcome() const { return outcome_; }
@@ -111,7 +115,7 @@ class Exchange {
   void on(Instant now, const SyncRecords& message, SyncOutbox& out);
   void on(Instant now, const SyncWant& message, SyncOutbox& out);
   void on(Instant now, const SyncFinished& message, SyncOutbox& out);
-  // What only an initiator sends.
+  // Ignored: only an initiator sends these messages.
   void on(Instant, const SyncDigest&, SyncOutbox&) {}
   void on(Instant, const SyncCellsWanted&, SyncOutbox&) {}
   void on(Instant, const SyncRangeWanted&, SyncOutbox&) {}
@@ -119,7 +123,7 @@ class Exchange {
   void on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& out);
   void on_fine(Instant now, const SyncDiffering& message, SyncOutbox& out);
   void send_refining(SyncOutbox& out);
-  // Cells or streaming, for about so many differing rows.
+  // Chooses between fetching and streaming for an estimated `rows` differing rows.
   void choose(Instant now, double rows, SyncOutbox& out);
   bool too_many_for_cells(double rows) const;
   void fetch(Instant now, std::uint32_t asked, std::uint32_t target, const SyncOutbox& out);
@@ -136,7 +140,7 @@ class Exchange {
   void wait_in(Phase phase, Instant now);
   void end(ExchangeEnd how) { outcome_.end = how; }
   void count(const SyncOutbox& out);
-  // Buckets that look equal by chance do not in the next round.
+  // Each round compares another byte of the sums, so a chance collision does not persist.
   std::uint8_t byte_of_round() const {
     return static_cast<std::uint8_t>((outcome_.rounds - 1) % 8);
   }
@@ -160,22 +164,23 @@ class Exchange {
   std::uint32_t asks_ = 0;
   ExchangeOutcome outcome_;
 
-  Root opened_;  // where we stood when we opened this round
-  // What the peer said about itself in this round.
+  Root opened_;  // local root at the start of this round
+  // Values that the peer reported in this round.
   Root peer_root_;
   std::uint32_t peer_cells_ = 0;
-  // Opening: rows wanted from us.
+  // Opening: number of row requests received.
   std::uint32_t wants_ = 0;
-  // Refining: which parts were answered, and how many buckets differ in them.
+  // Refining: bit mask of the answered parts, and the number of differing buckets in them.
   std::uint32_t parts_answered_ = 0;
   std::uint32_t fine_differing_ = 0;
-  // Fetching: cells asked for so far, and at the last time we had to wait; cells that should do.
+  // Fetching, in coded symbols: requested so far, requested when the last round trip was counted,
+  // and expected to suffice.
   std::uint32_t cells_asked_ = 0;
   std::uint32_t cells_waited_for_ = 0;
   std::uint32_t cells_target_ = 0;
-  // Delivering: pairs an answer with its question.
+  // Delivering: matches a response to its request.
   std::uint8_t serial_ = 0;
-  // What this round and the one before found.
+  // Differences found in this round and in the previous one.
   std::uint32_t found_ = 0;
   std::uint32_t found_before_ = 0;
   std::uint32_t failed_attempts_ = 0;

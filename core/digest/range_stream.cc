@@ -19,7 +19,7 @@ void RangeStream::clear() {
   waves_ = ranges_ = asked_again_ = 0;
 }
 
-void RangeStream::mark(std::uint32_t fold_log2, std::uint32_t group) {
+void RangeStream::select(std::uint32_t fold_log2, std::uint32_t group) {
   const std::uint32_t buckets = 1U << (bucket_bits - fold_log2);
   for (std::uint32_t bucket = group * buckets; bucket < (group + 1) * buckets; ++bucket) {
     marks_[bucket / 8] |= static_cast<std::uint8_t>(1U << bucket % 8);
@@ -53,12 +53,12 @@ void RangeStream::fill(Instant now, std::uint32_t wave, const SyncHeader& header
     slot->sum_asked = out.source().digest().sum(first, slot->buckets);
     slot->pages_asked = page_bit(0);
     slot->due = now + pace_.answer_wait;
-    ask(*slot, 0, header, out);
+    request_page(*slot, 0, header, out);
   }
 }
 
-void RangeStream::ask(const RangeSlot& slot, std::uint32_t page, const SyncHeader& header,
-                      SyncOutbox& out) {
+void RangeStream::request_page(const RangeSlot& slot, std::uint32_t page, const SyncHeader& header,
+                               SyncOutbox& out) {
   out.send(header,
            SyncRangeWanted{.first_bucket = static_cast<std::uint16_t>(to_number(slot.first)),
                            .buckets = static_cast<std::uint16_t>(slot.buckets),
@@ -70,7 +70,7 @@ void RangeStream::ask_on(RangeSlot& slot, const SyncHeader& header, SyncOutbox& 
   for (std::uint32_t page = 0; page < slot.pages; ++page) {
     if ((slot.pages_asked & page_bit(page)) != 0) continue;
     slot.pages_asked |= page_bit(page);
-    ask(slot, page, header, out);
+    request_page(slot, page, header, out);
   }
 }
 
@@ -87,7 +87,7 @@ void RangeStream::on_page(Instant now, const SyncRecords& message, const SyncHea
   slot->asks = 0;
   const std::uint32_t wave_before = slot->wave;
   if (range.sum == slot->sum_asked) {
-    // Equal when we asked; no rows were sent.
+    // The range was equal at the time of the request, so the peer sent no rows.
     window_.close(*slot);
   } else {
     apply_records(message, header, out, [&](NameHash name) { RangeWindow::saw(*slot, name); });
@@ -117,7 +117,7 @@ void RangeStream::finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& 
   source.for_each_in_buckets(slot.first, slot.buckets, RecordVisitor(visit));
   sender.finish(false);
   const RecordSource::PageShare turn = source.turn_at(slot.first, slot.buckets);
-  if (turn.of == 1 && turn.place == 0) return;  // all of them are here
+  if (turn.of == 1 && turn.position == 0) return;  // this shard owns the whole range
   std::array<std::uint32_t, RangeSlot::fingerprints_max> buffer;
   source.send_unseen_of_others(slot.first, slot.buckets, RangeWindow::list(slot, buffer), header,
                                out.to());
@@ -130,7 +130,7 @@ bool RangeStream::on_time(Instant now, const SyncHeader& header, SyncOutbox& out
     slot.due = now + pace_.answer_wait;
     ++asked_again_;
     for (std::uint32_t page = 0; page < std::max(slot.pages, 1U); ++page) {
-      if ((slot.pages_come & page_bit(page)) == 0) ask(slot, page, header, out);
+      if ((slot.pages_come & page_bit(page)) == 0) request_page(slot, page, header, out);
     }
   }
   return true;

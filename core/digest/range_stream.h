@@ -1,8 +1,8 @@
-// RangeStream: fetches the rows of many buckets from the peer and sends ours that it has not.
+// RangeStream: fetches the rows of many buckets from the peer and sends the local rows it lacks.
 //
-// The initiator asks for a window of ranges, each page by page, so nothing comes that was not asked
-// for. What does not come is asked for again. A range whose sums are equal costs one small message
-// each way, so a stream that was broken off goes on where it was. Part of an exchange.
+// The initiator requests a window of ranges, page by page, so the peer sends nothing unsolicited.
+// Missing pages are requested again. A range with equal sums costs one small message each way, so
+// an interrupted stream resumes cheaply. Owned by an Exchange.
 #pragma once
 
 #include <array>
@@ -19,24 +19,25 @@ class RangeStream {
   explicit RangeStream(Arena& arena) : window_(arena) {}
   static std::size_t footprint() { return RangeWindow::footprint(); }
 
-  // Which buckets: none, then those marked. A group is 4096 >> fold_log2 buckets.
+  // Selects the buckets to fetch: clear() selects none, and select() adds a group of 4096 >>
+  // fold_log2 buckets.
   void clear();
-  void mark(std::uint32_t fold_log2, std::uint32_t group);
+  void select(std::uint32_t fold_log2, std::uint32_t group);
 
   struct Pace {
     Duration answer_wait{};
     std::uint32_t asks_max = 0;
   };
-  // Starts asking. `rows`: of the larger table.
+  // Sends the first requests. `rows` is the size of the larger table.
   void begin(Instant now, const Pace& pace, std::uint32_t rows, const SyncHeader& header,
              SyncOutbox& out);
   void on_page(Instant now, const SyncRecords& message, const SyncHeader& header, SyncOutbox& out);
-  // False: a range was asked for asks_max times in vain.
+  // Retries overdue requests. Returns false if a range has timed out asks_max times.
   bool on_time(Instant now, const SyncHeader& header, SyncOutbox& out);
 
   bool done() const { return window_.empty() && next_bucket_ == bucket_count; }
   std::optional<Instant> next_due() const;
-  // Round trips that followed each other.
+  // Number of sequential round trips.
   std::uint32_t waves() const { return waves_; }
   std::uint32_t ranges() const { return ranges_; }
   std::uint32_t asked_again() const { return asked_again_; }
@@ -44,8 +45,9 @@ class RangeStream {
  private:
   bool marked(std::uint32_t bucket) const { return (marks_[bucket / 8] >> bucket % 8 & 1) != 0; }
   void fill(Instant now, std::uint32_t wave, const SyncHeader& header, SyncOutbox& out);
-  void ask(const RangeSlot& slot, std::uint32_t page, const SyncHeader& header, SyncOutbox& out);
-  // Asks for the pages that have not been asked for.
+  void request_page(const RangeSlot& slot, std::uint32_t page, const SyncHeader& header,
+                    SyncOutbox& out);
+  // Requests the pages that have not been requested yet.
   void ask_on(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
   void finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
 

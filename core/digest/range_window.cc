@@ -8,7 +8,8 @@ namespace {
 
 constexpr std::uint32_t table_size = 2 * RangeSlot::fingerprints_max;
 
-// Bits of the name's hash below those that all names of a bucket share; zero means "nothing here".
+// Uses the low bits of the hash, which the names of a bucket do not share. Zero means an empty
+// entry.
 std::uint32_t fingerprint(NameHash name) {
   return static_cast<std::uint32_t>(to_number(name)) | 1U;
 }

@@ -1,8 +1,8 @@
-// RangeWindow: the ranges of buckets that are on their way at one time, and what has come of each.
+// RangeWindow: the bucket ranges in flight and the progress of each.
 //
-// A range is fetched in pages of one datagram. Each slot remembers which pages came and a 32-bit
-// fingerprint of each name in them, to know afterwards which rows the peer has not. Part of an
-// exchange. All memory from the arena.
+// A range is fetched in pages of one datagram. Each slot records the received pages and a 32-bit
+// fingerprint of each name in them, to determine afterwards which rows the peer lacks. Owned by an
+// Exchange. All memory comes from the arena.
 #pragma once
 
 #include <array>
@@ -15,12 +15,12 @@
 
 namespace starling {
 
-// Ranges under way: at about five pages each that is what a socket's buffer holds for a round trip.
+// Maximum ranges in flight. At about five pages each, one round trip fits in a socket buffer.
 inline constexpr std::size_t ranges_max = 16;
-// Pages of one range: 90 KB, that is 3000 rows of 30 bytes in one bucket, or twelve million
-// members.
+// Maximum pages per range: 90 KB, or 3000 rows of 30 bytes. With one bucket per range, that
+// supports twelve million members.
 inline constexpr std::uint32_t range_pages_max = 64;
-// Rows that a range should have, about: five pages.
+// Target number of rows per range: about five pages.
 inline constexpr std::uint32_t range_rows = 240;
 
 struct RangeSlot {
@@ -29,14 +29,14 @@ struct RangeSlot {
   bool used = false;
   Bucket first{};
   std::uint32_t buckets = 0;
-  std::uint32_t pages = 0;        // known once the first one came; 0 before
-  std::uint64_t pages_come = 0;   // a bit for each
-  std::uint64_t pages_asked = 0;  // likewise
+  std::uint32_t pages = 0;        // page count; 0 until the first page arrives
+  std::uint64_t pages_come = 0;   // bit mask of received pages
+  std::uint64_t pages_asked = 0;  // bit mask of requested pages
   std::uint32_t asks = 0;
-  std::uint32_t wave = 0;  // round trips before this one was asked for
+  std::uint32_t wave = 0;  // sequential round trips up to this range's request
   Instant due{};
-  std::uint64_t sum_asked = 0;  // of our rows when we asked
-  std::uint64_t sum_peer = 0;   // of the peer's rows, as it said last
+  std::uint64_t sum_asked = 0;  // sum of the local rows at the time of the request
+  std::uint64_t sum_peer = 0;   // sum of the peer's rows, as last reported
   std::uint32_t fingerprints = 0;
   std::span<std::uint32_t> names;
 
@@ -52,7 +52,7 @@ class RangeWindow {
   static std::size_t footprint();
 
   void clear();
-  // Nothing when all slots are used.
+  // Returns nullptr if all slots are in use.
   RangeSlot* open(Bucket first, std::uint32_t buckets);
   RangeSlot* find(Bucket first, std::uint32_t buckets);
   void close(RangeSlot& slot) { slot.used = false; }
@@ -60,13 +60,13 @@ class RangeWindow {
   std::span<RangeSlot> slots() { return slots_; }
   std::span<const RangeSlot> slots() const { return slots_; }
 
-  // A name of the range that the peer has. When there is no more room names are forgotten, which
-  // costs bytes only: our rows of those names are sent although they need not be.
+  // Records that the peer has this name. Names beyond the slot's capacity are not recorded. That
+  // only costs bandwidth: the local rows with those names are sent unnecessarily.
   static void saw(RangeSlot& slot, NameHash name);
   static bool has_seen(const RangeSlot& slot, NameHash name);
-  // The same for a list of fingerprints in ascending order.
+  // Returns whether the sorted list `fingerprints` contains the name's fingerprint.
   static bool has_seen(std::span<const std::uint32_t> fingerprints, NameHash name);
-  // What was seen, in ascending order.
+  // Returns the slot's fingerprints in ascending order, stored in `buffer`.
   static std::span<const std::uint32_t> list(
       const RangeSlot& slot, std::array<std::uint32_t, RangeSlot::fingerprints_max>& buffer);
 

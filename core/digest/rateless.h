@@ -1,16 +1,21 @@
-// Rateless set reconciliation: an endless sequence of cells, of which a prefix of about 1.4 times
-// the difference tells two sets apart, however large they are.
+// Rateless invertible Bloom lookup table (IBLT), from "Practical Rateless Set Reconciliation"
+// (Yang, Gilad, Alizadeh; SIGCOMM 2024).
 //
-// "Practical Rateless Set Reconciliation" (Yang, Gilad, Alizadeh; SIGCOMM 2024). Each symbol goes
-// into cell 0 and into later cells i with density 1/(1+i/2), at places drawn from its keyed hash. A
-// cell is the exclusive or of its symbols, that of their checks, and their number. Cells of two
-// sets subtract: what both have is gone. A cell that holds one symbol alone is known by its check;
-// that symbol is taken out of all its other cells, which makes more of them pure. Everybody has the
-// same sequence for the same set, so a prefix can be kept up to date and sent to anyone.
+// A set of source symbols (Symbol, one per row) is encoded as an infinite sequence of coded
+// symbols. A prefix of about 1.4 times the size of the difference suffices to decode the difference
+// of two sets of any size.
 //
-// The peer's cells may be lies. A symbol counts only if its check fits, if it belongs into the cell
-// it was found in, and if it was not found before; no more symbols are taken out than there are
-// cells.
+// Each source symbol maps to index 0 and to each later index i with probability 1/(1+i/2), as
+// determined by its keyed hash. A coded symbol holds the XOR of its source symbols, the XOR of
+// their checksums, and their count. Subtracting the coded symbols of two sets cancels their common
+// elements. A coded symbol with exactly one source symbol is "pure" and is recognized by its
+// checksum. The decoder peels that source symbol from all its other coded symbols, which makes more
+// of them pure. The sequence depends only on the set, so one prefix can be maintained incrementally
+// and sent to any peer.
+//
+// The peer's coded symbols are untrusted. A source symbol is accepted only if its checksum matches,
+// it maps to the index where it was found, and it was not found before. The decoder never peels
+// more source symbols than it has received coded symbols.
 #pragma once
 
 #include <cmath>
@@ -23,24 +28,25 @@
 namespace starling {
 
 struct CodedSymbol {
-  std::uint64_t sum = 0;    // exclusive or of the symbols
-  std::uint32_t check = 0;  // exclusive or of their checks
+  std::uint64_t sum = 0;    // XOR of the source symbols
+  std::uint32_t check = 0;  // XOR of their checksums
   std::int32_t count = 0;
   friend bool operator==(const CodedSymbol&, const CodedSymbol&) = default;
 };
 
-// The cells of one symbol in ascending order, cell 0 first. The places must be the same on every
-// machine: only operations that IEEE 754 rounds exactly.
-class CellWalk {
+// Iterates over the coded-symbol indices that one source symbol maps to, in ascending order from 0.
+// The indices must be identical on every machine, so this uses only operations that IEEE 754 rounds
+// exactly.
+class CodedSymbolWalk {
  public:
-  // `hash`: DigestKey::hash of the symbol.
-  explicit CellWalk(std::uint64_t hash) : state_(hash | 1) {}
+  // `hash` is DigestKey::hash of the source symbol.
+  explicit CodedSymbolWalk(std::uint64_t hash) : state_(hash | 1) {}
 
-  std::uint64_t cell() const { return cell_; }
+  std::uint64_t index() const { return cell_; }
   void next() {
     state_ *= 0xda942042e4dd58b5;
-    // Uniform in (0, 1]. P(no cell from i+1 to i+k) = (i+1)(i+2) / ((i+k+1)(i+k+2)), nearly,
-    // inverted.
+    // Inverse transform sampling from a uniform value in (0, 1]. The probability of skipping the
+    // indices i+1 to i+k is approximately (i+1)(i+2) / ((i+k+1)(i+k+2)).
     const double uniform =
         (static_cast<double>(static_cast<std::int64_t>(state_ >> 11)) + 1) * 0x1.0p-53;
     const double gap = (static_cast<double>(static_cast<std::int64_t>(cell_)) + 1.5) *
@@ -59,107 +65,108 @@ constexpr std::uint32_t check_of(std::uint64_t hash) {
 
 enum class Sign : std::int8_t { in = 1, out = -1 };
 
-// Puts a symbol into, or takes it out of, the cells from `first_cell` on.
+// Adds a source symbol to, or removes it from, the coded symbols that start at `first_cell`.
 void accumulate(const DigestKey& key, Symbol symbol, Sign sign, std::uint32_t first_cell,
                 std::span<CodedSymbol> cells);
 
-// The number of rows that differ if `differing` of `buckets` buckets do: -B ln(1 - x/B). All of
-// them: counted as all but half of one.
+// Estimates the number of differing rows when x = `differing` of B = `buckets` buckets differ: -B
+// ln(1 - x/B). If all buckets differ, x is taken as B - 0.5.
 double estimate_difference(std::uint32_t differing, std::uint32_t buckets);
 
 enum class Holder : std::uint8_t { ours, theirs };
 
 struct Difference {
   Symbol symbol{};
-  Holder holder = Holder::ours;  // who has it; the other has not
+  Holder holder = Holder::ours;  // the only side that has the symbol
 };
 
-// The memory of a decoder of at most cells.size() cells.
+// Working memory of a Decoder. The size of the first span is its capacity in coded symbols.
 struct DecoderSpace {
   std::span<CodedSymbol> cells;
-  std::span<std::uint8_t> marks;      // one for each cell
-  std::span<std::uint32_t> queue;     // as many
-  std::span<Difference> differences;  // as many
-  std::span<std::uint32_t> found;     // a power of two, at least twice as many; zeroed
+  std::span<std::uint8_t> flags;      // one per coded symbol
+  std::span<std::uint32_t> queue;     // one per coded symbol
+  std::span<Difference> differences;  // one per coded symbol
+  // Hash set, zeroed. Its size is a power of two and at least twice the capacity.
+  std::span<std::uint32_t> found;
 
   static DecoderSpace make(Arena& arena, std::uint32_t cells_max);
   static std::size_t footprint(std::uint32_t cells_max);
 };
 
-// The same on a stack.
+// Inline storage for a DecoderSpace, for use on the stack.
 template <std::size_t cells_max>
 class SmallDecoderSpace {
   static_assert((cells_max & (cells_max - 1)) == 0);
 
  public:
-  DecoderSpace space() { return {cells_, marks_, queue_, differences_, found_}; }
+  DecoderSpace space() { return {coded_symbols_, marks_, queue_, differences_, found_}; }
 
  private:
-  std::array<CodedSymbol, cells_max> cells_{};
+  std::array<CodedSymbol, cells_max> coded_symbols_{};
   std::array<std::uint8_t, cells_max> marks_{};
   std::array<std::uint32_t, cells_max> queue_{};
   std::array<Difference, cells_max> differences_{};
   std::array<std::uint32_t, 2 * cells_max> found_{};
 };
 
-// Finds the difference of two sets from our cells and the peer's, given in any order. Owned by one
-// exchange, used by its thread; begin() makes it new.
+// Decodes the difference of two sets from the local coded symbols and the peer's, which may arrive
+// in any order. Owned by one exchange and used on its thread. begin() resets it.
 class Decoder {
  public:
   explicit Decoder(const DecoderSpace& space) : space_(space) {}
 
-  // Our cells as they are now; later changes of the table do not matter. Of more cells than there
-  // is space for, the first are taken. `key` must stay until the last call of peel().
+  // Starts decoding with a copy of the local coded symbols, truncated to the capacity. Later
+  // changes to the table have no effect. `key` must remain valid until the last call of peel().
   void begin(const DigestKey& key, std::span<const CodedSymbol> ours);
-  // The same with `cells` cells, ours to be written into the span that comes back before anything
-  // is given. It is shorter if there is less space.
+  // Starts decoding and returns a span of the given length, truncated to the capacity. The caller
+  // must fill it with the local coded symbols before calling add_remote().
   std::span<CodedSymbol> begin(const DigestKey& key, std::uint32_t cells);
 
-  // How many cells can be given.
+  // Number of coded symbols that the decoder accepts.
   std::uint32_t cells_max() const { return cells_max_; }
-  bool has(std::uint32_t index) const { return (space_.marks[index] & present) != 0; }
+  bool has(std::uint32_t index) const { return (space_.flags[index] & present) != 0; }
   std::uint32_t cells() const { return given_; }
-  // The first cell that is missing.
+  // Index of the first coded symbol that has not been received.
   std::uint32_t first_missing() const { return first_missing_; }
 
-  // The peer's cell number `index`, which must be below cells_max(). Ignored if given before. Of
-  // the count only the lowest 8 bits matter.
-  void give(std::uint32_t index, const CodedSymbol& theirs);
+  // Adds the peer's coded symbol at `index`, which must be below cells_max(). Duplicates are
+  // ignored. Only the lowest 8 bits of the count are used.
+  void add_remote(std::uint32_t index, const CodedSymbol& theirs);
 
   enum class Progress : std::uint8_t {
-    more,      // not yet: give more cells
-    decoded,   // differences() is all there is
-    hopeless,  // the cells contradict each other, or all were given and are not enough
+    more,      // more coded symbols are needed
+    decoded,   // differences() is complete
+    hopeless,  // the coded symbols are inconsistent, or all were received and do not suffice
   };
-  Progress decode_envelope();
+  Progress peel();
 
-  // What was found so far; the whole difference once peel() said decoded. May be sorted in place,
-  // after which only begin() may be called.
+  // Returns the differences found so far; complete once peel() has returned `decoded`. The caller
+  // may sort them in place, but may then call only begin().
   std::span<Difference> differences() { return space_.differences.first(found_count_); }
 
  private:
   static constexpr std::uint8_t present = 1;
   static constexpr std::uint8_t queued = 2;
 
-  static bool is_empty(const CodedSymbol& cell) {
-    return cell.sum == 0 && cell.check == 0 && (cell.count & 0xff) == 0;
+  static bool is_empty(const CodedSymbol& coded) {
+    return coded.sum == 0 && coded.check == 0 && (coded.count & 0xff) == 0;
   }
-  // Whether it may hold one symbol alone.
-  static bool may_be_pure(const CodedSymbol& cell) {
-    const std::int32_t count = cell.count & 0xff;
+  // Returns whether the count allows exactly one source symbol.
+  static bool may_be_pure(const CodedSymbol& coded) {
+    const std::int32_t count = coded.count & 0xff;
     return count == 1 || count == 0xff;
   }
   void enqueue_if_pure(std::uint32_t index);
-  // False: a contradiction.
+  // Peels the coded symbol at `index` if it is pure. Returns false on a contradiction.
   bool take_out(std::uint32_t index);
-  bool remember(Symbol symbol, Holder holder);
+  bool record_difference(Symbol symbol, Holder holder);
 
   DecoderSpace space_;
   const DigestKey* key_ = nullptr;
   std::uint32_t cells_max_ = 0;
   std::uint32_t given_ = 0;
   std::uint32_t first_missing_ = 0;
-  std::uint32_t not_empty_ = 0;  // of the given cells
+  std::uint32_t not_empty_ = 0;  // number of nonempty coded symbols among those received
   std::uint32_t queue_size_ = 0;
   std::uint32_t found_count_ = 0;
   bool contradiction_ = false;

@@ -18,7 +18,7 @@ void RecordSender::add(const MemberRecord& record) {
   if (records_->add(wire)) return;
   flush();
   begin();
-  // The room of an empty message is enough for every record: sync_room_min.
+  // Any record fits in an empty message; see sync_room_min.
   CHECK(records_->add(wire));
 }
 
@@ -41,7 +41,7 @@ void send_records_of(std::span<const Symbol> symbols, RecordSource& source, Reco
     symbols = symbols.subspan(count);
     std::size_t left = count;
     auto visit = [&](const MemberRecord& record) {
-      // The name's part of a symbol costs no hash of the row.
+      // Compare the name bits first, to avoid hashing every row.
       const auto name = static_cast<std::uint32_t>(to_number(record.hash) >> 40);
       for (const Symbol symbol : wanted) {
         if (name_part(symbol) != name || mark_of(key, record).symbol != symbol) continue;

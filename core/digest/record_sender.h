@@ -1,7 +1,7 @@
-// RecordSender: packs records into datagrams and sends each when it is full.
+// RecordSender: packs records into datagrams and sends each datagram when it is full.
 //
-// For one burst to one peer, on somebody's stack. Whoever sends the last of a burst says so with
-// finish(). Nothing may be sent between two records of a datagram by other means: order is kept.
+// Stack-allocated for one burst to one peer. The caller ends the burst with finish(). To preserve
+// order, do not send other messages while a datagram is partly filled.
 #pragma once
 
 #include "core/digest/record_source.h"
@@ -10,7 +10,7 @@
 
 namespace starling {
 
-// Counts what goes out. One for each burst.
+// Outgoing traffic of one burst.
 struct SyncTraffic {
   std::uint32_t messages = 0;
   std::uint64_t bytes = 0;
@@ -22,9 +22,9 @@ class SyncOutbox {
   SyncOutbox(RecordSource& source, const Endpoint& to, std::size_t space)
       : source_(source), to_(to), room_(std::min(space, sync_message_bytes_max)) {}
 
-  // A blank message of the permitted length.
+  // Returns a writer for an empty message of the permitted size.
   Writer tx_buffer() { return Writer(MutableBytes(buffer_).first(room_)); }
-  // Sends what was written into a blank.
+  // Sends an encoded message, typically one written to tx_buffer().
   void send(Bytes message) {
     ++traffic_.messages;
     traffic_.bytes += message.size();
@@ -53,7 +53,7 @@ class SyncOutbox {
 
 class RecordSender {
  public:
-  // `flags`: of every datagram; flag_last is for finish().
+  // `flags` are set on every datagram. Only finish() sets flag_last.
   RecordSender(SyncOutbox& out, const SyncHeader& header, std::uint8_t flags)
       : out_(out),
         header_(header),
@@ -63,8 +63,7 @@ class RecordSender {
   }
 
   void add(const MemberRecord& record);
-  // Sends what is left. With `last`, some datagram is sent in any case, and says that it is the
-  // last.
+  // Sends the remaining records. If `last` is true, always sends a datagram, with flag_last set.
   void finish(bool last);
   // Datagrams sent so far.
   std::uint32_t sent() const { return sent_; }
@@ -82,17 +81,17 @@ class RecordSender {
   std::optional<SyncRecordWriter> records_;
 };
 
-// Sends the rows that are here and have these symbols, which must be sorted, and all of which the
-// caller bounds. Symbols that no row has (any more) are passed over. Walks each bucket once.
+// Sends this shard's rows that have the given source symbols. `symbols` must be sorted, and the
+// caller bounds its size. Symbols without a matching row are skipped. Scans each bucket once.
 void send_records_of(std::span<const Symbol> symbols, RecordSource& source, RecordSender& sender);
 
-// Applies the records of one message whose rows are here and, unless they were replies themselves,
-// answers those about members of whom more is known. `on_name` is told of each name.
+// Applies the records in `message` that this shard owns. Unless the message is itself a reply,
+// replies with any local rows that are newer. Calls `on_name` for each record's name hash.
 template <class OnName>
 void apply_records(const SyncRecords& message, const SyncHeader& reply_header, SyncOutbox& out,
                    OnName on_name);
 
-// Whether what is held here should be told to whoever sent `received`.
+// Returns whether the local record `held` should be sent back to the sender of `received`.
 bool knows_more(const MemberRecord& held, const MemberRecord& received);
 
 template <class OnName>

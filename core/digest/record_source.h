@@ -1,9 +1,9 @@
-// RecordSource: what reconciliation needs from whoever owns the member rows and the sockets.
+// RecordSource: the interface through which reconciliation accesses member rows and sends messages.
 //
-// Implemented by the shard, called on the thread that calls the exchange or answer(). Where several
-// shards share one digest each has the rows of its own buckets, and asks the others to do what
-// concerns theirs; the functions for that need not be implemented where all rows are here. A port:
-// the only virtual calls of this floor.
+// Implemented by the shard and called on the thread that calls the exchange or answer(). When
+// several shards share one digest, each holds the rows of its own buckets and delegates the rest to
+// the other shards. An implementation that holds all rows can keep the default multi-shard
+// functions. These are the only virtual calls in this layer.
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@
 
 namespace starling {
 
-// A function that takes records; refers to a callable that outlives it. False stops the walk.
+// A non-owning reference to a callable that takes a record. Returning false stops the iteration.
 class RecordVisitor {
  public:
   template <class Callable>
@@ -33,55 +33,56 @@ class RecordVisitor {
 
 class RecordSource {
  public:
-  // Of the rows of all shards.
+  // Returns the digest of the rows of all shards.
   virtual const DigestSum& digest() const = 0;
 
-  // The digested rows (alive or suspect) of these buckets that are here, each once, in an order
-  // that stays the same while the rows do. Called for one bucket at a time and often: it must not
-  // look at all rows. The visitor changes no row.
+  // Visits this shard's digested (alive or suspect) rows in these buckets, once each. The order is
+  // stable while the rows do not change. Called often for a single bucket, so it must not scan the
+  // whole table. The visitor must not modify rows.
   virtual void for_each_in_buckets(Bucket first, std::uint32_t buckets,
                                    const RecordVisitor& visit) const = 0;
 
-  // The row of this name in whatever state, also dead or left. Views stay valid until the next
-  // apply().
+  // Returns the row with this name in any state, including dead or left. Its views are valid until
+  // the next apply().
   virtual std::optional<MemberRecord> find(NameHash hash, std::string_view name) const = 0;
 
-  // For a question about a member (symbol.h): what Serf knows of its leave, if it has left. Also
-  // after memberlist has forgotten it.
+  // Serves a left request (symbol.h): returns Serf's record of the member if it has left, even
+  // after the memberlist layer has removed it.
   virtual std::optional<MemberRecord> find_left(NameHash, std::string_view /*name*/) const {
     return std::nullopt;
   }
 
-  // Merges one record as an entry of a push/pull would be (protocol/memberlist section 10.6): dead
-  // becomes suspect, left is dead by its own word. The record may be refused. It must not be stored
-  // as a view. The digest must be up to date when this returns.
+  // Merges one record like a push/pull entry (protocol/memberlist section 10.6): dead becomes
+  // suspect, and left becomes a dead message from the member itself. The implementation may reject
+  // the record and must not retain its views. The digest must be up to date on return.
   virtual void apply(const MemberRecord& record, const Endpoint& from) = 0;
 
-  // One message, type byte first, at most as long as the room that was given. May be lost.
+  // Sends one message, best effort. It starts with the type byte and fits the configured size
+  // limit.
   virtual void send(const Endpoint& to, Bytes message) = 0;
 
-  // --- Several shards ---
+  // --- Multi-shard support ---
 
-  // Whether the row of this name, if there is one, is here.
+  // Returns whether this shard owns the name, whether or not it has a row.
   virtual bool owns(NameHash) const { return true; }
 
-  // Leaves those symbols, in their order, whose rows would be here. Shards that have the others are
-  // asked to send theirs to `to`.
+  // Returns the symbols that this shard owns, in their original order. Asks the owners of the other
+  // symbols to send their rows to `to`.
   virtual std::span<const Symbol> keep_own(std::span<Symbol> symbols, const SyncHeader& /*header*/,
                                            const Endpoint& /*to*/) {
     return symbols;
   }
 
-  // Asks the other shards to send `to` their rows of these buckets whose names have none of these
-  // fingerprints (range_window.h).
+  // Asks the other shards to send to `to` their rows in these buckets whose name fingerprints are
+  // not in the list (range_window.h).
   virtual void send_unseen_of_others(Bucket /*first*/, std::uint32_t /*buckets*/,
                                      std::span<const std::uint32_t> /*fingerprints*/,
                                      const SyncHeader& /*header*/, const Endpoint& /*to*/) {}
 
-  // The shards that have the rows of a range answer for its pages in turn: which of how many this
-  // one is. Place `of`: none of them.
+  // The shards that own rows of a range serve its pages round-robin. This is the current shard's
+  // position among `of` such shards. The position equals `of` if this shard owns none of the range.
   struct PageShare {
-    std::uint32_t place = 0, of = 1;
+    std::uint32_t position = 0, of = 1;
   };
   virtual PageShare turn_at(Bucket /*first*/, std::uint32_t /*buckets*/) const { return {}; }
 

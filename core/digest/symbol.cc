@@ -12,13 +12,13 @@ namespace starling {
 namespace {
 
 constexpr std::string_view purpose = "starling digest 1";
-// AES-256's; a longer one is cut, which a key never is.
+// Large enough for an AES-256 key. A longer key would be truncated, but none is.
 constexpr std::size_t key_bytes_max = 64;
 constexpr std::size_t name_bytes_max = 255;
 
-// What is hashed of a row: whole words in little-endian order, so that equal rows have equal bytes
-// on every machine, and so that the hash reads what was just written in the pieces it was written
-// in. Name and meta are hashed where they lie.
+// The hash input of a row. It consists of whole little-endian words, so that equal rows have equal
+// bytes on every machine, and so that the hash's loads match the preceding stores (store
+// forwarding). The name and metadata are hashed in place, and only their hashes are included.
 struct Serialised {
   std::uint64_t status_time;
   std::uint64_t incarnation_port_and_meta_bytes;
@@ -37,7 +37,7 @@ std::uint64_t keyed_hash(Bytes bytes, Bytes secret) {
   return XXH3_64bits_withSecret(bytes.data(), bytes.size(), secret.data(), secret.size());
 }
 
-// The address as it stands, zeros after its four bytes.
+// Returns the raw address bytes. An IPv4 address is padded with zeros.
 std::array<std::uint64_t, 2> words_of(const IpAddress& address) {
   static_assert(sizeof(IpAddress) == 17 && std::is_trivially_copyable_v<IpAddress>);
   std::array<std::uint64_t, 2> words;
@@ -45,10 +45,10 @@ std::array<std::uint64_t, 2> words_of(const IpAddress& address) {
   return words;
 }
 
-// Without the abilities: not everybody has heard of them.
+// Excludes `abilities`, because not every node has received them.
 std::uint64_t number_of(const Versions& versions) {
   static_assert(sizeof(Versions) == 7 && offsetof(Versions, abilities) == 6);
-  // Two loads put together in a register: a word that was written in parts is waited for.
+  // Combine two loads in a register. Loading a word that was stored in parts would stall.
   std::array<std::byte, sizeof(Versions)> raw;
   std::memcpy(&raw, &versions, sizeof raw);
   std::uint32_t first = 0;

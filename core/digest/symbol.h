@@ -1,10 +1,10 @@
-// What one member contributes to a digest: a keyed 64-bit symbol and a keyed 64-bit weight.
+// A member's contribution to a digest: a keyed 64-bit source symbol and a keyed 64-bit weight.
 //
-// Two tables that hold the same rows have the same symbols and the same sum of weights. A row
-// counts while its member is alive or suspect; which of the two is not part of it, because a
-// suspicion passes. The hash is XXH3 with a secret made from the cluster's key: nobody outside the
-// cluster can make two rows that look the same. It is fast, not a proven pseudorandom function:
-// members of the cluster are trusted not to look for collisions. Values and pure functions.
+// Tables with the same rows have the same symbols and the same sum of weights. A row is digested
+// while its member is alive or suspect. The state itself is not hashed, because suspicion is
+// transient. The hash is XXH3 with a secret derived from the cluster key, so outsiders cannot
+// construct colliding rows. XXH3 is fast but not a proven pseudorandom function; cluster members
+// are trusted not to search for collisions. Value types and pure functions only.
 #pragma once
 
 #include <array>
@@ -16,7 +16,7 @@
 
 namespace starling {
 
-// A row as reconciliation sees it. Views live as long as whoever gave the record says.
+// A row as used by reconciliation. The producer of the record defines the lifetime of its views.
 struct MemberRecord {
   std::string_view name;
   NameHash hash{};
@@ -24,7 +24,7 @@ struct MemberRecord {
   Endpoint endpoint{};
   Versions versions{};
   Bytes meta{};               // 512 bytes at most
-  LamportTime status_time{};  // Serf's; zero where there is none
+  LamportTime status_time{};  // Serf status time; zero if there is none
   MemberState state = MemberState::alive;
 };
 
@@ -43,8 +43,8 @@ inline MemberRecord from_wire(const SyncRecord& record) {
           .state = record.state};
 }
 
-// A record that claims nothing: its sender shows the member as failed and asks whether it has left.
-// Members start at incarnation 1.
+// Builds a left request: the sender has the member as failed and asks whether it has left. The
+// record cannot change any state, because its incarnation is 0 and members start at 1.
 inline MemberRecord question_about(std::string_view name, NameHash hash) {
   return {.name = name, .hash = hash, .state = MemberState::dead};
 }
@@ -52,13 +52,13 @@ inline bool is_question(const MemberRecord& record) {
   return record.state == MemberState::dead && record.incarnation == Incarnation{0};
 }
 
-// The states whose rows are digested.
+// Returns whether rows in this state are part of the digest.
 constexpr bool is_digested(MemberState state) {
   return state == MemberState::alive || state == MemberState::suspect;
 }
 
-// Top 24 bits: those of the name's hash, so that a symbol tells its bucket. The other 40: keyed, of
-// the whole row.
+// The source symbol of a row. The top 24 bits come from the name hash, so a symbol identifies its
+// bucket. The low 40 bits are a keyed hash of the whole row.
 enum class Symbol : std::uint64_t {};
 
 constexpr std::uint64_t to_number(Symbol symbol) {
@@ -67,18 +67,19 @@ constexpr std::uint64_t to_number(Symbol symbol) {
 constexpr Bucket bucket_of(Symbol symbol) {
   return Bucket{static_cast<std::uint16_t>(to_number(symbol) >> (64 - bucket_bits))};
 }
-// What the symbols of one name have in common. Two names share it with probability 2^-24.
+// Returns the bits common to all symbols of one name. Two names collide with probability 2^-24.
 constexpr std::uint32_t name_part(Symbol symbol) {
   return static_cast<std::uint32_t>(to_number(symbol) >> 40);
 }
 
 class DigestKey {
  public:
-  // `cluster_key`: the primary key's bytes; none in a cluster without encryption.
+  // `cluster_key` is the primary encryption key; empty if the cluster is not encrypted.
   explicit DigestKey(Bytes cluster_key = {});
 
   Bytes secret() const { return secret_; }
-  // A keyed hash of a symbol: where it goes among the cells, and its check (see rateless.h).
+  // Keyed hash of a source symbol. It determines the coded-symbol indices and checksum
+  // (rateless.h).
   std::uint64_t hash(Symbol symbol) const {
     const std::uint64_t number = to_number(symbol);
     return XXH3_64bits_withSecret(&number, sizeof number, secret_.data(), secret_.size());
@@ -94,13 +95,14 @@ struct DigestTerm {
   friend bool operator==(const DigestTerm&, const DigestTerm&) = default;
 };
 
-// The name must have 255 bytes at most and the meta 512.
+// The name must be at most 255 bytes and the metadata at most 512.
 DigestTerm mark_of(const DigestKey& key, const MemberRecord& record);
 
-// The same in two steps, for who marks a row again and again: its texts change rarely.
+// Cached hashes of a row's name and metadata, which rarely change. They speed up computing the term
+// of the same row repeatedly.
 struct TextHashes {
   TextHashes(const DigestKey& key, NameHash hash, std::string_view text, Bytes meta);
-  NameHash name;  // of hash_name
+  NameHash name;  // result of hash_name()
   std::uint16_t name_bytes, meta_bytes;
   std::uint64_t keyed_name, keyed_meta;
 };

@@ -6,15 +6,17 @@ namespace starling {
 
 namespace {
 
-// Each shard owns its share of the members; hashing does not share out evenly to the last one.
+// Returns the options of one shard. Its table holds an equal share of the members plus slack,
+// because hashing distributes them unevenly.
 EngineOptions shard_options(const EngineOptions& options) {
   EngineOptions shard = options;
   if (options.shards == 1) return shard;
-  shard.capacity.coordinates_max = options.coordinates_max();  // of the node's, not of the shard's
+  // derived from the node's members_max
+  shard.capacity.coordinates_max = options.coordinates_max();
   const std::uint32_t share = options.capacity.members_max / options.shards;
   const std::uint32_t slack = share / 8 + 1024;
   shard.capacity.members_max = std::min(options.capacity.members_max, share + slack);
-  // Bounds that hold for the node are shared out, too.
+  // Node-wide limits are divided among the shards.
   const std::uint64_t gossip = options.swim.gossip_bytes_per_second_max;
   shard.swim.gossip_bytes_per_second_max = (gossip + options.shards - 1) / options.shards;
   return shard;
@@ -33,7 +35,7 @@ std::size_t Engine::footprint(const EngineOptions& options) {
              KnownAlives::footprint(options.capacity.members_max) +
              shard_queues_footprint(options.shards, options.capacity.shard_queue_bytes);
   }
-  // A cache line more for a block that does not start on one.
+  // Slack for aligning a block that does not start on a cache line.
   return options.shards * one + shared + 4 * cache_line_bytes;
 }
 
@@ -48,7 +50,7 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
   }
   const std::size_t need = footprint(options);
   if (memory.size() < need) {
-    return std::unexpected("the engine needs " + std::to_string(need) + " bytes of memory, given " +
+    return std::unexpected("engine requires " + std::to_string(need) + " bytes of memory, given " +
                            std::to_string(memory.size()));
   }
   Arena arena(memory);
@@ -74,7 +76,7 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
         std::move(place)));
     engine.shards_.emplace_back(*engine.impls_.back());
     event_readers.push_back(std::move(event_reader));
-    // Commands go to shard 0; the others' rings stay empty.
+    // Only shard 0 receives commands; the other command rings stay empty.
     if (shard == 0) {
       engine.commands_ = std::make_unique<CommandWriter>(std::move(command_writer));
     }

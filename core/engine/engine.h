@@ -1,8 +1,8 @@
-// An engine: one node of the cluster, made of shards. The public door of the library.
+// Engine: one node of the cluster, made of shards. This is the entry point of the C++ API.
 //
-// Create it from options and a block of zeroed memory (footprint() says how much; untouched pages
-// of a fresh mmap cost nothing), drive each shard, send commands, drain events. The engine owns no
-// memory but its own small object; the block must outlive it.
+// Create an engine from options and a block of zeroed memory, poll each shard, send commands and
+// drain events. The engine performs no I/O. It allocates a few small objects on the heap in
+// create(), and keeps all other state in the block.
 #pragma once
 
 #include <expected>
@@ -19,30 +19,43 @@ namespace starling {
 
 class NodeView;
 
+// Move-only. Destroying an engine does not notify peers; send commands::Leave first. No other
+// thread may be using the engine while it is moved or destroyed.
 class Engine {
  public:
-  // Bytes of memory that create() needs for these options.
+  // Returns the size in bytes of the block that create() needs for `options`, which must be valid.
+  // Most of the block stays untouched until it is needed, so a fresh mmap uses far less physical
+  // memory. Any thread.
   static std::size_t footprint(const EngineOptions& options);
 
-  // `memory` must be zeroed and 64-byte aligned. `start` is the first instant of the node's life:
-  // its alive message is queued and its timers run from there. The error names the option at fault.
+  // Creates an engine with a copy of `options`. Any thread.
+  //
+  // `memory` must be zeroed, 64-byte aligned and at least footprint(options) bytes long. The caller
+  // owns it, and it must outlive the engine. `start` is the current time on the clock that will be
+  // passed to Shard::poll(). The node's first alive message is queued, and its timers start, at
+  // that time.
+  //
+  // Returns an error message if an option is invalid or `memory` is too small.
   static std::expected<Engine, std::string> create(const EngineOptions& options,
                                                    MutableBytes memory, Instant start);
   ~Engine();
   Engine(Engine&&) noexcept;
   Engine& operator=(Engine&&) noexcept;
 
-  // EngineOptions::shards of them. Each may be driven by a thread of its own; see Shard.
+  // Returns the EngineOptions::shards shards, which the engine owns. Each may be polled by its own
+  // thread; see Shard.
   std::span<Shard> shards() { return shards_; }
-  // The first, which alone has streams and takes commands.
+  // Returns shard 0, the only shard that handles streams and reads commands.
   Shard& shard() { return shards_.front(); }
 
-  // One past the highest events::Member::number.
+  // Returns the exclusive upper bound on events::Member::number, for `options` or for this engine.
+  // It equals members_max with one shard, and is larger with several. Any thread.
   static std::uint32_t numbers_end(const EngineOptions& options);
   std::uint32_t numbers_end() const { return numbers_end_; }
 
-  // The owner's ends of the rings, one of commands and one of events for each shard. They may be
-  // used by another thread than the shard's: one thread sends commands, one thread drains events.
+  // Return the application's ends of the command ring and of the event rings, valid for the
+  // engine's lifetime. One thread may send commands and one thread may drain events; neither has to
+  // be a shard's thread.
   CommandWriter& commands() { return *commands_; }
   EventReader& events() { return *events_; }
 

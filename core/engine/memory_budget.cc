@@ -41,15 +41,15 @@ MemoryBudget budget_of(const EngineOptions& options) {
       {"member rows", table - slab, MemberTable::row_bytes},
       {"names and metadata", slab, Slab::block_bytes(name_bytes_usual)},
       {"probe order", PeerList::footprint(members), sizeof(Slot)},
-      {"Serf's view", SerfMembers::footprint(members), SerfMembers::alive_row_bytes},
+      {"Serf member state", SerfMembers::footprint(members), SerfMembers::alive_row_bytes},
       {"suspicions", Suspicions::footprint(members), 0},
       {"timers", TimerWheel::footprint(TimerRanges(capacity).end), 0},
-      {"reports to the owner", reports.total(), 0},
+      {"pending member events", reports.total(), 0},
       {"stream sessions", Sessions::footprint(options), 0},
       {"rings",
        ring_footprint(capacity.event_ring_bytes) + ring_footprint(capacity.command_ring_bytes), 0},
-      // By member only which update is about it, in which push/pull it was listed as left, and what
-      // was said of it last.
+      // Per member, this part holds only its queued update, the push/pull that listed it as left,
+      // and a checksum of its last alive message.
       {"queues, events, packets", 0, sizeof(std::uint32_t) + KnownAlives::member_bytes},
   }};
   budget.parts.back().reserved_bytes = Engine::footprint(options) - budget.reserved_bytes();

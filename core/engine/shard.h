@@ -1,10 +1,12 @@
-// A shard: one shard of the protocol, driven by whoever calls poll(). The whole run-time interface.
+// Shard: the run-time interface to one partition of a node's member table.
 //
-// A turn is: hand over what arrived (stream events with on_stream, datagrams with poll), then send
-// what came back (filled packets, stream operations), then come again when something arrives or at
-// next_due. Nothing in here blocks, reads a clock, starts a thread or allocates after creation.
-// One caller at a time, always the same thread. Same inputs, same instants, same seed: same
-// outputs.
+// The caller runs this loop:
+// 1. Pass stream events to on_stream() and received datagrams to poll().
+// 2. Send the filled tx buffers and perform the operations from take_stream_ops().
+// 3. Wait for input, a wakeup or PollResult::next_due.
+//
+// No method blocks, reads a clock, starts a thread or allocates. Call all methods of a shard from
+// one thread. The same seed, inputs and instants produce the same outputs.
 #pragma once
 
 #include <memory>
@@ -19,44 +21,52 @@ namespace starling {
 
 class ShardImpl;
 
+// A non-owning handle, obtained from Engine and valid for the engine's lifetime.
 class Shard {
  public:
-  // The blanks that poll() is best lent. Fewer slow the shard down; with fewer than tx_buffers_min
-  // work waits, whatever there is to do.
+  // The preferred and the minimum number of tx buffers for poll(). Fewer than the preferred number
+  // reduce throughput. Below the minimum, the shard may make no progress.
   static constexpr std::size_t tx_buffers_preferred = 64;
   static constexpr std::size_t tx_buffers_min = 8;
 
-  // The datagrams that poll() is best handed at a time.
+  // The preferred number of datagrams per poll().
   static constexpr std::size_t burst_wanted = burst_usual;
 
+  // Used by Engine. `impl` must outlive the handle.
   explicit Shard(ShardImpl& impl) : impl_(&impl) {}
 
-  // Commands are drained here, due timers fire here, datagrams are answered here: a portion of each
-  // in a turn, and next_due says `now` while there is more, also when tx is full or the budget
-  // spent. Instants never go backwards. Hand over whatever waits: an empty rx says that nothing
-  // does. After a pause (a turn that comes much later than next_due) no timer fires, so nobody is
-  // declared dead, before such a turn, or a second of turns that all bring datagrams.
+  // Executes commands, processes shard messages and the datagrams in `rx`, runs expired timers, and
+  // writes outgoing datagrams to `tx`. Each kind of work is bounded per call. If work remains, for
+  // example because `tx` is full or `budget` is spent, PollResult::next_due is `now`. The shard
+  // keeps no reference to `rx` or `tx`.
+  //
+  // `now` must never decrease. Any shard accepts any datagram. Pass all waiting datagrams, because
+  // an empty `rx` means that none is waiting. After a pause (a poll much later than next_due),
+  // timers are suspended until a poll has an empty `rx`, or for at most one second. Unread acks
+  // therefore cannot cause false failures.
   PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
                   const Budget& budget = {});
 
-  // One stream event; any number of them may come before a poll(). False: what earlier ones led to
-  // fills its room, and nothing was done. Take the operations and hand over the event again. It
-  // does not happen to who takes them at least once for twice CapacityOptions::streams_max streams.
+  // Processes one stream event; shard 0 only. Any number of events may precede a poll(). Returns
+  // false, without processing the event, if too many operations are pending: call take_stream_ops()
+  // and pass the event again. This cannot happen if the caller takes the operations at least once
+  // per 2 * CapacityOptions::streams_max streams.
   bool on_stream(Instant now, const StreamEvent& event);
 
-  // Whether on_stream() may be called now: what streams bring is passed on to other shards, and
-  // what those have no room for is lost. With one shard always.
+  // Returns whether on_stream() may be called now. Stream input is forwarded to other shards and
+  // would be lost while their queues are full. Always true with one shard.
   bool wants_streams() const;
-  // Whether another shard has sent something that poll() has not looked at: look before sleeping.
+  // Returns whether messages from other shards are waiting for poll(). Check before sleeping.
   bool has_shard_messages() const;
 
-  // Operations produced since the last call, in order. The span is valid until the next call of
-  // poll() or on_stream(); the bytes of a write stay valid as StreamOp says.
+  // Returns the stream operations produced since the last call, in the order in which to perform
+  // them. The span is valid until the next poll() or on_stream(). The bytes of a write stay valid
+  // as StreamOp describes.
   std::span<const StreamOp> take_stream_ops();
 
-  // A part of the engine's memory that was used for something large and holds nothing any more;
-  // empty: none. What lies in it may be given back to the system, as long as the addresses stay.
-  // Optional: without it the engine keeps what it has touched.
+  // Returns a range of the engine's memory that held a large stream frame and is now unused, or an
+  // empty span if there is none. The caller may release its pages, for example with madvise(), but
+  // must keep the range mapped. Optional: otherwise touched pages stay resident.
   MutableBytes take_idle_memory();
 
  private:

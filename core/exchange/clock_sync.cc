@@ -37,13 +37,13 @@ void take_clocks(ShardState& shard, Instant now, const ClockSync& theirs, const 
   }
   shard.member_clock.witness_clock(theirs.members);
   shard.queries.witness_clock(theirs.queries);
-  shard.publish();  // the other shards judge by it what is said of their members
+  shard.publish();  // the other shards validate their members' intents against this clock
   take_event_clock(shard, now, theirs.events, dial);
 }
 
 void take_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial) {
   const bool taken =
-      dial.enter_time ? time <= LamportClock::joined_max : shard.events.believes(time);
+      dial.enter_time ? time <= LamportClock::joined_max : shard.events.is_plausible(time);
   if (!taken) return;
   const bool ignore_old = dial.ignore_old || leaves_past_out(shard);
   if (!ignore_old) expect_events(shard, now, time);

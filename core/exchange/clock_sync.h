@@ -1,8 +1,8 @@
-// Lamport clocks for a node without streams, which gets no push/pull to bring them.
+// Synchronizes the Lamport clocks of a node without streams, which cannot use push/pull for that.
 //
-// With a clock that is far behind, its events, its queries and its leave would be too old for
-// everybody else. So its join waits for them, and it asks again whenever it compares tables. The
-// answer is as long as the question. Front shard only.
+// If a node's clocks are far behind, other members reject its events, queries and leave intent as
+// too old. Its join therefore waits for the peer's clocks, and it requests them again at every
+// table comparison. The response is the same size as the request. Shard 0 only.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -11,10 +11,11 @@ namespace starling {
 
 void ask_for_clocks(ShardState& shard, const Endpoint& peer);
 void tell_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie);
-// An answer that has shown our cookie. `dial`: of the join that asked, if one did.
+// Applies a response that echoed this node's cookie. `dial` belongs to the join that sent the
+// request, if any.
 void take_clocks(ShardState& shard, Instant now, const ClockSync& theirs,
                  const DialOptions& dial = {});
-// The part of it that a push/pull brings in the same way: where the past of events ends.
+// Applies a peer's event clock, which separates old events from new ones. Push/pull uses this too.
 void take_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial);
 
 }  // namespace starling

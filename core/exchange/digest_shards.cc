@@ -17,8 +17,8 @@ namespace starling {
 
 namespace {
 
-// A shard answers first in the turn in which it did its part, before that turn's packets are sent,
-// and then in the next.
+// Each shard acknowledges twice. The first ack is sent in the poll that did the work, before that
+// poll's packets are sent. The second is sent in a later poll.
 constexpr std::uint64_t answers_each = 2;
 
 std::uint32_t owners_of_records(const ShardState& shard, const SyncRecords& message) {
@@ -30,7 +30,7 @@ std::uint32_t owners_of_records(const ShardState& shard, const SyncRecords& mess
   return shards;
 }
 
-// The shard whose turn a page of the range is.
+// Returns the shard that serves this page. Pages are assigned round-robin among `shards`.
 ShardId owner_of_page(std::uint32_t shards, std::uint32_t page) {
   for (std::uint32_t before = page % static_cast<std::uint32_t>(std::popcount(shards)); before > 0;
        --before) {
@@ -44,7 +44,7 @@ void for_each_other(const ShardState& shard, std::uint32_t shards, Fn&& fn) {
   for_each_shard(shards & other_shards(shard), fn);
 }
 
-// Asks every shard that has not been lost. A shard that cannot be asked is not waited for.
+// Sends a barrier to all other shards. A shard whose queue is full is not waited for.
 void ask_whether_through(ShardState& shard, SyncState::Held& held, std::uint64_t number) {
   held.number = number;
   for_each_shard(other_shards(shard), [&](ShardId shard_id) {
@@ -82,10 +82,10 @@ bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message
   const bool expected = (exchange.running() && exchange.id() == decoded.header.exchange) ||
                         tells_who_has_left(shard, decoded);
   if (for_our_exchange && !expected) {
-    return true;  // late, or nobody's
+    return true;  // late, or for an unknown exchange
   }
   if (const auto* finished = std::get_if<SyncFinished>(&decoded.body)) {
-    if (for_our_exchange && finished->serial == 0) return false;  // to what we opened with
+    if (for_our_exchange && finished->serial == 0) return false;  // response to the opening
     hold(shard, now, from, message, false);
     return true;
   }
@@ -110,7 +110,7 @@ bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message
 
 void hold(ShardState& shard, Instant now, const Endpoint& peer, Bytes message, bool outgoing) {
   SyncState& sync = *shard.sync;
-  // Unused ones have number 0.
+  // Unused entries have number 0, so they are picked first.
   SyncState::Held& held = *std::ranges::min_element(sync.held, {}, &SyncState::Held::number);
   held = {.outgoing = outgoing, .peer = peer};
   std::ranges::copy(message.first(held.message.size()), held.message.begin());
@@ -123,7 +123,7 @@ std::span<const Symbol> ask_owners(ShardState& shard, std::span<Symbol> symbols,
                                    const SyncHeader& header, const Endpoint& to) {
   std::uint32_t shards = 0;
   for (const Symbol symbol : symbols) shards |= bit_of(shard.buckets.owner(bucket_of(symbol)));
-  // As if the peer had wanted these rows.
+  // Build the message as if the peer had requested these rows.
   SyncHeader asked = header;
   asked.from_responder = !header.from_responder;
   for_each_other(shard, shards, [&](ShardId shard_id) {

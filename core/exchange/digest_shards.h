@@ -1,12 +1,12 @@
-// What the shards of a node do for each other when its table is compared with a peer's.
+// Coordination between a node's shards during reconciliation with a peer.
 //
-// Each shard has the rows of its buckets and keeps their digest; every shard can read all digests,
-// so each answers for the whole table what takes no rows. The rows themselves are their shard's:
-// whoever takes a message that names rows of others passes it on, and they answer the peer
-// directly, which does not notice, for a responder remembers nothing. The exchange that this node
-// leads is shard 0's. What is said last, "this is where I stand", waits for all shards
-// (SyncState::held). A full ring loses a part, as a socket would: the exchange asks again, or finds
-// the difference next time.
+// Each shard holds the rows of its buckets and their digest. Every shard can read all digests, so
+// any shard can respond to a message that needs no rows. A shard that receives a message about
+// other shards' rows forwards it, and the owners respond to the peer directly. The peer does not
+// notice, because a responder is stateless. Shard 0 runs the exchanges that this node initiates. A
+// finished message is held until all shards have completed their earlier work (SyncState::held). A
+// full shard queue drops a forwarded message, like a socket; the exchange retries, or the next one
+// finds the difference.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -19,30 +19,31 @@ struct BucketRange {
   std::uint32_t buckets = 0;
 };
 
-// The shards that own these buckets, as a bit mask.
+// Returns the shards that own these buckets, as a bit mask.
 std::uint32_t owners_of(const ShardState& shard, const BucketRange& range);
 
-// A message that this shard has taken, with the type byte in `message`: gives the other shards
-// their part. True: there is nothing to do for this one now.
+// Forwards a received message to the other shards it concerns. `message` includes the type byte.
+// Returns true if this shard has nothing more to do with it now.
 bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message,
              const SyncMessage& decoded);
-// Sends a finished message, or acts on it, when all other shards have done what they were asked for
-// before, and their packets are out.
+// Holds a finished message until all other shards have completed their earlier work and sent their
+// packets. Then sends the message if `outgoing`, and otherwise handles it.
 void hold(ShardState& shard, Instant now, const Endpoint& peer, Bytes message, bool outgoing);
 
-// Asks the shards that own the others of these symbols, in ascending order, to send their rows to
-// `to`; returns our own.
+// Asks the other shards to send to `to` their rows for `symbols`, which must be sorted. Returns the
+// symbols that this shard owns.
 std::span<const Symbol> ask_owners(ShardState& shard, std::span<Symbol> symbols,
                                    const SyncHeader& header, const Endpoint& to);
-// Asks the other shards for their rows of these buckets whose names have none of the fingerprints.
+// Asks the other shards to send their rows in `range` whose name fingerprints are not in the list.
 void ask_for_unseen(ShardState& shard, const BucketRange& range,
                     std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
                     const Endpoint& to);
 
-// What other shards ask for: answers what concerns our rows; sends rows that the peer has not seen.
+// Handlers for requests from other shards: handle the part of a message that concerns this shard's
+// rows, and send the rows that the peer did not list.
 void do_part(ShardState& shard, Instant now, const shard_messages::SyncPart& mail);
 void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& mail);
-// A shard is through with what it was asked for before wait number `number`.
+// Records that shard `from` has completed all work that preceded barrier `number`.
 void take_through(ShardState& shard, Instant now, ShardId from, std::uint64_t number);
 
 }  // namespace starling

@@ -21,19 +21,20 @@ namespace starling {
 
 namespace {
 
-// Up to this many a peer that falls silent in an exchange is tried over a stream.
+// Up to this many members, a failed exchange falls back to a full push/pull.
 constexpr std::uint32_t stream_instead_max = 65'536;
 
-// Each question of a join without streams is repeated so often.
+// Retries for each request of a join without streams.
 constexpr std::uint8_t join_tries_more = 3;
 
-// An exchange waits so long for the cells of all shards: a million rows take a second or two.
+// Maximum time that an exchange waits for the coded symbols of all shards. Encoding a million rows
+// takes one or two seconds.
 constexpr Duration cells_wait_max = std::chrono::seconds(10);
 constexpr Duration between_cell_looks = std::chrono::milliseconds(5);
 
-// memberlist's exchange of full states, not more often than memberlist would. The next is counted
-// from the turn that asked the peer: an answer that comes sooner than this one must not find it too
-// early, or every other turn would pass in vain.
+// Starts a full push/pull, at most as often as memberlist would. The interval is measured from the
+// time of the request rather than the response. Otherwise a faster response in the next tick would
+// arrive before the due time, and every other tick would be skipped.
 void full_exchange(ShardState& shard, Instant now, Instant asked, const Endpoint& peer) {
   if (now < shard.sync->full_due) return;
   shard.sync->full_due =
@@ -41,7 +42,7 @@ void full_exchange(ShardState& shard, Instant now, Instant asked, const Endpoint
   dial_push_pull(shard, now, peer, {});
 }
 
-// A join by digests is over, if there was one.
+// Completes the pending join by digests, if there is one.
 void end_join(ShardState& shard, Instant now, CommandResult result) {
   const auto join = std::exchange(shard.sync->joins, std::nullopt);
   if (!join) return;
@@ -49,7 +50,7 @@ void end_join(ShardState& shard, Instant now, CommandResult result) {
   shard.report.done(now, join->request_id, result);
 }
 
-// After every call of the exchange: its timer, and its end.
+// Call after every call into the exchange. Updates its timer and reports its outcome once it ends.
 void look_after(ShardState& shard, Instant now) {
   SyncState& sync = *shard.sync;
   const std::optional<Instant> due = sync.exchange.next_due();
@@ -73,8 +74,8 @@ void look_after(ShardState& shard, Instant now) {
       ++shard.counters.syncs_differing;
       break;
     case ExchangeEnd::silent:
-    case ExchangeEnd::is_overloaded:
-      // Datagrams may not get through as they should; a stream may.
+    case ExchangeEnd::aborted:
+      // Datagrams may be blocked where a stream still works.
       ++shard.counters.syncs_failed;
       if (shard.nodes() <= stream_instead_max) {
         full_exchange(shard, now, now, sync.exchange.peer());
@@ -84,18 +85,19 @@ void look_after(ShardState& shard, Instant now) {
   shard.report.trace(now, TraceKind::sync_ended,
                      {.endpoint = sync.exchange.peer(),
                       .number = outcome.differences,
-                      .text = outcome.converged() ? "tables are equal" : "tables differ still"},
+                      .text = outcome.converged() ? "tables are equal" : "tables still differ"},
                      shard.counters);
 }
 
-// Only the recent events differ. Ids find what fits into datagrams. If the next turn finds another
-// difference, both sides' events go over a stream, without the members, unless that was in vain.
+// Reconciles the recent events. Attempts alternate between two methods. An id list repairs events
+// that fit in a datagram. An events-only push/pull repairs the rest; it is skipped if both
+// checksums are unchanged since the previous one.
 void exchange_events(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t theirs) {
-  // Only a state says which events are old.
+  // Only a push/pull state determines which events are old.
   if (leaves_past_out(shard)) return dial_push_pull(shard, now, peer, {.events_only = true});
   SyncState::EventDifference& last = shard.sync->event_difference;
   const std::uint32_t ours = shard.events.digest();
-  note_past_known(shard);  // Serf's push/pull would have come now
+  note_past_known(shard);  // Serf would have run a push/pull by now
   last.listed = !last.listed;
   if (last.listed) return send_event_list(shard, now, peer);
   if (last.ours == ours && last.theirs == theirs) return;
@@ -107,7 +109,7 @@ void begin_exchange(ShardState& shard, Instant now, const Endpoint& peer, SyncCo
   SyncState& sync = *shard.sync;
   if (sync.exchange.running()) return;
   if (!digests_complete(shard) || now < sync.quiet_until) {
-    sync.waiting.reset();  // the key has changed meanwhile
+    sync.waiting.reset();  // the key changed in the meantime
     return end_join(shard, now, CommandResult::no_capacity);
   }
   if (!cells_ready(shard, now)) {
@@ -139,14 +141,14 @@ void on_digest_summary(ShardState& shard, Instant now, Instant asked, const Endp
     begin_exchange(shard, now, peer, theirs.cookie);
   }
   if (shard.nodes() <= small_cluster_max && now >= shard.sync->full_due) {
-    return full_exchange(shard, now, asked, peer);  // events go with it, and who has left
+    return full_exchange(shard, now, asked, peer);  // also syncs events and left members
   }
   const bool told_by_states = shard.nodes() <= small_cluster_max && shard.options.swim.streams;
   if (!told_by_states) ask_who_has_left(shard, now, peer, theirs.cookie);
   if (theirs.events != shard.events.digest()) exchange_events(shard, now, peer, theirs.events);
 }
 
-// The question is open from now on, and ends at `due`. nullptr: too many are.
+// Registers a pending request that times out at `due`. Returns nullptr if too many are pending.
 SyncState::Ask* note_question(ShardState& shard, const SyncState::Ask& question, Instant due) {
   const auto free = std::ranges::find(shard.sync->asks, false, &SyncState::Ask::used);
   if (free == shard.sync->asks.end()) return nullptr;
@@ -157,52 +159,53 @@ SyncState::Ask* note_question(ShardState& shard, const SyncState::Ask& question,
   return &*free;
 }
 
-// Notes the question and sends it; false when too many are open. `name` may be empty: whoever is
-// there answers. It names no address of ours: the answer and its cookie are for the one that the
-// exchange will be seen to come from.
+// Registers a request and sends the ping. Returns false if it cannot be sent or too many are
+// pending. If `name` is empty, any member at the address responds. The ping has no source address,
+// so the ack and its cookie are for the address that the peer observes, which the exchange will
+// also come from.
 bool ask(ShardState& shard, Instant now, std::string_view name, const SyncState::Ask& question) {
   const Hosted* speaker = shard.hosted.speaker();
   if (speaker == nullptr) return false;
   const Instant due = now + shard.options.swim.probe_timeout;
   const SyncState::Ask* const open = note_question(shard, question, due);
   if (open == nullptr) return false;
-  // A join that only a starling can answer tells nothing of us: a member of Serf's would take us
-  // in, and call us failed when we give up. Its ack may still lead to that: then the owner has to
-  // leave.
-  const bool silent = !open->periodic && !shard.options.swim.streams;
+  // A join without streams needs a starling peer, so its ping carries no gossip. Otherwise a Serf
+  // peer would add this member and mark it failed after the join gives up. The peer's ack may still
+  // lead to that; the application must then leave.
+  const bool omit_gossip = !open->periodic && !shard.options.swim.streams;
   DigestSummaryBuffer buffer;
   send_message(shard, open->peer,
                Ping{.sequence = open->sequence,
                     .node = name,
                     .source = {.address = {}, .node = shard.hosted.name(*speaker)},
                     .digest_summary = own_digest_summary(shard, buffer)},
-               silent ? 0 : SIZE_MAX);
+               omit_gossip ? 0 : SIZE_MAX);
   const TimerId id = timer(FixedTimer::sync_ask);
   if (!shard.wheel.armed(id)) shard.wheel.arm(id, due);
   return true;
 }
 
-// The question stays open for another time-out.
+// Keeps the request pending for another timeout.
 void keep_open(ShardState& shard, Instant now, SyncState::Ask& question) {
   question.used = true;
-  question.sequence = shard.next_sequence();  // further answers are nobody's
+  question.sequence = shard.next_sequence();  // ignore further acks of the previous ping
   question.due = now + shard.options.swim.probe_timeout;
   const TimerId id = timer(FixedTimer::sync_ask);
   if (!shard.wheel.armed(id)) shard.wheel.arm(id, question.due);
 }
 
-// A join without streams has two steps before the tables are compared: a ping shows that the peer
-// is of our kind, and only then it is asked for its clocks. Here one of them has been answered, or
-// has waited in vain.
+// Advances a join without streams after a response or a timeout. Two steps precede the table
+// comparison: a ping establishes that the peer is a starling peer, and then its clocks are
+// requested.
 void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& question,
                           const std::optional<DigestSummary>& theirs) {
   if (theirs) {
     question.digest_summary = theirs;
     question.tries_left = join_tries_more;
   } else if (question.tries_left == 0) {
-    return shard.report.done(
-        now, question.dial.request_id, CommandResult::timed_out, 0,
-        "no starling with our key and label answers there, and others need streams for a join");
+    return shard.report.done(now, question.dial.request_id, CommandResult::timed_out, 0,
+                             "no response from a starling peer with the same key and label; "
+                             "joining a Serf peer requires streams");
   } else {
     --question.tries_left;
   }
@@ -214,7 +217,7 @@ void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& questi
   keep_open(shard, now, question);
 }
 
-// The last step: who the others are, and that we are there.
+// Last step of a join without streams: reconciles the member tables and announces the join.
 void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& question) {
   const DigestSummary& theirs = *question.digest_summary;
   if (!question.dial.ignore_old && theirs.events != shard.events.digest()) {
@@ -228,7 +231,7 @@ void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& quest
   begin_exchange(shard, now, question.peer, theirs.cookie);
 }
 
-// The question is over: with an answer of our kind, or without.
+// Completes a request. `theirs` is empty after a timeout or an ack without a digest summary.
 void answered(ShardState& shard, Instant now, SyncState::Ask& question,
               const std::optional<DigestSummary>& theirs) {
   question.used = false;
@@ -249,7 +252,7 @@ void answered(ShardState& shard, Instant now, SyncState::Ask& question,
   full_exchange(shard, now, asked, question.peer);
 }
 
-// Whether an initiator's message is answered out of the cells.
+// Returns whether responding to this initiator message requires the coded symbols.
 bool reads_cells(const SyncMessage& message, const Root& ours) {
   if (std::holds_alternative<SyncCellsWanted>(message.body)) return true;
   const auto* digest = std::get_if<SyncDigest>(&message.body);
@@ -287,7 +290,7 @@ void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialO
     const SyncState::Ask question{.tries_left = join_tries_more, .peer = peer, .dial = options};
     if (shard.sync && ask(shard, now, {}, question)) return;
     return shard.report.done(now, options.request_id, CommandResult::no_capacity, 0,
-                             "too many joins at a time");
+                             "too many concurrent joins");
   }
   const bool large = shard.sync && shard.nodes() > partial_nodes_max;
   if (large && ask(shard, now, {}, {.peer = peer, .dial = options})) return;
@@ -298,7 +301,7 @@ void sync_ask_due(ShardState& shard, Instant now) {
   for (SyncState::Ask& question : shard.sync->asks) {
     if (question.used && question.due <= now) answered(shard, now, question, std::nullopt);
   }
-  // Afterwards: a new question may have taken any place.
+  // Scan in a second pass, because a retry may have reused any entry.
   Instant next = Instant::max();
   for (const SyncState::Ask& question : shard.sync->asks) {
     if (question.used) next = std::min(next, question.due);
@@ -335,7 +338,7 @@ void take_sync(ShardState& shard, Instant now, const Endpoint& from, const SyncM
                std::size_t bytes) {
   NodeRecords records(shard, now);
   if (!message.header.from_responder) {
-    // Without an answer the peer asks again in a moment; by then they are there.
+    // Drop the request while the coded symbols are being built. The peer retries shortly.
     if (reads_cells(message, records.digest().root()) && !cells_ready(shard, now)) return;
     return answer(from, message, SyncState::space(shard.options), records);
   }
@@ -372,10 +375,10 @@ bool take_clocks_of_join(ShardState& shard, Instant now, SyncCookie cookie,
   });
   if (question == sync.asks.end()) return false;
   take_clocks(shard, now, clocks, question->dial);
-  // For the joins that are under way the past has ended now. What comes from here on is news.
+  // The event clock is now known for all pending joins. Later events count as new.
   for (SyncState::Ask& each : sync.asks) each.dial.ignore_old = false;
   if (sync.exchange.running() || sync.waiting) {
-    // One exchange at a time: this join begins anew in a moment.
+    // Only one exchange runs at a time, so this join restarts after a timeout.
     question->digest_summary.reset();
     question->tries_left = join_tries_more;
     keep_open(shard, now, *question);
@@ -389,7 +392,8 @@ bool take_clocks_of_join(ShardState& shard, Instant now, SyncCookie cookie,
 void go_on_by_digests(ShardState& shard, Instant now, const Endpoint& peer) {
   if (!shard.sync || shard.sync->exchange.running()) return;
   if (!digests_complete(shard) || now < shard.sync->quiet_until) return;
-  // While streams are heard there are no blanks: the timer asks, as if a first ping had been lost.
+  // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
+  // were retrying a lost one.
   if (note_question(shard, {.periodic = true, .tries_left = 4, .peer = peer}, now) != nullptr) {
     shard.wheel.arm(timer(FixedTimer::sync_ask), now);
   }

@@ -1,12 +1,12 @@
-// Anti-entropy with peers of this kind: tables are compared by digests, and only what differs is
-// sent.
+// Anti-entropy (Demers et al. 1987) with starling peers: compares digests and sends only the rows
+// that differ.
 //
-// Every push/pull interval a random member is asked where it stands, by an ordinary ping. A peer of
-// this kind answers with its digest's root: equal tables are done with that. Otherwise an exchange
-// (core/digest/exchange.h) makes them equal over datagrams. A peer that does not answer so is a Go
-// peer and gets memberlist's full push/pull, at memberlist's pace. So do peers of this kind in a
-// small cluster, for what digests do not hold: who left and who failed. Of several shards the front
-// shard leads; digest_shards.h says what the others do.
+// Every push/pull interval, this node pings a random member. A starling peer includes its digest
+// summary in the ack. If the roots are equal, nothing more is needed. Otherwise an exchange
+// (core/digest/exchange.h) reconciles the tables over datagrams. A peer that sends no summary is
+// treated as a Serf peer and gets a full push/pull at memberlist's interval. In a small cluster
+// starling peers get one too, because digests omit left and failed members. Shard 0 runs the
+// comparison; digest_shards.h describes the role of the other shards.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -14,49 +14,51 @@
 
 namespace starling {
 
-// Up to this many members a full push/pull is cheap, and goes on at memberlist's pace.
+// Up to this many members, a full push/pull is cheap and continues at memberlist's interval.
 inline constexpr std::uint32_t small_cluster_max = 1'024;
 
-// The periodic turn; arms its own timer again.
+// Periodic timer handler. Re-arms its own timer.
 void sync_tick(ShardState& shard, Instant now);
-// Asks a member where it stands, and goes on from there.
+// Requests a member's digest summary and reconciles if it differs.
 void compare_with(ShardState& shard, Instant now, std::string_view name, const Endpoint& peer);
-// A join. A node that knows many members asks first what kind the peer is, so as not to send all of
-// them to one that goes on by digests.
+// Starts a join. A node with a large table first checks whether the peer is a starling peer, to
+// avoid sending the whole table to a peer that reconciles by digest.
 void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options);
-// Members that were asked have not answered.
+// Timer handler for digest summary requests that have timed out.
 void sync_ask_due(ShardState& shard, Instant now);
-// The exchange wants to be called again.
+// Timer handler of the running exchange.
 void sync_due(ShardState& shard, Instant now);
-// Cells are being made; an exchange may wait for them.
+// Timer handler that continues building the coded symbols and starts an exchange that waits for
+// them.
 void cells_due(ShardState& shard, Instant now);
 
-// A message of wire/sync.h, type byte included. The answer to our exchange is shard 0's,
-// questions are any shard's.
+// Handles a message of wire/sync.h, including its type byte. Any shard handles requests; only shard
+// 0 handles responses to this node's exchange.
 void apply_sync(ShardState& shard, Instant now, Bytes message, const Endpoint& from);
-// The same once the other shards have their part; `bytes`: its length.
+// Handles a decoded message after it has been forwarded to the other shards. `bytes` is its size.
 void take_sync(ShardState& shard, Instant now, const Endpoint& from, const SyncMessage& message,
                std::size_t bytes);
-// True when the ack answers a question of ours.
+// Returns true if the ack matches a pending digest summary request.
 bool apply_sync_ack(ShardState& shard, Instant now, const Ack& ack);
-// True when a join without streams has waited for these clocks, wherever they come from.
+// Returns true if a join without streams was waiting for these clocks. The source address is not
+// checked.
 bool take_clocks_of_join(ShardState& shard, Instant now, SyncCookie cookie,
                          const ClockSync& clocks);
-// A push/pull with a peer of this kind is over: the tables may be large, and it brought only a
-// part. The peer is asked where it stands, and the rest comes by an exchange.
+// Continues after a push/pull with a starling peer, which transfers only part of a large table.
+// Requests the peer's digest summary and fetches the rest with an exchange.
 void go_on_by_digests(ShardState& shard, Instant now, const Endpoint& peer);
 
-// Names what is said in one exchange. Random, because answers are known by it alone.
+// Returns a new exchange id. It is random because responses are not matched by source address.
 ExchangeId new_exchange_id(ShardState& shard);
 
-// False on a node without digests, and while those of any shard are made anew for another key.
+// Returns false if digests are disabled, or while any shard rebuilds its digest for a new key.
 bool digests_complete(const ShardState& shard);
-// Ends an exchange of ours that runs: the digest begins anew.
+// Aborts the running exchange, if any. Called when the digest is rebuilt.
 void end_exchange(ShardState& shard, Instant now);
 
-// Where we stand, all shards together; nothing on a node without digests, or whose digests are
-// being made anew. The bytes lie in `room`. `to`: an address that this goes to and that may ask us
-// for more, as messages of wire/sync.h do.
+// Writes the digest summary of all shards to `buffer` and returns it. Returns nothing if digests
+// are disabled or being rebuilt. If `to` is given, the summary includes the cookie that this
+// address needs for the requests of wire/sync.h.
 Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer,
                          const Endpoint* to = nullptr);
 

@@ -1,9 +1,9 @@
-// Notes: what the owner of this node says to the owners of others of our kind
-// (wire/direct_message.h).
+// Direct messages between the applications of starling peers (wire/direct_message.h).
 //
-// A note is one datagram: it may be lost, and nobody repeats it here. Whoever gets one is told with
-// it whether its sender has shown our cookie, so whether its address is true; before that the owner
-// must not answer with more than came.
+// A direct message is one best-effort datagram; this layer does not retransmit it. Each received
+// message is reported with a flag that shows whether the sender echoed this node's cookie, which
+// proves its source address. Until then, the application must not respond with more bytes than it
+// received.
 #pragma once
 
 #include "core/api/commands.h"

@@ -16,20 +16,20 @@ namespace starling {
 
 namespace {
 
-// Ids in one question: a forged one must not draw a flood, and the rest is asked for next.
+// Maximum ids per IWANT. Limits amplification by a forged request; the rest is requested next.
 constexpr std::size_t asked_at_once = 32;
-// Marks in one list, if they are not all of one time.
+// Target number of entries per list. Exceeded only to include all events of one Lamport time.
 constexpr std::size_t marks_usual = 64;
-// A shorter list earns ids or a list of ours, not both: it may be forged.
+// A shorter list may be forged, so the response has either ids or a list, not both.
 constexpr std::size_t marks_answered = 16;
-// Ids told for a list that lacks them, a byte of it: eight times its length, or marks_usual.
+// Ids announced per byte of a received list: eight times its size, but at least marks_usual ids.
 constexpr std::size_t ids_told_a_byte = 1;
-// How long an answer may take, as a part of the time-out of a probe.
+// The response timeout is the probe timeout divided by this.
 constexpr int answers_a_probe = 10;
-// Lists in a row that nobody answered, for checksums that were tried before, until the next ones
-// wait, and the longest wait, in pings.
+// Backoff starts after this many consecutive unanswered lists for checksum pairs that were tried
+// before. The second value is log2 of the maximum backoff, in pings.
 constexpr std::uint32_t failed_list_attempts = 4, wait_max_log2 = 6;
-// What the message of an event takes beside its words: keys, numbers, type bytes.
+// Encoding overhead of an event message: keys, numbers and type bytes.
 constexpr std::size_t event_overhead_bytes = 64;
 
 void arm(ShardState& shard, Instant now) {
@@ -37,15 +37,15 @@ void arm(ShardState& shard, Instant now) {
   if (due != Instant::max()) shard.wheel.arm(timer(FixedTimer::event_wants), std::max(due, now));
 }
 
-// Without push/pulls there is no join to wait for, and without streams only one that leaves the
-// past out: that waits for the clocks, see clock_sync.h.
+// With push/pull disabled there is nothing to wait for. Without streams, only a join that ignores
+// old events waits, for the peer's clocks (clock_sync.h).
 bool knows_past(const ShardState& shard) {
   const SwimOptions& swim = shard.options.swim;
   return shard.event_lists.past_known || swim.push_pull_interval <= Duration::zero() ||
          (!swim.streams && !leaves_past_out(shard));
 }
 
-// EventIHave or EventIWant, with at most announced_ids_max.
+// Sends an EventIHave or EventIWant with at most announced_ids_max ids.
 template <class Message>
 void send_message_of_ids(ShardState& shard, const Endpoint& to, SyncCookie cookie,
                          std::span<const EventId> ids) {
@@ -84,15 +84,16 @@ struct ExtensionIn {
   std::size_t bytes;
 
   void operator()(const EventIHave& message) {
-    std::optional<EventSource> way;  // looked for when an event is missing
+    std::optional<EventSource> way;  // determined at the first missing event
     for (std::size_t i = 0; i < message.ids.size(); ++i) {
       if (DeliveryRecord* const known = shard.events.delivery_record_of(message.ids[i])) {
         ++shard.counters.event_ids_duplicate;
         count_up(known->ids);
-        count_up(known->progress.heard);
+        count_up(known->progress.duplicates);
       } else {
-        if (!way) way = answers_list(shard, now, from) ? EventSource::repaired : EventSource::asked;
-        shard.event_wants.hear(message.ids[i], {from, cookie}, now, *way);
+        if (!way)
+          way = answers_list(shard, now, from) ? EventSource::repaired : EventSource::requested;
+        shard.event_wants.add(message.ids[i], {from, cookie}, now, *way);
       }
     }
     if (way) ask_for_events(shard, now);
@@ -108,18 +109,18 @@ struct ExtensionIn {
       const auto event = shard.events.find(message.ids[i]);
       if (!event || !fits_datagram(shard, *event)) continue;
       held[count++] = message.ids[i];
-      event->delivery->asked = true;
+      event->delivery->requested = true;
       if (!trusted) continue;
       const Bytes text = event_message(shard, *event);
       if (!packets.add(text)) break;
-      count_up(event->delivery->answers);
+      count_up(event->delivery->served);
       ++shard.counters.user_events_served;
       ++shard.counters.user_events_out;
       ++shard.counters.serf_messages_out;
       shard.counters.serf_message_bytes_out += text.size() - 1;
     }
     if (trusted) return packets.send();
-    // Told as often as asked, with the cookie for the address that the question came from.
+    // Wrong cookie: announce the ids again, with the cookie for the request's source address.
     send_ids(shard, from, std::span(held).first(count));
   }
 
@@ -132,8 +133,8 @@ struct ExtensionIn {
       const LamportTime time{to_number(message.from) + mark.after};
       if (const auto known = shard.events.find(mark.id)) {
         known->delivery->listed = shard.event_lists.number;
-      } else if (time >= shard.events.oldest_accepted() && shard.events.believes(time)) {
-        shard.event_wants.hear(mark.id, {from, cookie}, now, EventSource::repaired);
+      } else if (time >= shard.events.oldest_accepted() && shard.events.is_plausible(time)) {
+        shard.event_wants.add(mark.id, {from, cookie}, now, EventSource::repaired);
         ++lacking;
       }
     }
@@ -188,7 +189,7 @@ struct ExtensionIn {
 
 constexpr LamportTime newest{UINT64_MAX};
 
-// What our events of these times add up to, as far as lists can name them.
+// Returns the checksum of the events with times in [from, to) that fit in a datagram.
 std::uint32_t sum_between(ShardState& shard, LamportTime from, LamportTime to) {
   std::uint64_t sum = 0;
   shard.events.newest_first(to, [&](const EventBuffer::Held& event) {
@@ -203,7 +204,7 @@ struct Listed {
   LamportTime time;
   EventId id;
 };
-// `times`: what the list covers.
+// The range of Lamport times that a list covers.
 struct Covered {
   LamportTime from, to;
 };
@@ -229,7 +230,7 @@ void send_list(ShardState& shard, Instant now, const Endpoint& peer, Covered tim
   send_uncompressed(shard, peer, out.written());
 }
 
-// Our newest events before `before`.
+// Sends a list of the newest events before `before`.
 void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime before) {
   std::array<Listed, event_refs_max> page;
   std::size_t count = 0;
@@ -241,7 +242,7 @@ void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime
       page[count++] = {event.time, event.id};
       return true;
     }
-    // A time that is not listed whole is left out, unless there is no other.
+    // Omit a Lamport time whose events do not all fit, unless it is the only one.
     if (page[0].time != event.time) {
       while (page[count - 1].time == event.time) --count;
     }
@@ -257,12 +258,12 @@ void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime
   send_list(shard, now, peer, {from, before}, std::span(page).first(count));
 }
 
-// Both go on, each with its own older events, until what is left adds up to the same.
+// Both sides continue with their older events until the checksums of the remainder match.
 void ExtensionIn::compare_older(const EventIdList& theirs) {
   const LamportTime oldest = shard.events.oldest_accepted();
   if (theirs.from <= oldest || !may_answer(shard)) return;
   if (theirs.oldest < oldest) {
-    // We have forgotten more than they: they have to say whether the rest is the same.
+    // This node retains less history than the peer, so the peer must compare the remainder.
     return send_list(shard, now, from, {.from = theirs.from, .to = theirs.from});
   }
   if (sum_between(shard, theirs.oldest, theirs.from) != theirs.older) {
@@ -290,7 +291,7 @@ std::uint32_t recent_events_sum(const ShardState& shard) {
 }
 
 void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t sum) {
-  // Our join has failed, and others have come to us: no state will say where the past ends.
+  // The join failed but peers have contacted this node. No push/pull will deliver the event clock.
   if (shard.id == shard_zero && !shard.options.swim.streams && !knows_past(shard) &&
       may_answer(shard)) {
     return ask_for_clocks(shard, peer);
@@ -300,7 +301,7 @@ void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::u
     post(shard, shard_zero, shard_messages::EventsOf{.peer = peer, .sum = sum});
     return;
   }
-  // The next ping does as well.
+  // Skipping is safe, because the next ping triggers the comparison again.
   if (shard.is_overloaded() || !may_answer(shard) || !knows_past(shard)) return;
   EventLists& lists = shard.event_lists;
   const std::uint32_t pair = sum * 0x9e37'79b1 + shard.events.digest();
@@ -350,7 +351,7 @@ void ask_for_events(ShardState& shard, Instant now) {
 }
 
 Bytes event_message(ShardState& shard, const EventBuffer::Held& event) {
-  // The hops behind it are the only thing that changes on its way.
+  // The hop count is the only field that changes in transit.
   std::array<std::byte, event_parts_bytes_max> buffer;
   std::ranges::copy(event.parts, buffer.begin());
   const Bytes gossip = find_event_part(event.parts, EventPart::gossip);
@@ -367,7 +368,7 @@ Bytes event_message(ShardState& shard, const EventBuffer::Held& event) {
                    .coalesce = event.coalesce,
                    .parts = Bytes(buffer).first(event.parts.size())},
          out);
-  CHECK(out.ok());  // it came in a message, and is no longer than that
+  CHECK(out.ok());  // the event arrived in a message of at least this size
   return out.written();
 }
 

@@ -1,15 +1,15 @@
-// What members of our kind tell each other about user events: ids, questions, and lists.
+// Fetches missing user events from starling peers, using IHAVE, IWANT and id lists.
 //
-// Whoever hears the id of an event that it lacks asks for it. Every probe carries a checksum of the
-// recent events, too: where two members' differ, one sends the list of its newest, the other asks
-// for what it lacks and tells what the list lacks, and they go on with older ones until the rest
-// adds up to the same.
-// So gossip may stop early: what it missed is found within a second or two, and after a partition
-// everything that anybody still has, without a stream.
+// A node that receives the id of an event it lacks requests the event. Every probe also carries a
+// checksum of the recent events. If two nodes' checksums differ, one sends a list of its newest
+// events. The other requests the events it lacks and announces those that the list lacks. Both
+// continue with older events until the checksums of the remainder match. Gossip can therefore stop
+// early: missed events are found within a second or two. After a partition, every event that some
+// member still holds is recovered without a stream.
 //
-// Answers are at most some times as long as what they answer, or go to somebody who has shown a
-// cookie (wire/extension.h). Lists that nobody answers become rare: two members may differ for
-// good, because one of them joined later.
+// Anti-amplification: a response is at most a small multiple of the request's size unless the
+// requester has echoed a cookie (wire/extension.h). Unanswered lists back off, because two members
+// may differ permanently if one joined later.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -17,33 +17,34 @@
 
 namespace starling {
 
-// A message of wire/extension.h, type byte first.
+// Handles a message of wire/extension.h, including its type byte.
 void apply_extension(ShardState& shard, Instant now, Bytes message, const Endpoint& from);
-// What our recent events add up to, as members are told with pings and acks. On any shard.
+// Returns the checksum of the recent events that pings and acks carry. Callable on any shard.
 std::uint32_t recent_events_sum(const ShardState& shard);
-// The longest list of them.
+// Maximum size of an event id list.
 inline constexpr std::size_t event_list_bytes_max = 1'024;
-// `peer` has shown what its recent events add up to. On any shard.
+// Handles the event checksum `sum` received from `peer`. Callable on any shard.
 void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t sum);
-// Tells `peer` our newest events, so that it asks for what it lacks and tells what we lack.
+// Sends `peer` the ids of the newest events. The peer requests those it lacks and announces those
+// that the list lacks.
 void send_event_list(ShardState& shard, Instant now, const Endpoint& peer);
-// A push/pull has come by, or would have: which events are older than our join is known. Whoever
-// has just started lacks every event of the cluster and would take them all for news, so it neither
-// sends nor reads lists before.
+// Records that the boundary between events before and after this node's join is known, because a
+// push/pull has happened or was due. Until then the node neither sends nor processes lists: a new
+// node lacks all past events and would treat them as new.
 void note_past_known(ShardState& shard);
-// A join begins. If it leaves the past out, whoever tells first where that ends counts, though it
-// may be somebody else than the member that is joined.
+// Records the start of a join. With `ignore_old`, the first event clock received determines which
+// events are old, even if it comes from a member other than the one being joined.
 void note_join(ShardState& shard, bool ignore_old);
-// Whether that is still to be told.
+// Returns whether a join with `ignore_old` is still waiting for that event clock.
 bool leaves_past_out(const ShardState& shard);
-// The timer: questions without an answer.
+// Sends the event requests that are due, including retries. Also the timer handler.
 void ask_for_events(ShardState& shard, Instant now);
 
-// An event as a message, memberlist's type byte first; in node.user_scratch.
+// Encodes an event as a message, starting with memberlist's type byte, in shard.user_scratch.
 Bytes event_message(ShardState& shard, const EventBuffer::Held& event);
-// Whether it fits into a datagram. Others travel by push/pull only.
+// Returns whether the event fits in a datagram. Larger events spread only by push/pull.
 bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event);
-// The same by the length of its name, payload and parts.
+// Returns whether an event fits in a datagram, given the total size of its name, payload and parts.
 bool fits_datagram(const ShardState& shard, std::size_t event_bytes);
 
 }  // namespace starling

@@ -10,14 +10,14 @@ namespace starling {
 
 namespace {
 
-// A member that is asked may have missed the event as well, or be new.
+// Maximum attempts per gap. The chosen member may have missed the event too, or may be new.
 constexpr std::uint32_t tries_max = 4;
-// Those of them that come within a tick, and cost a datagram.
+// The first attempts are one gossip tick apart and cost one datagram each.
 constexpr std::uint32_t tries_soon = 2;
-// Exchanges for the sake of events, at most so many times as often as push/pulls.
+// Later attempts run at most this many times per push/pull interval.
 constexpr int exchanges_a_push_pull = 8;
 
-// Another shard's members are taken for what all are.
+// A member of another shard counts as a starling peer only if all live peers are.
 bool is_starling_peer(const ShardState& shard, std::string_view name) {
   const std::optional<Slot> slot = shard.members.find(hash_name(name), name);
   if (slot) return speaks_extensions(shard.members.versions(*slot));
@@ -45,14 +45,14 @@ void event_repair_due(ShardState& shard, Instant now) {
 
 void repair_events_from(ShardState& shard, Instant now, std::string_view name,
                         const Endpoint& peer) {
-  // Events that fit into no datagram are in no list.
+  // The first slow attempt uses a stream, because lists omit events too large for a datagram.
   const bool soon = gossips_by_ids(shard) && shard.event_repair.tries <= tries_soon;
   if (shard.sync && shard.event_repair.tries != tries_soon + 1 && is_starling_peer(shard, name)) {
     return send_event_list(shard, now, peer);
   }
-  if (soon) return;  // too early for members of Serf's kind
-  // A peer that is not of this kind answers with all members: cheap in a small cluster. In a large
-  // one it is asked first what it is.
+  if (soon) return;  // too early to use a stream with a Serf peer
+  // A Serf peer responds with all members, which is cheap only in a small cluster. In a large
+  // cluster, ping first to learn whether the peer is a starling peer.
   if (shard.nodes() <= small_cluster_max) {
     return dial_push_pull(shard, now, peer, {.events_only = true});
   }

@@ -1,18 +1,18 @@
-// Notices that a user event was missed, and asks somebody for it.
+// Detects a missed user event and requests it from a peer.
 //
-// Gossip loses an event at some member now and then, and in Serf the next push/pull brings it, half
-// a minute later; a member that is replaced meanwhile never gets it. The idea: senders stamp events
-// with consecutive Lamport times, so a time that is left out gives a missed event away with the
-// next one. If the gap is still there after a tick of gossip, a member drawn at random gets a list
-// of our newest events, and tells what it lacks (event_fetch.h). Where that does not help, or only
-// members that run Serf are about, the gap is given as long as gossip takes, and then the events
-// come over a stream, as in a push/pull but without the members.
+// Gossip occasionally fails to deliver an event to a member. In Serf, the next push/pull delivers
+// it about 30 seconds later, and a member that is replaced before then never receives it. Senders
+// assign consecutive Lamport times to events, so the next event reveals a missed one as a gap. If
+// the gap persists for one gossip tick, this node sends a list of its newest events to a random
+// member, which announces what the list lacks (event_fetch.h). If that does not help, or if there
+// are only Serf peers, the node waits for gossip to finish and then runs an events-only push/pull.
 //
-// Not everything shows: the last event of a burst leaves no gap, nor does one of two with the same
-// time. Members of our kind find those by their probes, others wait for the push/pull as ever. Not
-// every gap is an event, either: after some tries it is taken for a time that nobody used.
+// Limitations: missing the last event of a burst, or one of two events with the same time, leaves
+// no gap. Starling peers find those events through the checksums in probes; otherwise the periodic
+// push/pull delivers them. A gap may also be an unused Lamport time, so it is abandoned after a few
+// attempts.
 //
-// shard 0's, on its thread. protocol/serf sections 3, 7 and 9.
+// Shard 0 only. protocol/serf sections 3, 7 and 9.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -20,9 +20,9 @@
 
 namespace starling {
 
-// The timer is due.
+// Timer handler.
 void event_repair_due(ShardState& shard, Instant now);
-// Asks this member.
+// Requests the missing events from this member.
 void repair_events_from(ShardState& shard, Instant now, std::string_view name,
                         const Endpoint& peer);
 

@@ -15,9 +15,9 @@ namespace {
 using std::chrono::microseconds;
 
 constexpr std::uint32_t trace_rounds_max = 3;
-// Rows that a shard looks at to find members of our kind: some milliseconds.
+// Maximum rows that a shard scans for starling peers. The scan takes a few milliseconds.
 constexpr std::uint32_t looks_max = 65'536;
-// No event is older, whatever a peer says.
+// Upper bound on the event age that a peer can report: ten years.
 constexpr std::uint64_t age_us_max = 1'000'000ull * 60 * 60 * 24 * 3'650;
 
 DeliveryStats account_of(const DeliveryRecord& delivery) {
@@ -25,7 +25,7 @@ DeliveryStats account_of(const DeliveryRecord& delivery) {
           .hops = delivery.progress.hop,
           .copies = delivery.copies,
           .ids = delivery.ids,
-          .answers = delivery.answers,
+          .answers = delivery.served,
           .sent = delivery.progress.sent};
 }
 
@@ -36,7 +36,7 @@ void report_local_delivery(ShardState& shard, Instant now, std::uint64_t request
   shard.report.offer(now, events::DeliveryReport{.request_id = request_id,
                                                  .at = {},
                                                  .has = true,
-                                                 .came = event.delivery->came,
+                                                 .came = event.delivery->received_at,
                                                  .within = {},
                                                  .account = account_of(*event.delivery),
                                                  .time = event.time,
@@ -47,11 +47,11 @@ void report_local_delivery(ShardState& shard, Instant now, std::uint64_t request
                                                  .name = event.event.name});
 }
 
-// Where living members of our kind are, random ones, each address once. How many were found.
+// Fills `chosen` with the distinct endpoints of random live starling peers. Returns their number.
 std::size_t draw_trace_peers(ShardState& shard, std::span<Endpoint> chosen) {
   const std::uint32_t members = shard.peers.size();
   if (members == 0) return 0;
-  // The list is in random order, so whoever stands behind a random place is a random sample.
+  // The list is shuffled, so the entries after a random index are a random sample.
   const std::uint32_t first = shard.rng.below(members);
   std::size_t count = 0;
   for (std::uint32_t look = 0; look < std::min(members, looks_max); ++look) {
@@ -78,7 +78,8 @@ void end_trace(ShardState& shard, Instant now) {
   shard.report.done(now, std::exchange(trace.request_id, 0), CommandResult::ok, trace.count);
 }
 
-// What a question wants back: whom it went to, and when it left, in microseconds of the trace.
+// Returns the value that a response must echo: the peer's index, and the send time in microseconds
+// since the start of the trace.
 std::uint64_t echo_of(std::uint32_t peer, Duration sent) {
   return std::uint64_t{peer} << 32 |
          static_cast<std::uint32_t>(std::chrono::duration_cast<microseconds>(sent).count());
@@ -120,7 +121,7 @@ void trace_event(ShardState& shard, Instant now, std::uint64_t request_id,
                              "another event is being traced");
   }
   report_local_delivery(shard, now, request_id, *found);
-  // Without digests we take no answers.
+  // With digests disabled, extension messages are dropped, so no response would be accepted.
   if (!shard.sync || request_id == 0) return shard.report.done(now, request_id, CommandResult::ok);
 
   trace = {.asked = trace.asked,
@@ -152,7 +153,7 @@ void event_trace_due(ShardState& shard, Instant now) {
   EventTracing& trace = shard.event_tracing;
   if (trace.request_id == 0) return;
   if (trace.next == trace.count && now >= trace.next_round) {
-    // By now the other shards have named whom they have.
+    // By now the other shards have reported their peers.
     if (trace.answered == trace.count || trace.rounds == trace_rounds_max) {
       return end_trace(shard, now);
     }
@@ -168,26 +169,26 @@ void event_trace_due(ShardState& shard, Instant now) {
 }
 
 void name_trace_peers(ShardState& shard, ShardId from,
-                      const shard_messages::TracePeersWanted& mail) {
+                      const shard_messages::TracePeersWanted& message) {
   std::array<Endpoint, commands::delivery_reports_max> peers;
-  const std::size_t wanted = std::min<std::size_t>(mail.members, peers.size());
+  const std::size_t wanted = std::min<std::size_t>(message.members, peers.size());
   const std::size_t count = draw_trace_peers(shard, std::span(peers).first(wanted));
   for (const Endpoint& at : std::span(peers).first(count)) {
-    post(shard, from, shard_messages::TracePeer{.trace = mail.trace, .at = at});
+    post(shard, from, shard_messages::TracePeer{.trace = message.trace, .at = at});
   }
 }
 
-void ask_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& mail) {
+void ask_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message) {
   EventTracing& trace = shard.event_tracing;
-  if (trace.request_id == 0 || mail.trace != trace.number) return;
+  if (trace.request_id == 0 || message.trace != trace.number) return;
   const auto asked = std::span(trace.asked).first(trace.count);
-  if (std::ranges::find(asked, mail.at, &EventTracing::Asked::at) != asked.end()) {
-    // A node with members in the tables of several shards tells its tale once.
+  if (std::ranges::find(asked, message.at, &EventTracing::Asked::at) != asked.end()) {
+    // A node that hosts members owned by several shards is asked only once.
     --trace.awaited;
     if (trace.answered == trace.awaited) end_trace(shard, now);
     return;
   }
-  add_trace_peer(trace, mail.at);
+  add_trace_peer(trace, message.at);
   shard.wheel.arm(timer(FixedTimer::event_trace), now);
 }
 
@@ -195,7 +196,7 @@ void send_trace_response(ShardState& shard, Instant now, const Endpoint& from, S
                          const TraceRequest& message) {
   TraceResponse delivery_report{.id = message.id, .echo = message.echo};
   if (const auto event = shard.events.find(message.id)) {
-    const auto age = std::chrono::duration_cast<microseconds>(now - event->delivery->came);
+    const auto age = std::chrono::duration_cast<microseconds>(now - event->delivery->received_at);
     delivery_report.age = static_cast<std::uint64_t>(std::max<std::int64_t>(age.count(), 0));
     delivery_report.has = true;
     delivery_report.account = account_of(*event->delivery);
@@ -215,7 +216,7 @@ void take_report(ShardState& shard, Instant now, SyncCookie cookie, const TraceR
   if (asked.answered || sent > now || cookie != cookie_for(shard, asked.at.address)) return;
   asked.answered = true;
   ++trace.answered;
-  // Somewhere between the question and the answer that age was right.
+  // The peer measured the age at some point between the request and the response.
   const Duration within = (now - sent) / 2;
   const Duration age = microseconds(std::min(message.age, age_us_max));
   shard.report.offer(now, events::DeliveryReport{.request_id = trace.request_id,

@@ -1,11 +1,11 @@
-// How an event has travelled, as the members tell that it went through: commands::TraceEvent.
+// Traces how an event spread by collecting delivery reports from members (commands::TraceEvent).
 //
-// Every node remembers the story of each recent event (core/serf/event_buffer.h). shard 0
-// asks a random sample of members of our kind for theirs, a datagram each, twice more who does not
-// answer, and reports each answer when it comes. An answer says how long ago the event came, not
-// when, so the clocks of machines may differ; what remains unknown is how the round trip divides
-// into its two ways. One trace at a time; it ends with the last answer, or after three times
-// probe_timeout.
+// Every node keeps a delivery record for each recent event (core/serf/event_buffer.h). Shard 0
+// requests the records of a random sample of starling peers, with one datagram each and up to two
+// retries. It reports each response on arrival. A response contains the event's age rather than a
+// timestamp, so clocks need not be synchronized; the remaining uncertainty is the asymmetry of the
+// round trip. Only one trace runs at a time. It ends with the last response, or after three probe
+// timeouts.
 #pragma once
 
 #include "core/api/commands.h"
@@ -15,14 +15,15 @@ namespace starling {
 
 void trace_event(ShardState& shard, Instant now, std::uint64_t request_id,
                  const commands::TraceEvent& command);
-// The timer: the next who are asked.
+// Timer handler: sends the next requests.
 void event_trace_due(ShardState& shard, Instant now);
-// Another shard wants to know where some of our members are, and this shard gets to know.
+// The first function samples this shard's peers for the tracing shard `from`. The second runs on
+// the tracing shard and adds one sampled peer to the trace.
 void name_trace_peers(ShardState& shard, ShardId from,
-                      const shard_messages::TracePeersWanted& mail);
-void ask_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& mail);
+                      const shard_messages::TracePeersWanted& message);
+void ask_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message);
 
-// A question of somebody else, and the answer to one of ours.
+// Handlers for a peer's trace request, and for a response to this node's request.
 void send_trace_response(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
                          const TraceRequest& message);
 void take_report(ShardState& shard, Instant now, SyncCookie cookie, const TraceResponse& message);

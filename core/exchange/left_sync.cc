@@ -10,21 +10,21 @@
 namespace starling {
 
 void ask_who_has_left(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie) {
-  const SyncHeader question{.exchange = new_exchange_id(shard), .cookie = cookie};
-  shard.sync->left_question = question;
-  ask_about_failed(shard, now, question, peer);
+  const SyncHeader request{.exchange = new_exchange_id(shard), .cookie = cookie};
+  shard.sync->left_question = request;
+  ask_about_failed(shard, now, request, peer);
   if (shard.alone()) return;
-  post_all(shard, shard_messages::SyncFailed{.question = question, .peer = peer});
+  post_all(shard, shard_messages::SyncFailed{.question = request, .peer = peer});
 }
 
-void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& question,
+void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& request,
                       const Endpoint& peer) {
   const std::span<const Slot> failed = shard.serf.failed();
   if (failed.empty()) return;
   NodeRecords records(shard, now);
   SyncOutbox out(records, peer, SyncState::space(shard.options));
-  RecordSender sender(out, question, 0);
-  // Others next time.
+  RecordSender sender(out, request, 0);
+  // Start at a random index, so that the next request covers other members.
   const std::size_t first = shard.rng.below(failed.size());
   for (std::size_t i = 0; i < std::min<std::size_t>(failed.size(), failed_asked_max); ++i) {
     const Slot slot = failed[(first + i) % failed.size()];
@@ -33,7 +33,7 @@ void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& question
   sender.finish(false);
 }
 
-// Before the first question there is no cookie: anybody could name an exchange that is all zero.
+// Before the first request the header is all zeros, which any sender could match.
 bool tells_who_has_left(const ShardState& shard, const SyncMessage& message) {
   const SyncHeader& asked = shard.sync->left_question;
   const SyncHeader& header = message.header;

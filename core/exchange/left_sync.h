@@ -1,10 +1,10 @@
-// Finds the members that have left among those that this node shows as failed.
+// Finds out which of the members that this node shows as failed have actually left.
 //
-// Digests hold the living. A node that has missed a leave intent, which is gossiped once, would
-// show the member as failed for a day, and full push/pulls, which tell it, are rare in a large
-// cluster. So whenever a peer of this kind was asked where it stands, it is asked about some of the
-// failed, too, by name, and tells of whom Serf knows that they have left. Costs, while anybody is
-// shown as failed, a few datagrams in a push/pull interval.
+// Digests cover only live members. A node that misses a leave intent, which is gossiped once, would
+// show the member as failed for a day. A full push/pull corrects that, but is rare in a large
+// cluster. After each digest comparison, this node therefore sends the starling peer the names of
+// some failed members, and the peer replies with those that have left. While any member is failed,
+// this costs a few datagrams per push/pull interval.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -12,15 +12,16 @@
 
 namespace starling {
 
-// Members asked about at a time, by each shard.
+// Maximum failed members per request and shard.
 inline constexpr std::uint32_t failed_asked_max = 64;
 
-// Front shard: every shard asks the peer about its own. `cookie`: what the peer gave us.
+// Makes every shard query the peer about its own failed members. `cookie` is the one that the peer
+// issued. Shard 0 only.
 void ask_who_has_left(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie);
-// This shard does; the exchange of `question` names the answers.
-void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& question,
+// Queries the peer about this shard's failed members. Responses carry the header's exchange id.
+void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& request,
                       const Endpoint& peer);
-// Whether a message answers the last question.
+// Returns whether the message is a response to the latest such query.
 bool tells_who_has_left(const ShardState& shard, const SyncMessage& message);
 
 }  // namespace starling

@@ -19,20 +19,20 @@ void close_liveness(ShardState& shard, InboundLiveness& liveness) {
 bool accept_liveness(ShardState& shard, const Session& session) {
   const InboundLiveness wanted{.used = true,
                                .stream = session.id,
-                               .meant = NameHash{session.liveness.meant},
+                               .target = NameHash{session.liveness.target},
                                .from = NameHash{session.liveness.from},
                                .source = source_of(session.peer.address)};
   std::uint32_t of_source = 0;
-  for (InboundLiveness& each : shard.liveness_connections.taken) {
+  for (InboundLiveness& each : shard.liveness_connections.inbound) {
     if (!each.used || each.source != wanted.source) continue;
-    // The last one of the same watcher is lost, and only our end does not know it yet.
-    const bool again = each.meant == wanted.meant && each.from == wanted.from;
+    // A previous connection from the same observer is dead, although this end has not noticed yet.
+    const bool again = each.target == wanted.target && each.from == wanted.from;
     again ? close_liveness(shard, each) : void(++of_source);
   }
   const auto free =
-      std::ranges::find(shard.liveness_connections.taken, false, &InboundLiveness::used);
+      std::ranges::find(shard.liveness_connections.inbound, false, &InboundLiveness::used);
   if (of_source >= LivenessConnections::source_max ||
-      free == shard.liveness_connections.taken.end())
+      free == shard.liveness_connections.inbound.end())
     return false;
   *free = wanted;
   shard.out.stream({.kind = StreamOp::Kind::keep, .stream = session.id, .to = {}, .bytes = {}});
@@ -41,10 +41,10 @@ bool accept_liveness(ShardState& shard, const Session& session) {
 
 void apply_inbound_liveness_event(ShardState& shard, const StreamEvent& event) {
   const auto liveness = std::ranges::find_if(
-      shard.liveness_connections.taken,
+      shard.liveness_connections.inbound,
       [&](const InboundLiveness& each) { return each.used && each.stream == event.stream; });
-  if (liveness == shard.liveness_connections.taken.end()) return;
-  // Nobody has anything to say on it.
+  if (liveness == shard.liveness_connections.inbound.end()) return;
+  // No data is expected on a liveness connection.
   if (event.kind == StreamEvent::Kind::readable) return close_liveness(shard, *liveness);
   const bool over =
       event.kind == StreamEvent::Kind::closed || event.kind == StreamEvent::Kind::failed;

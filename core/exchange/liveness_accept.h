@@ -1,19 +1,19 @@
-// Tethers of others: streams that those who watch us hold, so that they learn when we end.
+// Accepts the liveness connections that observers hold open to detect this process's exit.
 //
-// We do nothing with them: when this process ends, its kernel closes them (rounds/liveness_dial.h).
-// Each begins as any stream does, as a session with its deadline and its share of the room, and is
-// taken over when its first message is there, which nobody can say without the cluster's key.
-// Bound: Tethers::taken_max, and of one source Tethers::source_max; beyond them the stream is
-// closed, and the watcher goes by silence alone.
+// The connections stay idle; the kernel closes them when the process exits
+// (rounds/liveness_dial.h). Each starts as a normal session, subject to the usual deadline and
+// admission policy. It is taken over once its first message has arrived, which requires the cluster
+// key. The limits are LivenessConnections::taken_max in total and LivenessConnections::source_max
+// per source. Beyond them the stream is closed, and the observer relies on heartbeats alone.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// Takes the stream over from a session whose message it was. False: there is no room.
+// Takes over the stream of a session that received a LivenessHello. Returns false at a limit.
 bool accept_liveness(ShardState& shard, const Session& session);
-// An event of a stream that has no session.
+// Handles an event on a stream that has no session.
 void apply_inbound_liveness_event(ShardState& shard, const StreamEvent& event);
 
 }  // namespace starling

@@ -10,29 +10,29 @@ namespace starling {
 
 namespace {
 
-// Room kept in front of the nodes for the header, whose length depends on what follows.
+// Space reserved before the nodes for the header, whose size depends on what follows.
 constexpr std::size_t header_room_bytes = 64;
-// Encryption and a label add less.
+// Upper bound on the overhead of encryption and a label.
 constexpr std::size_t envelope_buffer_bytes = 512;
-// A status beside its name, at the most: lengths and a time.
+// Maximum size of a status entry without its name: lengths and a time.
 constexpr std::size_t status_bytes = 12;
-// No member takes less: the keys of its node state.
+// Minimum size of a member: the keys of its node state.
 constexpr std::size_t member_bytes_min = 64;
 
-// What peers take of a state, the wrapping not counted.
+// Returns the maximum state size that peers accept, excluding the envelope.
 std::size_t state_buffer(const ShardState& shard) {
   const StateLimits& limits = shard.options.state_limits;
   const std::size_t whole = shard.cipher.enabled() ? limits.sealed_bytes_max : limits.bytes_max;
   return whole - std::min(whole, envelope_buffer_bytes);
 }
 
-// The part of it that is this shard's. A quarter is for recent events.
+// This shard's share of the state limits. A quarter of the bytes is reserved for recent events.
 struct StateShare {
   std::size_t bytes = 0;
   std::uint32_t nodes = 0;
 };
 StateShare share_of(const ShardState& shard) {
-  // One more for each shard: who owns nobody else may still know who has left.
+  // Add one per shard: a shard without listed members may still have left members.
   const std::uint64_t mine = shard.peers.size() + 1;
   const std::uint64_t all = std::max<std::uint64_t>(mine, shard.nodes() + shard.shards);
   return {.bytes = state_buffer(shard) / 4 * 3 * mine / all,
@@ -52,15 +52,15 @@ void write_node(const ShardState& shard, Slot slot, Writer& out) {
          out);
 }
 
-// Cuts what was written into its three pieces.
+// Splits the written bytes into nodes, left members and statuses.
 void set_pieces(LocalStatePart& part, Bytes written, std::size_t nodes_end, std::size_t left_end) {
   part.nodes = written.first(nodes_end);
   part.left = written.subspan(nodes_end, left_end - nodes_end);
   part.statuses = written.subspan(left_end);
 }
 
-// Everybody: memberlist's nodes, and Serf's members, which are more, for it remembers who left.
-// False when it is more than the share.
+// Writes all of memberlist's nodes and all of Serf's members, which also include left members.
+// Returns false if they exceed the share.
 bool write_all(const ShardState& shard, const StateShare& share, MutableBytes buffer,
                LocalStatePart& part) {
   const std::uint32_t nodes = shard.peers.size();
@@ -77,7 +77,7 @@ bool write_all(const ShardState& shard, const StateShare& share, MutableBytes bu
     if (!shard.members.occupied(slot) || !shard.serf.contains(slot)) continue;
     state.status(shard.members.name(slot), shard.serf.status_time(slot));
   }
-  // Peers bound Serf's state by itself, too.
+  // Peers also limit the size of Serf's state separately.
   if (!out.ok() || out.size() - nodes_end > share.bytes / 2) return false;
   set_pieces(part, out.written(), nodes_end, left_end);
   part.node_count = nodes;
@@ -86,12 +86,12 @@ bool write_all(const ShardState& shard, const StateShare& share, MutableBytes bu
   return true;
 }
 
-// A stretch of a list that is shuffled all the time, so that it is a random sample from anywhere.
+// A circular range of a continuously shuffled list, and therefore a random sample.
 struct Stretch {
   std::uint32_t first = 0, count = 0;
 };
 
-// The members that have left, as many as an eighth of the share holds.
+// Selects as many left members as fit in `bytes_max`.
 Stretch choose_left(ShardState& shard, std::size_t bytes_max) {
   const std::span<const Slot> left = shard.serf.left();
   Stretch stretch;
@@ -105,14 +105,13 @@ Stretch choose_left(ShardState& shard, std::size_t bytes_max) {
   return stretch;
 }
 
-// Calls fn(Slot) for each of the sample: our own members, then a stretch of the others. False
-// stops.
+// Calls fn(Slot) for the local members, then for the sampled others. Stops if fn returns false.
 template <class Fn>
 void for_each_sampled(ShardState& shard, const Stretch& stretch, Fn&& fn) {
   std::uint32_t own = 0;
   bool more = true;
   shard.hosted.for_each([&](const Hosted& member) {
-    // Of members at home in other shards only the names are known here.
+    // A hosted member that another shard owns has no slot here.
     if (!more || member.slot == no_slot || own == partial_nodes_max) return;
     ++own;
     more = fn(member.slot);
@@ -123,7 +122,7 @@ void for_each_sampled(ShardState& shard, const Stretch& stretch, Fn&& fn) {
   }
 }
 
-// As many of the members as fit, and of Serf's state what is about them and about the left.
+// Writes as many members as fit, and Serf's state for them and for a sample of left members.
 LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uint32_t members_max,
                             MutableBytes buffer) {
   LocalStatePart part;
@@ -133,7 +132,7 @@ LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uin
   const std::span<const Slot> left = shard.serf.left();
   const Stretch gone = choose_left(shard, share.bytes / 8);
   Writer out(buffer);
-  std::size_t names_bytes = share.bytes / 8;  // what follows the nodes
+  std::size_t names_bytes = share.bytes / 8;  // bytes reserved for the data after the nodes
   for_each_sampled(shard, sample, [&](Slot slot) {
     const std::size_t before = out.size();
     write_node(shard, slot, out);
@@ -158,7 +157,7 @@ LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uin
   std::uint32_t seen = 0;
   for_each_sampled(shard, sample, [&](Slot slot) {
     if (seen++ == part.node_count) return false;
-    // One that has left and is not in the list above must not look as if it had joined.
+    // A left member that is missing from the left list above must not appear to have joined.
     const MemberStatus status = shard.serf.status(slot);
     if (status != MemberStatus::none && status != MemberStatus::left) write_status(slot);
     return true;
@@ -169,13 +168,13 @@ LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uin
   return part;
 }
 
-// The parts that go into a state. The shards have counted the members at moments of their own, so
-// that all shares may be a little more than the whole while very many join: one is left out then.
+// The parts included in a state. Shards count the members at different instants, so during mass
+// joins their shares may slightly exceed the limit. A part that does not fit is omitted.
 class StateParts {
  public:
   void add(const ShardState& shard, const LocalStatePart& part) {
     const std::size_t bytes = part.nodes.size() + part.left.size() + part.statuses.size();
-    if (bytes == 0) return;  // this shard's place among the others'
+    if (bytes == 0) return;  // for example, this shard's own entry among the gathered parts
     if (bytes_ + bytes > state_buffer(shard) - header_room_bytes) return;
     if (nodes_ + part.node_count > shard.options.state_limits.nodes_max) return;
     bytes_ += bytes;
@@ -233,7 +232,7 @@ Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes par
   if (!wish.events_only) {
     own = write_local_state_part(shard, wish.partial, part_buffer);
     parts.add(shard, own);
-    for (const LocalStatePart& part : shard.image.parts) parts.add(shard, part);
+    for (const LocalStatePart& part : shard.local_state_gather.parts) parts.add(shard, part);
   }
   const MutableBytes rest = buffer.subspan(header_room_bytes);
   Writer body(rest.first(std::min(rest.size(), state_buffer(shard))));
@@ -242,7 +241,7 @@ Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes par
   const std::size_t nodes_bytes = body.size();
   write_serf_state(shard, parts, true, body);
   if (!body.ok()) {
-    // Recent events are larger than their quarter: whoever misses one asks for it.
+    // The recent events exceed their quarter. Omit them; a peer that misses one requests it.
     body.rewind(nodes_bytes);
     write_serf_state(shard, parts, false, body);
   }

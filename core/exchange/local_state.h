@@ -1,30 +1,31 @@
-// Our own push/pull state as bytes: header, every listed node, Serf's state.
+// Serializes the local push/pull state: the header, every listed node, and Serf's state.
 //
-// protocol/memberlist section 6.11, protocol/serf section 7. Built at one instant, so that counts
-// and contents agree however long it takes to send. Every shard writes what concerns its members
-// into a part; shard 0 puts the parts together. A state that would be larger than peers take
-// (EngineOptions::state_limits) has our own members and as many others as fit, drawn at random.
+// protocol/memberlist section 6.11, protocol/serf section 7. The state is built at one instant, so
+// counts and contents agree however long sending takes. Every shard writes a part with its own
+// members, and shard 0 combines the parts. If the state would exceed the size that peers accept
+// (EngineOptions::state_limits), it contains the local members and a random sample of the others.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// What goes into a state.
+// Selects the contents of a push/pull state.
 struct StateWish {
   bool join = false;
   bool events_only = false;  // no members
-  bool partial = false;      // of a large table a part will do: the peer goes on by digests
+  bool partial = false;      // a sample of a large table suffices: the peer continues with digests
 };
-// A table up to this size is sent whole even to peers that need only a part.
+// A table up to this size is sent in full even to peers that need only a sample.
 inline constexpr std::uint32_t partial_nodes_max = 1'024;
 
-// The message, type byte first, inside `room`. Empty when it does not fit. Holds what this shard
-// knows, written to `part_buffer` first, and the parts of the other shards in node.gathering.
+// Builds the push/pull message in `buffer`, starting with the type byte. Returns an empty span if
+// it does not fit. It contains this shard's part, which is first written to `part_buffer`, and the
+// gathered parts of the other shards.
 Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes part_buffer,
                       MutableBytes buffer);
-// What this shard adds to such a message: at most its share of what peers take, by the number of
-// its members. `partial`: as in StateWish.
+// Writes this shard's part of the message. The part is limited to a share of the size that peers
+// accept, proportional to the shard's members. See StateWish for `partial`.
 LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer);
 
 }  // namespace starling

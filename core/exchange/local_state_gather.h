@@ -1,19 +1,20 @@
-// Our state for a push/pull when several shards hold it: asked for, gathered, put together.
+// Gathers the parts of the local push/pull state from all shards.
 //
-// shard 0 asks every shard for its part and gets pointers to bytes that stay as they are
-// until it says it is done with them. One gathering runs at a time; sessions that want a state
-// meanwhile wait for the next. With one shard the state is written at once.
+// Shard 0 requests a part from every shard and receives pointers to bytes that remain unchanged
+// until its next request. Only one gather runs at a time; sessions that need a state wait for it.
+// With a single shard the state is written immediately.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// Starts a gathering if none runs. False: there is nothing to gather, the only shard is this one.
+// Starts a gather unless one is running. Returns false if this is the only shard.
 bool start_gathering(ShardState& shard, Instant now);
-// A shard is asked for its part.
+// Handles a request for this shard's part.
 void give_local_state(ShardState& shard, ShardId to, const shard_messages::LocalStateRequest& mail);
-// A part has come; true when it was the last. The parts are in node.image until the next start.
+// Stores a received part and returns true if it was the last. The parts remain valid until the next
+// gather starts.
 bool take_local_state(ShardState& shard, ShardId from, const shard_messages::LocalState& mail);
 
 }  // namespace starling

@@ -12,14 +12,14 @@ namespace starling {
 
 namespace {
 
-// Members in one question: a forged one must not draw a flood, and the rest is asked for next.
+// Maximum members per IWANT. Limits amplification by a forged request; the rest is requested next.
 constexpr std::size_t members_at_once = 32;
-// How long an answer may take, as a part of the time-out of a probe.
+// The response timeout is the probe timeout divided by this.
 constexpr int answers_a_probe_time = 10;
 
 using MessageBuffer = std::array<std::byte, extension_header_bytes + member_ids_bytes_max>;
 
-// What concerns the members of other shards, to them.
+// Forwards the ids of other shards' members to their owners.
 template <class Message>
 void hand_on(ShardState& shard, const WantList::Announcer& from, const Message& message) {
   for (std::uint32_t i = 0; !shard.alone() && i < shard.shards; ++i) {
@@ -41,7 +41,7 @@ bool may_send(const ShardState& shard) {
   return shard.out.packets_left() > shard.out.packets_reserved();
 }
 
-// The row as its member would say it.
+// Encodes the row as the alive message that its member would send.
 Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
   const VersionNumbers versions = write_versions(shard.members.versions(slot));
   const Endpoint& at = shard.members.endpoint(slot);
@@ -53,7 +53,7 @@ Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
                .meta = shard.members.meta(slot),
                .versions = versions},
          out);
-  CHECK(out.ok());  // names and metadata are bounded when they come in
+  CHECK(out.ok());  // name and metadata sizes are validated on receipt
   return out.written();
 }
 
@@ -68,13 +68,13 @@ void take_member_ids(ShardState& shard, Instant now, const WantList::Announcer& 
     const NameHash name{id.name};
     if (!shard.owns(name)) return;
     const std::optional<Slot> slot = shard.members.find(name);
-    // A dead one may have come back elsewhere, with an incarnation that begins anew.
+    // A dead member may have restarted elsewhere with a lower incarnation.
     if (slot && shard.members.listed(*slot) && is_exposed(shard.members.state(*slot)) &&
         shard.members.incarnation(*slot) >= id.incarnation) {
       ++shard.counters.member_ids_duplicate;
     } else {
-      shard.member_wants.hear(EventId{id.name}, announcer, now, EventSource::asked,
-                              to_number(id.incarnation));
+      shard.member_wants.add(EventId{id.name}, announcer, now, EventSource::requested,
+                             to_number(id.incarnation));
     }
   });
   ask_about_members(shard, now);
@@ -111,7 +111,7 @@ void tell_members(ShardState& shard, const WantList::Announcer& asker, const Mem
     ++shard.counters.member_updates_served;
   });
   if (builder.parts() > 0) send_datagram(shard, asker.at, builder.finish(), false);
-  // Told again, with the cookie for the address that the question came from.
+  // Wrong cookie: announce the ids again, with the cookie for the request's source address.
   if (ids.size() > extension_header_bytes) send_uncompressed(shard, asker.at, ids.written());
   spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
 }

@@ -1,22 +1,22 @@
-// News about members that others have told the ids of: asking for it, and answering.
+// Requests and serves member updates that were announced by id (IHAVE and IWANT).
 //
-// Gossip among members of our kind says who has changed, not what (core/node/member_announce.h).
-// Who has an older row, or none, asks the one who said it, and when no answer comes, the one who
-// said it last. The answer is an ordinary alive message, made from the row, and only for who shows
-// the cookie: it is longer than the question. Each shard does this for its own members, and hands
-// on what a datagram says about others.
+// Gossip between starling peers announces which member changed, without the new data
+// (core/node/member_announce.h). A node with an older or missing row requests the update from the
+// announcer, and retries with the most recent announcer. The response is an ordinary alive message
+// built from the row. It is larger than the request, so the requester must echo the cookie. Each
+// shard handles its own members and forwards the other ids to their owners.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// `teller`: who has said it, and the cookie he has given us.
+// Handles an IHAVE. `announcer` holds the sender's endpoint and the cookie that it issued.
 void take_member_ids(ShardState& shard, Instant now, const WantList::Announcer& announcer,
                      const MemberIHave& message);
-// `asker`: with the cookie that he shows.
+// Handles an IWANT. `requester` holds the sender's endpoint and the cookie that it echoed.
 void tell_members(ShardState& shard, const WantList::Announcer& asker, const MemberIWant& message);
-// The timer: questions without an answer.
+// Sends the member requests that are due, including retries. Also the timer handler.
 void ask_about_members(ShardState& shard, Instant now);
 
 }  // namespace starling

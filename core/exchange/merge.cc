@@ -19,7 +19,7 @@ bool MergeSink::on_push_pull_header(const PushPullHeader& header) {
   return true;
 }
 
-// The members of a state lie anywhere in a large table: their rows are fetched side by side.
+// The members of a state are scattered over a large table, so prefetch their rows in parallel.
 void MergeSink::expect_nodes(std::span<const NodeState> nodes) {
   std::array<NameHash, nodes_ahead_max> hashes;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -68,7 +68,7 @@ bool MergeSink::on_node(const NodeState& state) {
   return true;
 }
 
-// The same statements as below, as messages for the shard that owns the member.
+// Forwards the update that on_node() would apply to the shard that owns the member.
 void MergeSink::pass_on(const NodeState& state) {
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
@@ -128,7 +128,7 @@ bool MergeSink::on_user_message_header(const UserHeader&) {
   return true;
 }
 
-// Serf sends nothing this way: a user message on a stream is read to its end and dropped.
+// Serf sends no user messages over streams. Read the message to its end and drop it.
 bool MergeSink::on_user_bytes(Bytes) {
   return true;
 }
@@ -155,7 +155,7 @@ bool MergeSink::on_error_message(const ErrorMessage& message) {
 
 bool MergeSink::on_liveness_hello(const LivenessHello& message) {
   if (session_.kind != Session::Kind::inbound) return false;
-  if (!shard_.hosted.has(NameHash{message.meant})) return false;
+  if (!shard_.hosted.has(NameHash{message.target})) return false;
   session_.message = Session::Message::liveness;
   session_.liveness = message;
   return true;
@@ -164,7 +164,7 @@ bool MergeSink::on_liveness_hello(const LivenessHello& message) {
 void MergeSink::on_member_clock(LamportTime time) {
   if (session_.dial.enter_time) shard_.member_clock.join_clock(time);
   shard_.member_clock.witness_clock(time);
-  shard_.publish();  // the other shards judge by it what this state says of their members
+  shard_.publish();  // the other shards validate this state's statuses against this clock
 }
 
 void MergeSink::on_event_clock(LamportTime time) {

@@ -1,9 +1,9 @@
-// What a stream message does to the shard while it is being read.
+// Applies a stream message to the shard while the message is being read.
 //
 // protocol/memberlist sections 7.2 and 10.6, protocol/serf section 7. Entries are merged as they
-// arrive, in bounded memory: every one is a statement that gossip might have brought as well, so a
-// stream that breaks off in the middle has done no harm. From an entry on that does not
-// fit the versions of the cluster nothing more is merged; it is still answered, as Go does.
+// arrive, in bounded memory. Each entry is an update that gossip could also have delivered, so a
+// truncated stream does no harm. Merging stops at the first entry whose protocol versions are
+// incompatible with the cluster. The request still gets a response, as in memberlist.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -11,7 +11,7 @@
 
 namespace starling {
 
-// Lives for one chunk of one session; what must last is in the Session.
+// Exists for one chunk of one session. State that spans chunks is stored in the Session.
 class MergeSink final : public InboundSink {
  public:
   MergeSink(ShardState& shard, Instant now, Session& session)
@@ -28,7 +28,7 @@ class MergeSink final : public InboundSink {
   bool on_liveness_hello(const LivenessHello& message) override;
   void expect_nodes(std::span<const NodeState> nodes) override;
 
-  // What the Serf state calls (see SerfStateSink).
+  // Callbacks of the Serf state reader (see SerfStateSink).
   void on_member_clock(LamportTime time);
   void on_event_clock(LamportTime time);
   void on_query_clock(LamportTime time);
@@ -44,9 +44,9 @@ class MergeSink final : public InboundSink {
   Session& session_;
 };
 
-// A state that is merge number `epoch` lists the member as left.
+// Records that the state with merge number `epoch` lists the member as left.
 void list_as_left(ShardState& shard, std::uint32_t epoch, std::string_view name, NameHash hash);
-// ... and gives it a status time.
+// A member's status time, as listed in a state.
 struct ListedStatus {
   std::string_view name;
   NameHash hash;

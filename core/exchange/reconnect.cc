@@ -10,8 +10,9 @@ namespace starling {
 void reconnect_tick(ShardState& shard, Instant now) {
   shard.wheel.arm(timer(FixedTimer::reconnect), now + shard.options.serf.reconnect_interval);
   if (!shard.any_alive_itself()) return;
-  // Each shard tries for its own failed members, and more rarely the fewer of the living are its
-  // own: so together they try as often as one would. Where nobody is left, each tries.
+  // Each shard tries its own failed members, with a probability proportional to its share of the
+  // live members. The total rate then equals that of a single shard. If no peer is alive, every
+  // shard tries.
   const std::uint32_t others = shard.alone() ? 0 : shard.view->live_others();
   if (others > 0 && shard.rng.below(others) >= std::max(1u, shard.serf.counts().alive)) return;
   const std::optional<Slot> candidate = shard.serf.reconnect_candidate(shard.rng);

@@ -34,7 +34,8 @@ std::optional<MemberRecord> NodeRecords::find(NameHash hash, std::string_view na
   return record_of(shard_, *slot);
 }
 
-// Without an incarnation: it says nothing to memberlist's layer, where the name may live again.
+// The record has incarnation 0, so the memberlist layer ignores it; the name may be alive there
+// again.
 std::optional<MemberRecord> NodeRecords::find_left(NameHash hash, std::string_view name) const {
   const std::optional<Slot> slot = shard_.members.find(hash, name);
   if (!slot || shard_.serf.status(*slot) != MemberStatus::left) return std::nullopt;
@@ -66,7 +67,7 @@ void NodeRecords::apply(const MemberRecord& record, const Endpoint& from) {
     apply_join_intent(shard_, now_, {.time = record.status_time, .node = record.name});
     return;
   }
-  // As a push/pull state lists it: one step past the time it gives.
+  // As for a push/pull state, the leave intent's time is the status time plus one.
   if (to_number(record.status_time) == UINT64_MAX) return;
   const LamportTime after{to_number(record.status_time) + 1};
   apply_leave_intent(shard_, now_, {.time = after, .node = record.name, .prune = false});
@@ -112,8 +113,8 @@ RecordSource::PageShare NodeRecords::turn_at(Bucket first, std::uint32_t buckets
   const std::uint32_t shards = owners_of(shard_, {first, buckets});
   const std::uint32_t mine = 1u << static_cast<unsigned>(shard_.id);
   const auto of = static_cast<std::uint32_t>(std::popcount(shards));
-  if ((shards & mine) == 0) return {.place = of, .of = of};
-  return {.place = static_cast<std::uint32_t>(std::popcount(shards & (mine - 1))), .of = of};
+  if ((shards & mine) == 0) return {.position = of, .of = of};
+  return {.position = static_cast<std::uint32_t>(std::popcount(shards & (mine - 1))), .of = of};
 }
 
 }  // namespace starling

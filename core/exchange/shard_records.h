@@ -1,7 +1,7 @@
-// NodeRecords: a shard's rows and packets, as an exchange of digests wants them.
+// ShardRecords: implements RecordSource with a shard's rows and outgoing packets.
 //
-// The digest is that of all shards, the rows are this shard's; what concerns those of other shards
-// is asked of them by mail (digest_shards.h). Made for one call, on the shard that makes it.
+// The digest covers all shards, but the rows are only this shard's. Work on other rows is delegated
+// with shard messages (digest_shards.h). Created for a single call, on the shard's thread.
 #pragma once
 
 #include "core/digest/record_source.h"
@@ -21,7 +21,7 @@ class NodeRecords final : public RecordSource {
   std::optional<MemberRecord> find(NameHash hash, std::string_view name) const override;
   std::optional<MemberRecord> find_left(NameHash hash, std::string_view name) const override;
   void apply(const MemberRecord& record, const Endpoint& from) override;
-  // A question where the peer stands waits until the other shards are through.
+  // An initiator's finished message is held until the other shards have completed their work.
   void send(const Endpoint& to, Bytes message) override;
 
   bool owns(NameHash hash) const override { return shard_.owns(hash); }

@@ -8,7 +8,7 @@ namespace starling {
 
 namespace {
 
-// With fewer bytes than this in the time for silence a stream is silent.
+// A stream counts as idle if it receives fewer bytes than this within the idle timeout.
 constexpr std::size_t heard_bytes = 1024;
 
 bool scarce(const ShardState& shard) {
@@ -19,7 +19,7 @@ bool last_one(const ShardState& shard) {
   return shard.sessions.used() + 1 >= shard.options.capacity.streams_max;
 }
 
-// Of the usual ten seconds: 1.25 s, 100 ms and 20 ms.
+// With the default stream timeout of 10 s, these are 1.25 s, 100 ms and 20 ms.
 Duration short_patience(const ShardState& shard) {
   return shard.options.swim.stream_timeout / 8;
 }
@@ -44,7 +44,8 @@ bool beyond_share(const ShardState& shard, const Session& session) {
   return shard.sessions.source_of(session).waiting > share(shard);
 }
 
-// The waiting stream with the least of `rank`, of `source` or of all; nullptr: none waits.
+// Returns the waiting session with the lowest `rank`, restricted to `source` if that is not null.
+// Returns nullptr if none is waiting.
 template <class Rank>
 Session* first_by(ShardState& shard, const IpAddress* source, Rank rank) {
   Session* first = nullptr;
@@ -65,11 +66,12 @@ Session* in_the_way(ShardState& shard, Instant now, const IpAddress& source) {
   const Sessions::Source* const largest = shard.sessions.largest_source();
   if (largest == nullptr) return nullptr;
   if (over || largest->waiting > most) {
-    Session* const silent = first_by(shard, over ? &source : &largest->address, &Session::heard);
-    // A source that is beyond its share gains nothing by this, and may have come in a burst.
+    Session* const silent =
+        first_by(shard, over ? &source : &largest->address, &Session::last_progress);
+    // A source beyond its share gains nothing from the eviction, and may just be a burst.
     Duration least = silence(shard);
     if (last_one(shard)) least = over ? short_silence(shard) : Duration::zero();
-    if (now - silent->heard > least) return silent;
+    if (now - silent->last_progress > least) return silent;
   }
   if (!scarce(shard)) return nullptr;
   Session* const oldest = first_by(shard, nullptr, &Session::due);
@@ -84,13 +86,13 @@ Instant next_look(const ShardState& shard, Instant now, const Session& session) 
 
 bool overdue(const ShardState& shard, Instant now, const Session& session) {
   const bool beyond = beyond_share(shard, session);
-  if (beyond && now - session.heard >= silence(shard)) return true;
+  if (beyond && now - session.last_progress >= silence(shard)) return true;
   return (beyond || scarce(shard)) && now - accepted_at(shard, session) >= short_patience(shard);
 }
 
 Session* in_the_way_of_frame(ShardState& shard, Instant now, const Session& session,
                              std::size_t bytes) {
-  if (session.inbound.frame_bytes_held() == 0) return nullptr;  // a frame begins small
+  if (session.inbound.frame_bytes_held() == 0) return nullptr;  // a frame starts small
   std::size_t held = bytes;
   Session* silent = nullptr;
   Session* slowest = nullptr;
@@ -101,9 +103,10 @@ Session* in_the_way_of_frame(ShardState& shard, Instant now, const Session& sess
   for (Session& one : shard.sessions.made()) {
     if (one.kind == Session::Kind::unused || one.inbound.frame_bytes_held() == 0) continue;
     held += one.inbound.frame_bytes_held();
-    if (one.source == 0) continue;  // we have dialled it
-    const bool is_silent = now - one.heard > silence(shard);
-    if (is_silent && (silent == nullptr || one.heard < silent->heard)) silent = &one;
+    if (one.source == 0) continue;  // outbound stream
+    const bool is_silent = now - one.last_progress > silence(shard);
+    if (is_silent && (silent == nullptr || one.last_progress < silent->last_progress))
+      silent = &one;
     if (slowest == nullptr || pace(one) < pace(*slowest)) slowest = &one;
   }
   if (held <= shard.options.capacity.stream_frames_bytes_max) return nullptr;
@@ -115,7 +118,7 @@ bool has_local_state_for(ShardState& shard, const Session& session) {
   std::uint32_t lent = 0;
   bool to_this_source = false;
   for (const Session& one : shard.sessions.made()) {
-    if (one.image == 0) continue;
+    if (one.local_state_buffer == 0) continue;
     ++lent;
     to_this_source |= source_of(one.peer.address) == source;
   }
@@ -130,7 +133,7 @@ void note_heard(Session& session, Instant now, Bytes bytes) {
   session.bytes_since_heard += bytes.size();
   if (session.bytes_since_heard < heard_bytes) return;
   session.bytes_since_heard = 0;
-  session.heard = now;
+  session.last_progress = now;
 }
 
 }  // namespace starling

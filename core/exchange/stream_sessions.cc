@@ -25,7 +25,7 @@ void arm_deadline(ShardState& shard, Session& session, Instant due) {
   shard.wheel.arm(shard.session_timer(shard.sessions.index_of(session)), due);
 }
 
-// Frees a session; `op` says how its stream goes.
+// Releases a session. `op` is the operation that ends its stream, if one is needed.
 void end(ShardState& shard, Session& session, std::optional<StreamOp::Kind> op) {
   shard.wheel.cancel(shard.session_timer(shard.sessions.index_of(session)));
   if (op) shard.out.stream({.kind = *op, .stream = session.id, .to = {}, .bytes = {}});
@@ -40,31 +40,31 @@ void write(ShardState& shard, Session& session, Bytes bytes) {
       {.kind = StreamOp::Kind::write, .stream = session.id, .to = session.peer, .bytes = bytes});
 }
 
-// Wraps `message` for the stream into `room`. Empty when it does not fit.
-Bytes encode_envelope(ShardState& shard, Bytes message, bool dialled, MutableBytes buffer) {
+// Encodes the stream envelope of `message` into `buffer`. Returns an empty span if it does not fit.
+Bytes encode_envelope(ShardState& shard, Bytes message, bool dialed, MutableBytes buffer) {
   const Nonce nonce = shard.next_nonce();
   const std::size_t bytes = shard.envelope_encoder.stream(
-      message, dialled, shard.options.capacity.stream_compress_bytes_max, shard.policy,
-      shard.cipher, nonce, shard.sessions.compress_buffer(), buffer);
+      message, dialed, shard.options.capacity.stream_compress_bytes_max, shard.policy, shard.cipher,
+      nonce, shard.sessions.compress_buffer(), buffer);
   return Bytes(buffer).first(bytes);
 }
 
 template <class Message>
-Bytes wrap_small(ShardState& shard, Session& session, const Message& message, bool dialled) {
+Bytes wrap_small(ShardState& shard, Session& session, const Message& message, bool dialed) {
   std::array<std::byte, 2048> plain;
   Writer out(plain);
   encode(message, out);
   if (!out.ok()) return {};
-  return encode_envelope(shard, out.written(), dialled, session.small);
+  return encode_envelope(shard, out.written(), dialed, session.small);
 }
 
-// Our state, wrapped, in a lent image; empty when it does not fit.
-Bytes wrap_state(ShardState& shard, Session& session, const StateWish& wish, bool dialled) {
+// Encodes the local state and its envelope into a pooled buffer. Empty if it does not fit.
+Bytes wrap_state(ShardState& shard, Session& session, const StateWish& wish, bool dialed) {
   const MutableBytes buffer = shard.sessions.lend_local_state(session);
   if (buffer.empty()) return {};
   const Bytes message = build_push_pull(shard, wish, buffer, shard.sessions.message_buffer());
   if (message.empty()) return {};
-  return encode_envelope(shard, message, dialled, buffer);
+  return encode_envelope(shard, message, dialed, buffer);
 }
 
 void note_ended_push_pull(ShardState& shard, Instant now, const Session& session) {
@@ -78,10 +78,10 @@ struct Failure {
   std::uint64_t number = 0;
   std::string_view text = {};
   WireError error = {};
-  std::string_view label = {};  // of an error of the label's layer: the one that came
+  std::string_view label = {};  // for a label error, the label that was received
 };
 
-// A session that ends without what it was for.
+// Ends a session with an error.
 void fail(ShardState& shard, Instant now, Session& session, const Failure& failure,
           std::optional<StreamOp::Kind> op) {
   ++shard.counters.streams_failed;
@@ -101,8 +101,8 @@ void fail(ShardState& shard, Instant now, Session& session, const Failure& failu
   end(shard, session, op);
 }
 
-// Many join at once when a fleet starts. Who waits for an image counts towards the share of its
-// source, as who has not asked yet does.
+// Many members join at once when a fleet starts. A session that waits for a local state buffer
+// counts toward its source's share, like one whose request is incomplete.
 void wait_for_local_state(ShardState& shard, Instant now, Session& session) {
   session.local_state_requested = true;
   if (session.kind == Session::Kind::inbound && session.source == 0) {
@@ -112,36 +112,36 @@ void wait_for_local_state(ShardState& shard, Instant now, Session& session) {
                   next_local_state_attempt(shard, now, session));
 }
 
-// Writes our state as it is now, with the other shards' parts as they were gathered.
+// Writes the current local state, combined with the parts gathered from the other shards.
 void write_state(ShardState& shard, Instant now, Session& session) {
   if (!has_local_state_for(shard, session)) return wait_for_local_state(shard, now, session);
   shard.sessions.end_waiting(session);
-  const bool dialled = session.kind == Session::Kind::push_pull;
-  const bool known_peer = !dialled && session.header.digests && shard.sync.has_value();
+  const bool dialed = session.kind == Session::Kind::push_pull;
+  const bool known_peer = !dialed && session.header.digests && shard.sync.has_value();
   const StateWish wish{
-      .join = dialled ? session.dial.join : session.header.join,
-      .events_only = dialled ? session.dial.events_only : known_peer && session.header.nodes == 0,
-      // What the other shards have given is whole.
-      .partial = shard.alone() && (dialled ? session.dial.partial : known_peer)};
-  const Bytes bytes = wrap_state(shard, session, wish, dialled);
+      .join = dialed ? session.dial.join : session.header.join,
+      .events_only = dialed ? session.dial.events_only : known_peer && session.header.nodes == 0,
+      // The parts gathered from other shards are never partial.
+      .partial = shard.alone() && (dialed ? session.dial.partial : known_peer)};
+  const Bytes bytes = wrap_state(shard, session, wish, dialed);
   if (!bytes.empty()) {
-    if (!dialled) arm_deadline(shard, session, now + shard.options.swim.stream_timeout);
+    if (!dialed) arm_deadline(shard, session, now + shard.options.swim.stream_timeout);
     return write(shard, session, bytes);
   }
-  if (!dialled) return end(shard, session, StreamOp::Kind::finish);
+  if (!dialed) return end(shard, session, StreamOp::Kind::finish);
   fail(shard, now, session,
-       {.result = CommandResult::no_capacity, .text = "our state does not fit into a stream"},
+       {.result = CommandResult::no_capacity, .text = "local state exceeds the stream size limit"},
        StreamOp::Kind::close);
 }
 
-// The same, once every shard has given its part.
+// Writes the local state once every shard has delivered its part.
 void want_state(ShardState& shard, Instant now, Session& session) {
   if (!has_local_state_for(shard, session)) return wait_for_local_state(shard, now, session);
   if (!start_gathering(shard, now)) return write_state(shard, now, session);
   session.state_wanted = true;
 }
 
-// Whoever is named later than this comes together with the next.
+// A shard's response that takes longer than this would overlap with the next request.
 constexpr Duration peer_patience = std::chrono::seconds(1);
 template <PeerUse use>
 void want_peer(ShardState& shard, ShardId shard_id, std::uint64_t number) {
@@ -157,7 +157,8 @@ void for_each_session(ShardState& shard, Visit&& visit) {
 
 void end_overdue(ShardState& shard, Instant now, Session& session) {
   fail(shard, now, session,
-       {.result = CommandResult::timed_out, .text = "too many streams, and it took long"},
+       {.result = CommandResult::timed_out,
+        .text = "stream evicted: too slow while stream capacity is low"},
        StreamOp::Kind::close);
 }
 
@@ -180,13 +181,13 @@ void accept(ShardState& shard, Instant now, const StreamEvent& event) {
   session->id = event.stream;
   session->peer = event.peer;
   session->due = now + shard.options.swim.stream_timeout;
-  session->heard = now;
+  session->last_progress = now;
   session->bytes_since_heard = 0;
   shard.sessions.begin_waiting(*session, source);
   arm_look(shard, now, *session);
 }
 
-// Its request is whole, or wrong: what follows is our answer.
+// Called when the request is complete or invalid. Only the response follows.
 void begin_answer(ShardState& shard, Session& session) {
   shard.sessions.end_waiting(session);
   session.answered = true;
@@ -210,7 +211,7 @@ void report_refused_merge(ShardState& shard, Instant now, const Session& session
                      shard.counters);
 }
 
-// An inbound request is complete: answer it, or end the stream.
+// Handles a complete inbound request: responds, or ends the stream.
 void serve(ShardState& shard, Instant now, Session& session) {
   begin_answer(shard, session);
   if (session.message == Session::Message::liveness) {
@@ -233,7 +234,7 @@ void serve(ShardState& shard, Instant now, Session& session) {
   write(shard, session, answer);
 }
 
-// The peer's answer to our request is complete.
+// Handles the peer's complete response to this node's request.
 void conclude(ShardState& shard, Instant now, Session& session) {
   if (session.kind == Session::Kind::ping) {
     if (session.message == Session::Message::ack) {
@@ -252,9 +253,10 @@ void conclude(ShardState& shard, Instant now, Session& session) {
                 StreamOp::Kind::close);
   }
   if (session.message != Session::Message::push_pull) {
-    return fail(shard, now, session,
-                {.result = CommandResult::bad_answer, .text = "the answer is not a push/pull"},
-                StreamOp::Kind::close);
+    return fail(
+        shard, now, session,
+        {.result = CommandResult::bad_answer, .text = "response is not a push/pull message"},
+        StreamOp::Kind::close);
   }
   if (session.merge_refused) {
     report_refused_merge(shard, now, session);
@@ -265,8 +267,8 @@ void conclude(ShardState& shard, Instant now, Session& session) {
   shard.report.trace(now, TraceKind::push_pull_sent,
                      {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
   if (session.dial.announce) announce_joins(shard, now);
-  // Of a large table peers of this kind send each other only a part: the rest comes by digests. The
-  // part may be all that there is here now.
+  // Starling peers send only part of a large table, and digests transfer the rest. The local table
+  // may currently hold nothing more than that part.
   const std::int64_t nodes = std::max<std::int64_t>(session.header.nodes, shard.nodes());
   if (session.header.digests && session.header.nodes > 0 && nodes >= partial_nodes_max) {
     go_on_by_digests(shard, now, session.peer);
@@ -298,7 +300,7 @@ void input_failed(ShardState& shard, Instant now, Session& session, const WireEr
 }
 
 void readable(ShardState& shard, Instant now, Session& session, Bytes bytes) {
-  if (session.answered) return;  // whatever follows the request is not ours
+  if (session.answered) return;  // ignore data after the request
   note_heard(session, now, bytes);
   while (Session* victim = in_the_way_of_frame(shard, now, session, bytes.size())) {
     const bool itself = victim == &session;
@@ -314,7 +316,8 @@ void readable(ShardState& shard, Instant now, Session& session, Bytes bytes) {
       return;
     case InboundStream::Progress::refused:
       return fail(shard, now, session,
-                  {.result = CommandResult::bad_answer, .text = "the message is not for us"},
+                  {.result = CommandResult::bad_answer,
+                   .text = "message is unexpected or addressed to another member"},
                   StreamOp::Kind::close);
     case InboundStream::Progress::done:
       if (session.kind == Session::Kind::inbound) return serve(shard, now, session);
@@ -323,7 +326,7 @@ void readable(ShardState& shard, Instant now, Session& session, Bytes bytes) {
 }
 
 void ended(ShardState& shard, Instant now, Session& session) {
-  if (session.answered) return;  // our answer may still be on its way
+  if (session.answered) return;  // the response may still be in flight
   const Decoded<InboundStream::Progress> progress = session.inbound.finish();
   if (session.kind == Session::Kind::inbound) {
     if (progress) return end(shard, session, StreamOp::Kind::close);
@@ -335,21 +338,23 @@ void ended(ShardState& shard, Instant now, Session& session) {
       progress ? WireError{"stream", "", WireFault::truncated, 0} : progress.error();
   if (session.kind == Session::Kind::ping) return end(shard, session, StreamOp::Kind::close);
   fail(shard, now, session,
-       {.result = CommandResult::bad_answer, .text = "the peer closed the stream", .error = error},
+       {.result = CommandResult::bad_answer,
+        .text = "peer closed the stream before responding",
+        .error = error},
        StreamOp::Kind::close);
 }
 
 void written(ShardState& shard, Instant now, Session& session) {
   session.writing = false;
-  shard.sessions.return_local_state(
-      session);  // two that dial each other must not wait for each other
+  // Release the buffer now, so that two nodes that dial each other cannot deadlock.
+  shard.sessions.return_local_state(session);
   if (session.answered) return end(shard, session, StreamOp::Kind::finish);
   if (session.kind == Session::Kind::push_pull) {
     arm_deadline(shard, session, now + shard.options.swim.stream_timeout);
   }
 }
 
-// Starts a stream to `peer`; nullptr (and an answer to the command) when none is free.
+// Opens a stream to `peer`. Returns nullptr if no session is free.
 Session* dial(ShardState& shard, Session::Kind kind, const Endpoint& peer) {
   Session* session = shard.sessions.acquire(kind);
   if (session == nullptr) {
@@ -412,7 +417,7 @@ void session_due(ShardState& shard, Instant now, std::uint32_t index) {
 void dial_push_pull(ShardState& shard, Instant now, const Endpoint& peer,
                     const DialOptions& options) {
   if (!shard.options.swim.streams) {
-    // For events there are lists. To ask again where the peer stands would go round without end.
+    // Id lists repair events. Requesting the digest summary again would loop forever.
     return options.events_only ? void() : go_on_by_digests(shard, now, peer);
   }
   Session* session = dial(shard, Session::Kind::push_pull, peer);
@@ -454,7 +459,8 @@ void push_pull_tick(ShardState& shard, Instant now) {
 
 std::optional<Slot> draw_peer(ShardState& shard, Instant now, PeerUse use) {
   const ShardId shard_id =
-      shard.alone() ? shard.id : shard.view->draw(&ShardView::live_others, shard.rng, shard.id);
+      shard.alone() ? shard.id
+                    : shard.view->pick_shard(&ShardView::live_others, shard.rng, shard.id);
   if (shard_id == shard.id) return random_peer(shard);
   if (use == PeerUse::push_pull) {
     ask_shards(shard, now, Purpose::push_pull_peer, bit_of(shard_id), want_peer<PeerUse::push_pull>,

@@ -1,7 +1,7 @@
-// What happens on streams: serving peers, push/pull with them, and fallback pings.
+// Stream sessions: serves inbound requests, and dials push/pulls and fallback pings.
 //
-// protocol/memberlist sections 5, 11.2 and 15. One request per connection and at most one answer.
-// Node states are applied as they arrive, in bounded memory (see merge.h).
+// protocol/memberlist sections 5, 11.2 and 15. Each connection carries one request and at most one
+// response. Node states are applied as they arrive, in bounded memory (see merge.h).
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -9,29 +9,29 @@
 namespace starling {
 
 void apply_stream_event(ShardState& shard, Instant now, const StreamEvent& event);
-// A session's time is over.
+// Timer handler of the session at `index`.
 void session_due(ShardState& shard, Instant now, std::uint32_t index);
 
-// Starts an exchange of full states with `peer`.
+// Starts a push/pull with `peer`.
 void dial_push_pull(ShardState& shard, Instant now, const Endpoint& peer,
                     const DialOptions& options);
-// Starts a fallback ping; an ack in time is reported with stream_ping_acked.
+// A fallback ping for dial_ping(). An ack before the deadline is reported with stream_ping_acked().
 struct StreamPing {
   SequenceNumber sequence;
   Instant deadline;
   Bytes message;  // the encoded ping
 };
 void dial_ping(ShardState& shard, Instant now, const Endpoint& target, const StreamPing& ping);
-// The parts of all shards are there: writes the states that wait for them.
+// Called when all shards have delivered their parts. Writes the state to the waiting sessions.
 void state_gathered(ShardState& shard, Instant now);
-// A live member to exchange states with. Nothing when another shard was asked for one: it will mail
-// who it is, and the use that was named.
+// Picks a random live member. Returns nullopt if there is none, or if the choice was delegated to
+// another shard. That shard responds with a shard message that contains the member and `use`.
 std::optional<Slot> draw_peer(ShardState& shard, Instant now, PeerUse use);
-// Another shard: names one of its members.
+// Handles another shard's request for a random member of this shard.
 void name_peer(ShardState& shard, ShardId to, const shard_messages::PeerWanted& mail);
-// One of this shard's own members.
+// Picks a random live member that this shard owns.
 std::optional<Slot> random_peer(ShardState& shard);
-// The periodic exchange with a random live member; arms its own timer again.
+// Starts the periodic push/pull with a random live member. Re-arms its own timer.
 void push_pull_tick(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -29,7 +29,7 @@ void report_ignored(ShardState& shard, Instant now, const Alive& alive, std::str
   tell_ignored(shard, now, alive, why);
 }
 
-// A table that is full meets thousands of strangers: all are counted, the first is told of.
+// A full table may reject thousands of members. All are counted, but only the first is reported.
 void refuse_member(ShardState& shard, Instant now, const Alive& alive) {
   ++shard.counters.members_refused;
   if (std::exchange(shard.rows_full_told, true)) return;
@@ -38,20 +38,21 @@ void refuse_member(ShardState& shard, Instant now, const Alive& alive) {
 void refuse_meta(ShardState& shard, Instant now, const Alive& alive) {
   ++shard.counters.metadata_rejected;
   if (std::exchange(shard.metas_full_told, true)) return;
-  tell_ignored(shard, now, alive, "no room for its metadata: the member is known without it");
+  tell_ignored(shard, now, alive, "no space for metadata, storing the member without it");
 }
 
-// Why a name may not move to the address that the message gives.
+// Returns the reason why a member cannot move to the address in the alive message.
 std::string_view why_not_moved(const AliveFacts& facts, const SwimOptions& swim) {
-  if (facts.is_self) return "the name is ours";
+  if (facts.is_self) return "the name belongs to a local member";
   if (is_exposed(facts.state)) return "the member is alive at the old address";
   if (swim.dead_node_reclaim_time.count() > 0) {
-    return "the member has failed more recently than dead_node_reclaim_time";
+    return "the member failed less than dead_node_reclaim_time ago";
   }
-  return "the member has failed and not left: it may move once the dead are forgotten";
+  return "the member failed without leaving and can move after gossip_to_the_dead_time";
 }
 
-// A row outlives memberlist's memory of the dead, for as long as a round of probes takes.
+// Whether a dead member's name may move to a new address. The row can outlast
+// gossip_to_the_dead_time by up to one probe cycle, so that time is checked here too.
 bool reclaim_due(const ShardState& shard, Instant now, Slot slot) {
   const Duration reclaim = shard.options.swim.dead_node_reclaim_time;
   const Duration dead_for = now - shard.members.state_changed(slot);
@@ -59,8 +60,7 @@ bool reclaim_due(const ShardState& shard, Instant now, Slot slot) {
          (reclaim.count() > 0 && dead_for > reclaim);
 }
 
-// Gives an unknown member a row, if it has none, and a place in the node list; no_slot when the
-// table is full.
+// Adds a member to the node list, creating its row if needed. Returns no_slot if the table is full.
 Slot enlist(ShardState& shard, NameHash hash, std::string_view name, Slot row) {
   if (row == no_slot) row = shard.members.insert(hash, name);
   if (row == no_slot) return no_slot;
@@ -72,22 +72,22 @@ Slot enlist(ShardState& shard, NameHash hash, std::string_view name, Slot row) {
   return row;
 }
 
-// Bytes that agree with the row of another's member change nothing when they come again. That ends
-// when the row goes, when the member moves, or when it becomes ours.
+// Updates the duplicate filter. A message that matches a peer's row has no effect when it is
+// received again, until the row is removed, the member moves, or this node starts hosting it.
 void note_known(ShardState& shard, NameHash hash, const AliveFacts& facts,
                 const AliveOrigin& origin) {
   if (!shard.view->known) return;
   if (!facts.is_self && !origin.message.empty()) {
     KnownAlives& known = *shard.view->known;
-    known.note(hash,
-               origin.sum != KnownAlives::Sum::none ? origin.sum : known.sum_of(origin.message));
+    known.record(hash,
+                 origin.sum != KnownAlives::Sum::none ? origin.sum : known.sum_of(origin.message));
   } else if (facts.is_self || facts.address_differs) {
     shard.view->known->forget(hash);
   }
 }
 
-// As we understood it: unknown fields and versions vanish, a missing port is filled in. That is
-// nearly always how it came.
+// Returns the normalized message to gossip: unknown fields and versions are dropped, and a missing
+// port is filled in. The received bytes are nearly always in this form already.
 Bytes to_pass_on(const Alive& alive, const Versions& versions, const Endpoint& at,
                  const AliveOrigin& origin, MutableBytes buffer) {
   const std::size_t numbers = versions_bytes + (versions.abilities != 0 ? 1 : 0);
@@ -102,7 +102,7 @@ Bytes to_pass_on(const Alive& alive, const Versions& versions, const Endpoint& a
                .meta = alive.meta,
                .versions = alive.versions.first(numbers)},
          out);
-  CHECK(out.ok());  // names and metadata are bounded when they come in
+  CHECK(out.ok());  // the lengths of names and metadata are checked on receipt
   return out.written();
 }
 
@@ -112,14 +112,15 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   const MemberState before = shard.members.state(slot);
   const bool meta_changed = !equal_short(shard.members.meta(slot), alive.meta);
   const bool unheard_of = shard.members.incarnation(slot) == Incarnation{0};
-  // The row may have been forgotten and taken anew since it failed; Serf remembers.
+  // The node list may have dropped the member since it failed, but the Serf layer still has its
+  // status.
   const bool returns = before == MemberState::dead &&
                        (!unheard_of || shard.serf.status(slot) == MemberStatus::failed);
   std::array<std::byte, 4096> buffer;
   const Bytes passed_on = origin.quiet ? Bytes{} : to_pass_on(alive, versions, at, origin, buffer);
   if (!origin.quiet) {
-    // What ends a suspicion, or takes back a death, is urgent. So is a claim to a name that others
-    // may have: it goes out in full.
+    // Refutations of a suspicion or death are sent in full, not by id. So is a hosted member's
+    // first claim to a name, which may conflict.
     const bool changed = before == MemberState::alive && meta_changed;
     const bool by_id = changed || (unheard_of && origin.bootstrap == nullptr);
     shard.broadcasts.enqueue(subject_of(slot), passed_on, origin.ticket);
@@ -136,13 +137,13 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   if (shard.members.endpoint(slot) != at) shard.members.endpoint(slot) = at;
   if (meta_changed && !shard.members.set_meta(slot, alive.meta)) {
     refuse_meta(shard, now, alive);
-    // We could not tell anybody who asks.
+    // Without the metadata this node could not serve an IWANT, so it queues the full message.
     if (!origin.quiet && origin.ticket == 0)
       shard.broadcasts.enqueue(subject_of(slot), passed_on, 0);
   }
   if (before != MemberState::alive) {
     shard.members.set_state_changed(slot, now);
-    shard.addresses.note(at, slot);
+    shard.addresses.record(at, slot);
     shard.report.trace(now, TraceKind::member_alive,
                        {.name = alive.node, .endpoint = at, .number = to_number(alive.incarnation)},
                        shard.counters);
@@ -160,7 +161,7 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   }
 }
 
-// The owner may settle it by a vote; a claim that is made again is reported again.
+// The application may resolve the conflict by a vote. Each repeated claim is reported again.
 void report_conflict(ShardState& shard, Instant now, std::string_view name, const Endpoint& at) {
   if (!shard.report.calm()) return;
   static_cast<void>(shard.report.send(now, events::Conflict{.endpoint = at, .name = name}));
@@ -197,7 +198,8 @@ void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused)
   ++shard.counters.refutations;
   change_health(shard, now, member, +1);
   VersionNumbers versions;
-  // Named by address, not by member: it neither replaces nor is replaced by other statements.
+  // Uses a separate subject, as memberlist keys it by address, so that it neither replaces nor is
+  // replaced by other updates.
   broadcast(shard, refutation_subject(shard, member), own_alive(shard, member, versions));
   shard.report.trace(now, TraceKind::refuted,
                      {.name = shard.hosted.name(member), .number = to_number(member.incarnation)},
@@ -213,9 +215,9 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
   if (alive.node.empty() || alive.node.size() > shard.options.capacity.name_bytes_max) {
     return report_ignored(shard, now, alive, "name is empty or too long");
   }
-  // Shorter version vectors poison push/pull for the whole cluster, so they are refused here.
+  // A short version vector would break push/pull for the whole cluster, so it is rejected here.
   if (alive.versions.size() < versions_bytes || !versions_sane(alive.versions)) {
-    return report_ignored(shard, now, alive, "versions are missing or out of order");
+    return report_ignored(shard, now, alive, "protocol versions are missing or inconsistent");
   }
   if (alive.meta.size() > meta_bytes_max) {
     return report_ignored(shard, now, alive, "metadata is longer than 512 bytes");
@@ -224,7 +226,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
   const Endpoint at{IpAddress(alive.address),
                     alive.port == 0 || old_protocol ? shard.options.bind_port() : alive.port};
   if (at.address.empty()) {
-    return report_ignored(shard, now, alive, "address has neither 4 nor 16 bytes");
+    return report_ignored(shard, now, alive, "address is not 4 or 16 bytes long");
   }
   const bool sender_allowed =
       origin.sender == nullptr ||
@@ -235,12 +237,12 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
   Hosted* const self = origin.bootstrap != nullptr ? origin.bootstrap
                        : slot                      ? shard.hosted.of(*slot)
                                                    : nullptr;
-  // Whom we do not understand would keep us from exchanging states with everybody else. What is
-  // said about ourselves must be answered, whatever it is.
+  // A member with incompatible versions would make push/pull with all other peers fail. Messages
+  // about a hosted member skip this check, because they must always be refuted.
   const Versions versions = versions_in(alive.versions);
   if (self == nullptr && !same_protocols(shard.options.versions, versions) &&
       !versions_overlap(shard.options.versions, versions)) {
-    return report_ignored(shard, now, alive, "versions do not overlap with ours");
+    return report_ignored(shard, now, alive, "protocol versions are incompatible with this node");
   }
   AliveFacts facts{.exists = slot && shard.members.listed(*slot),
                    .is_self = self != nullptr,
@@ -287,7 +289,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
     slot = row;
   }
   if (facts.is_self) shard.hosted.settle(*self, *slot);
-  // Asked first: the timer of a member that nobody suspects lies in memory never touched.
+  // Checks first, to avoid touching the timer memory of a member that was never suspected.
   if (facts.exists && shard.suspicions.running(*slot)) {
     shard.suspicions.forget(*slot);
     shard.wheel.cancel(shard.suspicion_timer(*slot));

@@ -1,7 +1,8 @@
-// Alive messages: new members, news about members, and what others believe about ourselves.
+// Handles alive messages: joins, member updates, and claims about hosted members (SWIM: Das, Gupta,
+// Motivala 2002).
 //
-// protocol/memberlist section 10.2. The decision is judge_alive in core/swim/rules.h; here the
-// facts are looked up and the verdict is carried out.
+// See protocol/memberlist section 10.2. judge_alive in core/swim/rules.h makes the decision. This
+// file gathers its inputs and applies the verdict.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -10,25 +11,25 @@
 namespace starling {
 
 struct AliveOrigin {
-  Hosted* bootstrap = nullptr;  // produced by this hosted member itself
-  const Endpoint* sender =
-      nullptr;             // datagrams only: their source is checked against the allow list
-  Ticket ticket = 0;       // bootstrap: who waits for the broadcast
-  bool quiet = false;      // not gossiped on
-  bool canonical = false;  // the message has these fields and no others, as Go lays them out
-  Bytes message;           // datagrams only: as it came, type byte first
-  KnownAlives::Sum sum{};  // of the message, if somebody has taken it
-  NameHash subject{};      // of the name, if somebody has taken it
+  Hosted* bootstrap = nullptr;  // set if this hosted member created the message itself
+  // Set for datagrams only. The sender's address is checked against the allow list.
+  const Endpoint* sender = nullptr;
+  Ticket ticket = 0;       // bootstrap only: the waiter for the broadcast
+  bool quiet = false;      // do not gossip the message
+  bool canonical = false;  // the message has exactly the known fields, in Go's layout
+  Bytes message;           // datagrams only: the raw message, starting with its type byte
+  KnownAlives::Sum sum{};  // checksum of `message`, if already computed
+  NameHash subject{};      // hash of the name, if already computed
 };
 
 void apply_alive(ShardState& shard, Instant now, const Alive& alive, const AliveOrigin& origin);
 
-// A hosted member's own alive message, with its current incarnation and metadata.
+// Builds a hosted member's alive message with its current incarnation and metadata.
 Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& versions_buffer);
-// The member can do this as well, as somebody else has heard: its row says so from now on.
+// Adds `abilities`, learned from a peer, to those in the member's row.
 void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities);
 
-// A hosted member answers an accusation of incarnation `accused` (section 10.5).
+// Refutes a claim about a hosted member at incarnation `accused` (section 10.5).
 void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused);
 
 }  // namespace starling

@@ -14,7 +14,7 @@ namespace starling {
 
 namespace {
 
-enum class Tell : std::uint8_t { everybody, nobody };
+enum class Tell : std::uint8_t { cluster, nobody };
 
 void record_unconfirmed_death(ShardState& shard, Slot slot) {
   using Death = UnconfirmedDeaths::Death;
@@ -30,14 +30,14 @@ void carry_out(ShardState& shard, Instant now, Slot slot, const Dead& dead, Tick
                Tell tell) {
   const RowDigest digest(shard, slot);
   const bool left = dead.node == dead.from;
-  if (tell == Tell::everybody) broadcast(shard, subject_of(slot), dead, ticket);
+  if (tell == Tell::cluster) broadcast(shard, subject_of(slot), dead, ticket);
   shard.members.incarnation(slot) = dead.incarnation;
   {
     const LiveRow live(shard, slot);
     shard.members.state(slot) = state_after_dead(left);
   }
   shard.members.set_state_changed(slot, now);
-  if (tell == Tell::everybody && !left) make_urgent(shard, now, subject_of(slot));
+  if (tell == Tell::cluster && !left) make_urgent(shard, now, subject_of(slot));
   if (tell == Tell::nobody) record_unconfirmed_death(shard, slot);
   ++shard.counters.dead_messages_applied;
   shard.report.trace(now, left ? TraceKind::member_left : TraceKind::member_dead,
@@ -46,25 +46,25 @@ void carry_out(ShardState& shard, Instant now, Slot slot, const Dead& dead, Tick
   serf_gone(shard, now, slot);
 }
 
-// Whoever has a detection time and was called dead a moment ago may be reached by some and not by
-// others. It would come back and fail again, for ever. So it looks whether it is reached, and once
-// it knows that it hardly is, it no longer says no at once: rounds/flap_damping.h. True: not now.
+// Flap damping; see rounds/flap_damping.h. A member with a detection time that was declared dead
+// twice within a minute may be reachable by only some peers, and would flap forever. It starts a
+// reachability check, and defers refutations while it is barely reachable. Returns true to defer.
 bool looks_first(ShardState& shard, Instant now, const Hosted& self, Incarnation accused) {
   constexpr Duration a_moment = std::chrono::minutes(1);
   if (to_number(self.id) != 0 || !detect_time(shard, self.slot).binds()) return false;
   FlapDamping& flap_damping = shard.flap_damping;
   flap_damping.accused = std::max(flap_damping.accused, accused);
-  if (flap_damping.waits) return true;
+  if (flap_damping.deferred) return true;
   const bool again = flap_damping.refuted != Instant{} && now - flap_damping.refuted < a_moment;
   flap_damping.refuted = now;
   if (!again) flap_damping.weak = false;
-  flap_damping.waits = flap_damping.weak || flap_damping.asks;
-  if (again && !flap_damping.asks) {
-    flap_damping.asks = true;
+  flap_damping.deferred = flap_damping.weak || flap_damping.checking;
+  if (again && !flap_damping.checking) {
+    flap_damping.checking = true;
     flap_damping.failed_attempts = 0;
     shard.wheel.arm(timer(FixedTimer::flap_damping), now);
   }
-  return flap_damping.waits;
+  return flap_damping.deferred;
 }
 
 void judge_and_apply(ShardState& shard, Instant now, const Dead& dead, Ticket ticket, Tell tell) {
@@ -94,7 +94,7 @@ void judge_and_apply(ShardState& shard, Instant now, const Dead& dead, Ticket ti
 }  // namespace
 
 void apply_dead(ShardState& shard, Instant now, const Dead& dead, Ticket ticket) {
-  judge_and_apply(shard, now, dead, ticket, Tell::everybody);
+  judge_and_apply(shard, now, dead, ticket, Tell::cluster);
 }
 
 void apply_dead_quietly(ShardState& shard, Instant now, const Dead& dead) {
@@ -102,7 +102,8 @@ void apply_dead_quietly(ShardState& shard, Instant now, const Dead& dead) {
 }
 
 std::uint32_t addresses_given_up(const ShardState& shard, Instant now) {
-  // Who is cut off gives up somebody now and then. Once that has ended, those left are the cluster.
+  // An isolated node keeps adding unconfirmed deaths. Once they stop, the remaining members are the
+  // cluster.
   if (now - shard.unconfirmed_deaths.newest > 2 * shard.options.swim.gossip_to_the_dead_time)
     return 0;
   const auto counts = [&](const UnconfirmedDeaths::Death& death) {

@@ -1,19 +1,20 @@
-// Dead messages: members that failed, members that left, and lies about ourselves.
+// Handles dead messages: failures, graceful leaves, and false reports about hosted members.
 //
-// protocol/memberlist section 10.4. A message whose sender is its subject means that it left.
+// See protocol/memberlist section 10.4. If the sender is also the subject, the member has left.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// `ticket`: who waits for the broadcast of our own leave; 0 otherwise.
+// `ticket` identifies the waiter for the broadcast of a hosted member's leave, or is 0.
 void apply_dead(ShardState& shard, Instant now, const Dead& dead, Ticket ticket);
-// What we believe and cannot prove: it is not passed on.
+// Marks a member as dead on this node only, without a broadcast. Used when there is no quorum.
 void apply_dead_quietly(ShardState& shard, Instant now, const Dead& dead);
-// At how many addresses somebody has failed in that way lately; sixteen at most.
+// Returns the number of addresses with a recent unconfirmed death, at most 16.
 std::uint32_t addresses_given_up(const ShardState& shard, Instant now);
-// Of a dead member: whether it has surely not failed in that way, so that others may be told.
+// Whether a dead member's death is certain not to be an unconfirmed one, so that it may be sent to
+// peers.
 bool death_is_confirmed(const ShardState& shard, Slot slot);
 
 }  // namespace starling

@@ -6,7 +6,7 @@ namespace {
 
 constexpr LamportTime end_of_time{UINT64_MAX};
 
-// The second round of gossip after the one that was missed has nearly always brought the event.
+// A missed event nearly always arrives within the next two gossip rounds.
 Duration patience(const ShardState& shard) {
   return 2 * shard.options.swim.gossip_interval;
 }
@@ -19,15 +19,15 @@ bool tell_event(ShardState& shard, Instant now, const EventBuffer::Held& event) 
                             .payload = event.event.payload,
                             .stamp = find_event_part(event.parts, EventPart::stamp)};
   if (shard.report.send(now, report)) return true;
-  // One that is too long for the ring would keep all others from being told, too.
+  // Drops an event that can never fit in the ring, because it would block all later events.
   if (shard.report.ever_takes(report)) return false;
   ++shard.counters.user_events_lost;
   return true;
 }
 
 void tell_up_to(ShardState& shard, Instant now, LamportTime last) {
-  shard.events.tell(last,
-                    [&](const EventBuffer::Held& event) { return tell_event(shard, now, event); });
+  shard.events.deliver(
+      last, [&](const EventBuffer::Held& event) { return tell_event(shard, now, event); });
 }
 
 void wait_for_gap(ShardState& shard, Instant now, LamportTime clock) {
@@ -40,7 +40,7 @@ void wait_for_gap(ShardState& shard, Instant now, LamportTime clock) {
 void tell_events(ShardState& shard, Instant now) {
   EventOrder& order = shard.event_order;
   const TimerId due = timer(FixedTimer::event_order);
-  if (shard.events.untold() == 0) {
+  if (shard.events.undelivered() == 0) {
     if (!shard.wheel.armed(due)) order.from = shard.events.time();
     return;
   }
@@ -51,15 +51,15 @@ void tell_events(ShardState& shard, Instant now) {
     return tell_up_to(shard, now, end_of_time);
   }
   order.from = *missing;
-  tell_up_to(shard, now, *missing);  // of which there is none
-  if (shard.events.untold() > 0 && !shard.wheel.armed(due)) {
+  tell_up_to(shard, now, *missing);  // no event has exactly this time
+  if (shard.events.undelivered() > 0 && !shard.wheel.armed(due)) {
     wait_for_gap(shard, now, shard.events.time());
   }
 }
 
 void tell_events_before(ShardState& shard, Instant now, LamportTime time, std::size_t bytes) {
   if (!shard.events.displaces(time, bytes)) return;
-  shard.events.tell(end_of_time, [&](const EventBuffer::Held& event) {
+  shard.events.deliver(end_of_time, [&](const EventBuffer::Held& event) {
     if (!tell_event(shard, now, event)) ++shard.counters.user_events_lost;
     return true;
   });

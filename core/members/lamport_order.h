@@ -1,28 +1,28 @@
-// Hands user events to the engine's owner in the order of their Lamport times.
+// Delivers user events to the application in the order of their Lamport times (Lamport 1978).
 //
-// Gossip brings events in any order: a packet carries the newest first, and what one neighbour lost
-// another brings later. A sender gives its events consecutive times, so a time that is left out
-// shows that an older event is still on its way. The idea: what came is told at the end of the
-// turn, oldest first, and what lies behind a gap waits until the gap is filled, for two gossip
-// intervals. Nothing waits without a gap, and nothing but the owner waits: every event is passed on
-// and answered for at once. An event that comes later still is told when it comes; event_repair.h
-// asks for it.
+// Gossip reorders events: a packet carries the newest first, and a lost event arrives later from
+// another peer. Senders use consecutive times, so a missing time indicates an older event in
+// flight. Received events are delivered at the end of the poll, oldest first. Events after a gap
+// are held back until the gap is filled or two gossip intervals have passed. Only delivery is
+// delayed: every event is gossiped and served to peers immediately. An event that misses the
+// timeout is delivered on arrival; event_repair.h requests it.
 //
-// shard 0's, on its thread. Bound: what waits lies in the EventBuffer, which has it told
-// before it would be dropped; an event waits for at most two of these times.
+// Runs on shard 0. Held-back events are stored in the EventBuffer and are delivered before it would
+// evict them. An event is held back for at most two timeouts.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// At the end of a turn: tells what need not wait.
+// Delivers the events that are not behind a gap. Called at the end of each poll.
 void tell_events(ShardState& shard, Instant now);
-// Before an event is taken in that would displace untold ones: tells them all.
+// Delivers all held-back events if accepting an event with this time and size would evict one.
 void tell_events_before(ShardState& shard, Instant now, LamportTime time, std::size_t bytes);
-// A push/pull brings events up to `clock`, perhaps in several parts: they wait for each other.
+// Call when a push/pull brings events up to `clock`. They may arrive in parts, so they are held
+// back until the gaps are filled.
 void expect_events(ShardState& shard, Instant now, LamportTime clock);
-// The timer is due.
+// Timer handler: skips the gaps that have timed out.
 void event_order_due(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -10,7 +10,7 @@ namespace starling {
 
 namespace {
 
-// Carries out what a status transition asks for; true when the message should be broadcast on.
+// Applies the outcome of a status transition. Returns true if the intent should be rebroadcast.
 bool carry_out(ShardState& shard, Instant now, Slot slot, const Outcome& outcome,
                MemberStatus status_before) {
   if (outcome.flap) {
@@ -34,10 +34,11 @@ bool carry_out(ShardState& shard, Instant now, Slot slot, const Outcome& outcome
   return outcome.rebroadcast;
 }
 
-// Whether an intent's time can be true; the clock goes past it. What another shard has witnessed
-// counts, too.
+// Advances the member clock past an intent's time. Returns false if the time is implausibly far
+// ahead of the clocks of all shards.
 bool witness_intent(ShardState& shard, Instant now, LamportTime time, std::string_view about) {
-  if (!shard.member_clock.believes(time) && !LamportClock(shard.member_time()).believes(time)) {
+  if (!shard.member_clock.is_plausible(time) &&
+      !LamportClock(shard.member_time()).is_plausible(time)) {
     ++shard.counters.messages_dropped;
     shard.report.trace(
         now, TraceKind::message_dropped,

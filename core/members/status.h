@@ -1,7 +1,7 @@
-// Serf's status of members: what their coming and going, and intents about them, make of it.
+// Updates Serf's member status in response to memberlist notifications and to intents.
 //
-// protocol/serf section 6. The state machine is core/serf/status_rules.h; here its outcomes become
-// reports, broadcasts and rows.
+// See protocol/serf section 6. The state machine is in core/serf/status_rules.h. This file turns
+// its outcomes into events, broadcasts and row changes.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -9,20 +9,20 @@
 
 namespace starling {
 
-// memberlist's news.
+// Notifications from the memberlist layer.
 void serf_joined(ShardState& shard, Instant now, Slot slot);
 void serf_updated(ShardState& shard, Instant now, Slot slot);
 void serf_gone(ShardState& shard, Instant now, Slot slot);
 
-// True: news that should be broadcast on (push/pull does not).
+// Both return true if the intent is new and should be rebroadcast. Push/pull ignores the result.
 bool apply_leave_intent(ShardState& shard, Instant now, const LeaveIntent& intent);
 bool apply_join_intent(ShardState& shard, Instant now, const JoinIntent& intent);
 // Stamps, applies and queues a join intent about a hosted member.
 void announce_join(ShardState& shard, Instant now, Hosted& member);
-// The same for every hosted member, if there are few; for the speaker alone if they are many: of
-// the others their alive messages tell enough.
+// Announces a join for every hosted member. If there are more than 256, announces only the
+// representative, because the alive messages of the others are sufficient.
 void announce_joins(ShardState& shard, Instant now);
-// ... of those whose home is this shard.
+// Like announce_joins(), but only for the members whose home is this shard.
 void announce_own_joins(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -22,7 +22,7 @@ SuspicionTiming timing_of(const ShardState& shard) {
           .confirmations_needed = suspicion_confirmations(swim.suspicion_mult, shard.nodes())};
 }
 
-// The jury is called so early that its finding comes when the suspicion ends.
+// Fires the timer early, so that the quorum probe finishes when the suspicion expires.
 void arm_end(ShardState& shard, Slot slot, Instant ends) {
   shard.wheel.arm(shard.suspicion_timer(slot), ends - quorum_probe_duration(shard));
 }
@@ -52,8 +52,9 @@ void start(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
       shard.counters);
 }
 
-// Whoever suspects a member that has failed has missed the news, however often it was sent, and
-// would wait for the whole suspicion. One small datagram for another, and seldom.
+// A peer that suspects a dead member has missed the dead message and would wait out the whole
+// suspicion. Replies with that message. The reply is about as small as the request and is rate
+// limited.
 void tell_late_one(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
   constexpr Duration between = std::chrono::milliseconds(10);
   if (shard.members.state(slot) != MemberState::dead || !detect_time(shard, slot)) return;
@@ -71,7 +72,8 @@ void tell_late_one(ShardState& shard, Instant now, Slot slot, const Suspect& sus
   if (out.ok()) send_datagram(shard, shard.members.endpoint(*accuser), out.written(), false);
 }
 
-// Neither those whom we watch answer, nor the quorum_probes about them: no datagram reaches us.
+// Whether all heartbeats and the resulting quorum probes have gone unanswered, which means that no
+// datagram reaches this node.
 bool is_deaf(const ShardState& shard) {
   bool asked = false;
   for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
@@ -84,13 +86,13 @@ bool is_deaf(const ShardState& shard) {
   return asked;
 }
 
-// Whether we leave an accusation of ourselves standing: rounds/flap_damping.h. One that bears our
-// own name is from a push/pull. A stream may reach a deaf member, which would come back and fail
-// again.
+// Whether to leave a suspicion of the local member unrefuted; see rounds/flap_damping.h. A suspect
+// message from this node's own name comes from a push/pull. TCP can still reach a member that
+// receives no datagrams, and refuting would make that member flap.
 bool stays_away(ShardState& shard, Slot self, const Suspect& suspect) {
   if (to_number(shard.hosted.of(self)->id) != 0) return false;
-  return shard.flap_damping.waits || (suspect.from == shard.speaker_name() &&
-                                      detect_time(shard, self).binds() && is_deaf(shard));
+  return shard.flap_damping.deferred || (suspect.from == shard.speaker_name() &&
+                                         detect_time(shard, self).binds() && is_deaf(shard));
 }
 
 }  // namespace
@@ -112,7 +114,8 @@ void apply_suspect(ShardState& shard, Instant now, const Suspect& suspect) {
     case Verdict::refute:
       if (stays_away(shard, *slot, suspect)) return;
       refute(shard, now, *shard.hosted.of(*slot), suspect.incarnation);
-      // So a watcher says that it still holds us for dead, see rounds/heartbeat.cc.
+      // A higher incarnation means that an observer still considers this member dead; see
+      // rounds/heartbeat.cc.
       if (suspect.incarnation > known.incarnation && detect_time(shard, *slot)) {
         make_urgent(shard, now, refutation_subject(shard, *shard.hosted.of(*slot)));
       }

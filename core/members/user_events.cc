@@ -8,10 +8,10 @@ namespace starling {
 namespace {
 
 constexpr Duration ordered_expected_for = std::chrono::hours(1);
-// One finds out that a member has the event, and one in ten may be lost.
+// One probe is enough to find a peer that has the event. Ten allow for packet loss.
 constexpr int probes_for_stamp = 10;
 
-// An event has come that left out the times from `clock`, the clock before it came, up to its own.
+// Call when an event skips Lamport times. `clock` is the event clock before that event arrived.
 void note_event_gap(ShardState& shard, Instant now, LamportTime clock) {
   if (shard.options.swim.push_pull_interval <= Duration::zero()) return;
   if (shard.wheel.armed(timer(FixedTimer::event_repair))) return;
@@ -19,21 +19,21 @@ void note_event_gap(ShardState& shard, Instant now, LamportTime clock) {
   look_for_gaps(shard, now);
 }
 
-// What a push/pull brings has lost its stamp. While ordered events are about, members of our kind
-// are asked for it, which takes as long as a probe finds out that they have it.
-bool is_uncertain(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
+// Whether an event must wait for its stamp. Push/pull strips stamps, so while ordered events are in
+// use, the event is requested from starling peers. A probe must first reveal a peer that has it.
+bool is_provisional(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   if (!find_event_part(event.parts, EventPart::stamp).empty()) {
     shard.ordered.expected_until = now + ordered_expected_for;
   }
   const Duration probe = shard.options.swim.probe_interval;
   if (source != EventSource::push_pull || now >= shard.ordered.expected_until) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
-  // Anew with each: the last of them has to have its time, too. But who always brings more must not
-  // keep the others waiting.
+  // Each event extends the timer, so that the last one gets the full wait. The total is capped, so
+  // that a steady stream of events cannot delay the earlier ones indefinitely.
   const Duration time = probes_for_stamp * probe;
-  const TimerId due = timer(FixedTimer::uncertain_events);
-  if (!shard.wheel.armed(due)) shard.ordered.uncertain_since = now;
-  shard.wheel.arm(due, std::min(now + time, shard.ordered.uncertain_since + 3 * time));
+  const TimerId due = timer(FixedTimer::provisional_events);
+  if (!shard.wheel.armed(due)) shard.ordered.provisional_since = now;
+  shard.wheel.arm(due, std::min(now + time, shard.ordered.provisional_since + 3 * time));
   return true;
 }
 
@@ -41,7 +41,7 @@ bool is_uncertain(ShardState& shard, Instant now, const UserEvent& event, EventS
 
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   const LamportTime clock = shard.events.time();
-  if (shard.events.believes(event.time)) {
+  if (shard.events.is_plausible(event.time)) {
     tell_events_before(shard, now, event.time,
                        event.name.size() + event.payload.size() + event.parts.size());
   }
@@ -51,19 +51,19 @@ bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, Ev
   if (way && source == EventSource::gossip) source = *way;
   const EventBuffer::Origin origin{.coalesce = event.coalesce,
                                    .parts = event.parts,
-                                   .uncertain = is_uncertain(shard, now, event, source)};
+                                   .provisional = is_provisional(shard, now, event, source)};
   switch (shard.events.accept(event.time, event.name, event.payload, origin)) {
     case EventBuffer::Verdict::fresh:
       break;
     case EventBuffer::Verdict::duplicate:
       ++shard.counters.user_events_duplicate;
       return false;
-    case EventBuffer::Verdict::before_minimum:  // sent before we joined: not worth a warning
+    case EventBuffer::Verdict::before_minimum:  // sent before this node joined; needs no warning
       ++shard.counters.user_events_old;
       return false;
     case EventBuffer::Verdict::too_old:
     case EventBuffer::Verdict::no_space:
-    case EventBuffer::Verdict::not_believed:
+    case EventBuffer::Verdict::implausible:
       ++shard.counters.user_events_old;
       shard.report.trace(now, TraceKind::event_dropped,
                          {.name = event.name, .number = to_number(event.time)}, shard.counters);
@@ -72,11 +72,11 @@ bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, Ev
   ++shard.counters.user_events;
   if (source == EventSource::repaired) ++shard.counters.user_events_repaired;
   if (const auto held = shard.events.find(id)) {
-    held->delivery->came = now;
+    held->delivery->received_at = now;
     held->delivery->source = source;
   }
   if (event.time > clock) note_event_gap(shard, now, clock);
-  return true;  // the owner is told at the end of the turn, see lamport_order.h
+  return true;  // delivered at the end of the poll; see lamport_order.h
 }
 
 bool gossips_by_ids(const ShardState& shard) {

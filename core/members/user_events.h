@@ -1,26 +1,24 @@
-// User events: taken in once, passed on, and missed.
+// Accepts and deduplicates user events, and detects missed ones. Runs on shard 0.
 //
-// protocol/serf section 9. Senders stamp events with consecutive Lamport times, so a time that is
-// left out gives a missed event away with the next one. The gap is given as long as gossip takes;
-// if it is still there, exchange/event_repair.h asks for it. The owner is told at the end of the
-// turn (lamport_order.h). shard 0's.
+// See protocol/serf section 9. Senders use consecutive Lamport times, so a skipped time reveals a
+// missed event. If gossip does not fill the gap in time, exchange/event_repair.h requests the
+// event. Events are delivered to the application at the end of the poll (lamport_order.h).
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// True: news that should be passed on (push/pull does not).
+// Returns true if the event is new and should be gossiped. Push/pull ignores the result.
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source);
 
-// Whether there are members of our kind: gossip among them is over within a tick, so what is
-// missing then can be asked for while the owner waits for it.
+// Whether the cluster has starling peers. Gossip among them completes within one tick, so a missing
+// event can be requested while later events are still held back.
 bool gossips_by_ids(const ShardState& shard);
-// How long gossip may take to bring what is on its way: every member sends an update for so many
-// ticks, and nearly all have it long before the first one stops.
+// Returns how long to wait for an event to arrive by gossip. Each member retransmits it for several
+// ticks, and nearly all members have it long before the first sender stops.
 Duration gossip_time(const ShardState& shard);
-// Looks at the times that have passed since the last gap was looked at; arms the timer of repairs
-// if one is missing.
+// Checks the Lamport times since the previous check, and arms the repair timer if one is missing.
 void look_for_gaps(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -7,7 +7,7 @@ namespace starling {
 
 namespace {
 
-// Serf's messages travel as user messages: one type byte more than memberlist counts for a part.
+// A Serf message is sent as a memberlist user message, which adds one type byte to each part.
 constexpr std::size_t user_part_overhead_bytes = compound_part_overhead_bytes + 1;
 
 Dissemination& queue_of(ShardState& shard, SerfQueue queue) {
@@ -47,8 +47,8 @@ std::size_t fill_members(ShardState& shard, CompoundBuilder& builder, std::size_
   return used;
 }
 
-// Events are queued with a byte before them that says for whom they are. It takes the place of the
-// type byte in the reckoning.
+// Each queued event is prefixed with a Recipients byte. For size accounting, that byte stands in
+// for the user message type byte.
 std::size_t fill_events(ShardState& shard, CompoundBuilder& builder, std::size_t bytes_max,
                         bool starling_peers) {
   const FetchLimits limits{.overhead = compound_part_overhead_bytes,

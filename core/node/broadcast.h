@@ -1,37 +1,37 @@
-// Queueing what gossip carries, and taking it out again in the right order.
+// Queues messages for gossip and fills packets from the queues in priority order.
 //
-// protocol/memberlist section 14, protocol/serf section 5. Membership updates go first, then Serf's
-// intents, queries and events, each seeing the room that is left.
+// See protocol/memberlist section 14 and protocol/serf section 5. Membership updates go first.
+// Serf's intents, queries and events follow, each using the space that remains.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// memberlist names a broadcast after its subject, so that the newest statement about a member
-// replaces the older ones; refutations have a name of their own (section 10.5).
+// As in memberlist, a broadcast is keyed by its subject, so a newer update about a member replaces
+// older ones. Refutations use a separate subject (section 10.5).
 constexpr Subject subject_of(Slot slot) {
   return Subject{to_number(slot)};
 }
 Subject refutation_subject(const ShardState& shard, const Hosted& member);
 
-// Encodes and queues a statement about a member. `ticket` as in Waiters; 0: nobody waits.
+// Encodes and queues an update about a member. `ticket` identifies a waiter (see Waiters), or is 0.
 template <class Message>
 void broadcast(ShardState& shard, Subject subject, const Message& message, Ticket ticket = 0) {
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
   encode(message, out);
-  CHECK(out.ok());  // names and metadata are bounded when they come in
+  CHECK(out.ok());  // the lengths of names and metadata are checked on receipt
   shard.broadcasts.enqueue(subject, out.written(), ticket);
 }
 
-// Queues a Serf message (its type byte first), in the queue of its kind.
+// Queues a Serf message, which starts with its type byte, in the given queue.
 enum class SerfQueue : std::uint8_t { intents, queries };
 void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ticket = 0);
 
-// The members that get a user event with gossip. Members of our kind hear of most events otherwise
-// (rounds/event_gossip.h). A packet to one of them counts for what it leaves out, too, so a member
-// of another kind gets exactly as many copies as it would among its like.
+// Selects the peers that receive a user event through the broadcast queue. Starling peers get most
+// events through rounds/event_gossip.h instead. A packet to a starling peer still counts as a
+// transmit of the events it omits, so a Serf peer gets as many copies as in a pure Serf cluster.
 enum class Readers : std::uint8_t { everybody, strangers };
 void broadcast_event(ShardState& shard, Bytes message, Readers readers);
 
@@ -40,12 +40,12 @@ inline bool anything_to_gossip(const ShardState& shard) {
   return !shard.broadcasts.empty() || !shard.intent_queue.empty() || !shard.query_queue.empty() ||
          !shard.event_queue.empty();
 }
-// Adds queued messages to a datagram, `bytes_max` of them including each part's overhead. `kin`: it
-// goes to a member of our kind.
+// Adds queued messages to a datagram, up to `bytes_max` including the overhead of each part.
+// `starling_peers` is true if the recipient is a starling peer.
 void fill_broadcasts(ShardState& shard, CompoundBuilder& builder, std::size_t bytes_max,
                      bool starling_peers = false);
 
-// memberlist's and Serf's transmit limits as of now.
+// The current transmit limits of memberlist and Serf.
 std::uint32_t membership_transmits(const ShardState& shard);
 std::uint32_t serf_transmits(const ShardState& shard);
 

@@ -1,7 +1,7 @@
-// Commands that wait for a broadcast to be sent out: a small fixed table of tickets.
+// A small fixed table of commands that wait for a broadcast to finish.
 //
-// Dissemination hands a ticket back when its message was sent often enough, replaced or dropped.
-// Owned by a Node.
+// Dissemination returns a ticket when its message has reached the transmit limit, or was replaced
+// or dropped. Owned by ShardState.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace starling {
 
-// Names one wait; never zero. The low 8 bits are the place in the table plus one.
+// Identifies one waiter; never zero. The low 8 bits are the table index plus one.
 using Ticket = std::uint32_t;
 
 class Waiters {
@@ -23,11 +23,11 @@ class Waiters {
   struct Waiter {
     Kind kind{};
     std::uint64_t request_id = 0;
-    HostedId hosted{};  // who leaves
-    std::uint32_t place = 0;
+    HostedId hosted{};  // the member that is leaving
+    std::uint32_t index = 0;
   };
 
-  // A new ticket; 0 when the table is full.
+  // Adds a waiter and returns its ticket, or 0 if the table is full.
   Ticket add(Kind kind, std::uint64_t request_id, HostedId hosted = {}) {
     for (std::uint32_t i = 0; i < waiters_max; ++i) {
       if (tickets_[i] != 0) continue;
@@ -38,15 +38,15 @@ class Waiters {
     }
     return 0;
   }
-  static std::uint32_t place(Ticket ticket) { return (ticket & 0xff) - 1; }
+  static std::uint32_t index_of(Ticket ticket) { return (ticket & 0xff) - 1; }
 
-  // Takes the waiter of a ticket out; nullopt for a ticket that ended before.
+  // Removes and returns the waiter of a ticket. Returns nullopt if the wait has already ended.
   std::optional<Waiter> take(Ticket ticket) {
-    const std::uint32_t i = place(ticket);
+    const std::uint32_t i = index_of(ticket);
     if (i >= waiters_max || tickets_[i] != ticket) return std::nullopt;
     return take_place(i);
   }
-  // The same by place, for its timer.
+  // Removes and returns the waiter at index `i`. Called when its timer fires.
   std::optional<Waiter> take_place(std::uint32_t i) {
     if (tickets_[i] == 0) return std::nullopt;
     tickets_[i] = 0;

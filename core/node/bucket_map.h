@@ -1,7 +1,7 @@
-// Which shard owns which member: buckets of the name hash, permuted per node.
+// BucketMap assigns members to shards by the bucket of their name hash.
 //
-// Two nodes never cut the cluster the same way, so that nothing local to a shard repeats across the
-// cluster. With one shard everything is its own. Immutable; shared by all shards of a node.
+// Each node shuffles the assignment differently, so that a problem local to one shard does not
+// affect the same members across the cluster. Immutable, and identical in all shards of a node.
 #pragma once
 
 #include <array>
@@ -15,7 +15,7 @@ enum class ShardId : std::uint8_t {};
 
 class BucketMap {
  public:
-  // Deals the buckets out evenly to `shards` shards, in an order drawn from `rng`.
+  // Distributes the buckets evenly over `shards` shards, in an order shuffled with `rng`.
   BucketMap(std::uint32_t shards, Rng& rng) {
     for (std::size_t i = 0; i < bucket_count; ++i) {
       owners_[i] = ShardId{static_cast<std::uint8_t>(i % shards)};

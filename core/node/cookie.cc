@@ -10,7 +10,7 @@
 namespace starling {
 
 SyncCookie cookie_for(const ShardState& shard, const IpAddress& address) {
-  // IPv4 in its sixteen bytes, as a socket for both may give it.
+  // Normalizes IPv4 to the 16-byte mapped form, which a dual-stack socket may report.
   std::array<std::byte, 16> place{};
   const Bytes raw = address.bytes();
   if (raw.size() == 4) place[10] = place[11] = std::byte{0xff};
@@ -20,7 +20,7 @@ SyncCookie cookie_for(const ShardState& shard, const IpAddress& address) {
   const KeystreamBlock block = keystream_block(shard.cookie_key, input);
   std::uint32_t cookie = 0;
   std::memcpy(&cookie, block.data(), sizeof cookie);
-  return SyncCookie{std::max(cookie, 1u)};  // zero is none
+  return SyncCookie{std::max(cookie, 1u)};  // zero means no cookie
 }
 
 void give_cookies(const ShardState& shard, MutableBytes body, const IpAddress& address) {

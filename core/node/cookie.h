@@ -1,5 +1,5 @@
-// Cookies: who shows one has received something at its address, and may be told more than it asks
-// with (wire/sync.h, wire/extension.h).
+// Address validation cookies. A peer that echoes its cookie proves that it receives packets at its
+// address, and may then get responses larger than its requests (wire/sync.h, wire/extension.h).
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -7,10 +7,10 @@
 
 namespace starling {
 
-// What the peers at this address have to show. Whichever shard gave it: all have the same key.
-// Never zero.
+// Returns the cookie that peers at `address` must echo. Never zero. All shards share one key, so
+// any shard can validate it.
 SyncCookie cookie_for(const ShardState& shard, const IpAddress& address);
-// Writes it into all rumours (wire/extension.h) among the messages of a datagram to this address.
+// Writes the cookie for `address` into every extension message (wire/extension.h) in `body`.
 void give_cookies(const ShardState& shard, MutableBytes body, const IpAddress& address);
 
 }  // namespace starling

@@ -23,7 +23,7 @@ void measure(ShardState& shard, Instant now, const ProbeMeasurement& measurement
                        {.name = measurement.name, .error = peer.error()}, shard.counters);
     return;
   }
-  if (CoordinateClient::judge(*peer, measurement.round_trip) != CoordinateProblem::none) {
+  if (CoordinateClient::validate(*peer, measurement.round_trip) != CoordinateProblem::none) {
     ++shard.counters.coordinates_rejected;
     return;
   }

@@ -1,9 +1,8 @@
-// Network coordinates in a shard: what acks carry, what probes measure, what the owner asks.
+// Updates the node's network coordinate from probe round trips (Vivaldi: Dabek et al. 2004).
 //
-// protocol/serf section 14. A node has one coordinate, whatever shards and hosted members it has:
-// they stand at the same place. It is moved on shard 0 only. The other shards mail it what
-// their probes measure, and it mails them the coordinate that results, which all give with their
-// acks.
+// See protocol/serf section 14. A node has one coordinate, shared by all its shards and hosted
+// members. Only shard 0 updates it. The other shards send their measurements to shard 0, which
+// sends the resulting coordinate back. Every shard includes that coordinate in its acks.
 #pragma once
 
 #include "core/api/commands.h"
@@ -11,8 +10,8 @@
 
 namespace starling {
 
-// What one probe of `name` found out. `payload` is the ack's: nothing from peers without
-// coordinates.
+// The result of one probe of member `name`. `payload` is the ack's payload, which is empty if the
+// peer has coordinates disabled.
 struct ProbeMeasurement {
   std::string_view name;
   Bytes payload;
@@ -21,20 +20,20 @@ struct ProbeMeasurement {
 
 // Called once at start, on every shard.
 void start_coordinates(ShardState& shard);
-// The payload of our acks; empty where coordinates are off.
+// Returns the payload for this node's acks, or an empty span if coordinates are disabled.
 Bytes own_coordinate_payload(const ShardState& shard);
 
-// A probe was acknowledged by its target itself, in time.
+// Records a probe that its target acknowledged directly and before the timeout.
 void take_measurement(ShardState& shard, Instant now, const ProbeMeasurement& measurement);
-// Serf forgets this member: so do we.
+// Removes a member's cached coordinate. Called when Serf reaps the member.
 void forget_coordinate(ShardState& shard, std::string_view name);
 
 void answer_coordinate(ShardState& shard, Instant now, std::uint64_t request_id,
                        const commands::Coordinate& command);
 
-// On shard 0: what another shard has measured.
+// Applies another shard's measurement. Runs on shard 0.
 void apply_measurement(ShardState& shard, Instant now, const shard_messages::Measured& mail);
-// On the others: where we are now.
+// Stores the coordinate that shard 0 has sent. Runs on the other shards.
 void take_own_coordinate(ShardState& shard, const shard_messages::OwnCoordinate& mail);
 
 }  // namespace starling

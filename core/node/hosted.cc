@@ -8,13 +8,13 @@ namespace starling {
 
 namespace {
 
-// The longest permitted name fits for every place of a small engine; a large one has room for names
-// of ordinary length.
+// A small engine has space for names of the maximum length. A large engine has space for names of
+// typical length.
 std::size_t names_bytes(std::uint32_t hosted_max) {
   return std::size_t{65'536} + std::size_t{hosted_max} * 96;
 }
 
-// At most half full, so that probing sequences stay short.
+// Keeps the index at most half full, so that probe sequences stay short.
 std::size_t index_places(std::uint32_t hosted_max) {
   return std::bit_ceil(std::size_t{hosted_max} * 2 + 2);
 }
@@ -73,7 +73,8 @@ Hosted* HostedMembers::add_at(HostedId id, std::string_view name, const Endpoint
 
 void HostedMembers::remove(Hosted& hosted) {
   CHECK(hosted.used);
-  // Moves later entries of the same run up, so that no search stops too early.
+  // Backward-shift deletion: moves later entries of the run into the hole, so that lookups find
+  // them.
   std::size_t hole = index_place(hosted);
   const std::size_t mask = index_.size() - 1;
   for (std::size_t at = (hole + 1) & mask; index_[at] != 0; at = (at + 1) & mask) {
@@ -114,7 +115,7 @@ void HostedMembers::count(const Hosted& hosted, std::uint32_t by) {
 }
 
 Hosted* HostedMembers::find(std::string_view wanted) {
-  // Most engines host one, whom every ping names.
+  // Fast path: most engines host one member, and every ping looks it up.
   if (end_ == 1) return name(hosted_[0]) == wanted ? &hosted_[0] : nullptr;
   const NameHash hash = hash_name(wanted);
   for (std::size_t at = home(hash); index_[at] != 0; at = (at + 1) & (index_.size() - 1)) {

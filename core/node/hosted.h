@@ -1,11 +1,11 @@
-// The members that an engine hosts: usually one, in an appliance or a swarm thousands.
+// The members that an engine hosts: usually one, but thousands in a gateway or a swarm.
 //
-// Each is an ordinary member on the wire: it has its own name, incarnation, health score and probe,
-// refutes for itself and leaves for itself. All share the engine's member table, queues and
-// digests, so what one has heard, all have. What everybody else may know about a hosted member is
-// its row in the table; what only its host knows is here. Owned by a Node; one thread.
+// On the wire each is an ordinary member. It has its own name, incarnation, health score and probe,
+// and it refutes and leaves independently. All hosted members share the engine's member table,
+// queues and digests. The public state of a hosted member is its row in the member table; this file
+// holds its private state. Owned by ShardState; single-threaded.
 //
-// Bound: CapacityOptions::hosted_max places, and a slab for their names.
+// Bounded by CapacityOptions::hosted_max entries, plus a slab for their names.
 #pragma once
 
 #include <array>
@@ -24,16 +24,16 @@
 
 namespace starling {
 
-// The probe that a hosted member runs now; memberlist runs one at a time (protocol/memberlist
-// section 11).
+// A hosted member's current probe. As in memberlist, a member runs one probe at a time
+// (protocol/memberlist section 11).
 struct Probe {
   enum class Stage : std::uint8_t { idle, direct, indirect };
   Stage stage = Stage::idle;
   bool stream_acked = false;
-  bool tick_pending = false;  // a tick came while the probe ran; memberlist keeps one
+  bool tick_pending = false;  // a tick fired during the probe; memberlist buffers one tick
   SequenceNumber sequence{};
   Slot target{};
-  NameHash target_hash{};  // the row may be taken by another name while the probe runs
+  NameHash target_hash{};  // detects reuse of the row by another member during the probe
   Incarnation incarnation{};
   Instant started{};
   Instant deadline{};
@@ -41,7 +41,7 @@ struct Probe {
   unsigned nacks_received = 0;
 };
 
-// Names a hosted member within its engine. 0 is the one that EngineOptions::name describes.
+// Identifies a hosted member within its engine. 0 is the member named by EngineOptions::name.
 enum class HostedId : std::uint32_t {};
 constexpr std::uint32_t to_number(HostedId id) {
   return static_cast<std::uint32_t>(id);
@@ -51,23 +51,23 @@ struct Hosted {
   Hosted() : awareness(1) {}
 
   bool used = false;
-  // memberlist's leave flag: statements about the member are no longer answered.
+  // memberlist's leave flag. Once it is set, messages about this member are no longer refuted.
   bool swim_left = false;
-  bool remove_when_left = false;  // its place is free once it has left
+  bool remove_when_left = false;  // free this entry once the member has left
   LeaveStage leave = LeaveStage::none;
   HostedId id{};
   SlabRef name = SlabRef::none;
   NameHash hash{};
-  Slot slot = no_slot;  // its row, from its first alive message on
-  Endpoint advertise;   // what peers are told; also the Source of its pings
+  Slot slot = no_slot;  // the member's row, set by its first alive message
+  Endpoint advertise;   // the advertised address; also the Source of its pings
   Incarnation incarnation{};
   Awareness awareness;
   Probe probe;
-  // The last queries that were answered in the member's own name; one answer for each. A second
-  // answer to an older one is dropped by the asker.
+  // The last queries that this member responded to, to allow one response per query. The query's
+  // originator drops duplicate responses to older queries.
   std::array<std::uint64_t, 4> answered{};
   std::uint64_t leave_token = 0;
-  std::uint32_t generation = 0;  // tells one use of the place from the next, across shards
+  std::uint32_t generation = 0;  // distinguishes successive uses of this entry across shards
 };
 
 class HostedMembers {
@@ -75,30 +75,31 @@ class HostedMembers {
   HostedMembers(Arena& arena, std::uint32_t hosted_max, std::uint32_t members_max);
   static std::size_t footprint(std::uint32_t hosted_max, std::uint32_t members_max);
 
-  // A new one in the lowest free place; nullptr when all are taken. The name must not be hosted.
+  // Adds a member at the lowest free index. Returns nullptr if the table is full. `name` must not
+  // be hosted already.
   Hosted* add(std::string_view name, const Endpoint& advertise, std::int32_t awareness_bound);
-  // The same in a place that another shard has chosen; who was there goes.
+  // Adds a member at an index that another shard has chosen, replacing any previous member there.
   Hosted* add_at(HostedId id, std::string_view name, const Endpoint& advertise,
                  std::int32_t awareness_bound);
-  // The row stays; it is an ordinary member's from now on.
+  // Stops hosting a member. Its row remains as that of an ordinary member.
   void remove(Hosted& hosted);
-  // Ties a hosted member to its row.
+  // Associates a hosted member with its row.
   void settle(Hosted& hosted, Slot slot);
   void set_leave(Hosted& hosted, LeaveStage stage);
 
   std::uint32_t size() const { return size_; }
-  // Of those with a row, so of several shards those whose home this is: who does not leave, and who
-  // has not left.
+  // Counts of the hosted members that have a row in this shard. staying() counts those that have
+  // not started to leave; present() counts those that have not yet left.
   std::uint32_t staying() const { return staying_; }
   std::uint32_t present() const { return present_; }
   std::uint32_t capacity() const { return static_cast<std::uint32_t>(hosted_.size()); }
-  // One past the highest place in use.
+  // One past the highest index in use.
   std::uint32_t end() const { return end_; }
   Hosted& at(std::uint32_t place) { return hosted_[place]; }
   const Hosted& at(std::uint32_t place) const { return hosted_[place]; }
   std::string_view name(const Hosted& hosted) const { return as_text(names_.get(hosted.name)); }
 
-  // nullptr when no hosted member has this name or this row.
+  // find() and of() return nullptr if no hosted member has this name or row.
   Hosted* find(std::string_view name);
   bool has(NameHash hash) const;
   Hosted* of(Slot slot) {
@@ -107,8 +108,8 @@ class HostedMembers {
   }
   const Hosted* of(Slot slot) const { return const_cast<HostedMembers*>(this)->of(slot); }
 
-  // The member that speaks for the engine as a whole: the first that has not begun to leave, or,
-  // when all have, the first. nullptr when none is left.
+  // Returns the member that represents the engine as a whole: the first that has not started to
+  // leave, or the first if all have. Returns nullptr if no member is hosted.
   Hosted* speaker();
 
   template <std::invocable<Hosted&> Each>
@@ -123,17 +124,18 @@ class HostedMembers {
     return static_cast<std::size_t>(to_number(hash)) & (index_.size() - 1);
   }
   std::size_t index_place(const Hosted& hosted) const;
-  // Takes a member with a row in or out of the counts.
+  // Adds `by` (1 or -1) to the counts that include this member. The member must have a row.
   void count(const Hosted& hosted, std::uint32_t by);
 
   Slab names_;
   std::span<Hosted> hosted_;
-  std::span<std::uint32_t> index_;      // place + 1, open addressing by name; 0: empty
-  std::span<std::uint32_t> hosted_at_;  // place + 1, by slot; 0: not hosted here
+  std::span<std::uint32_t> index_;  // open addressing by name; holds index + 1, or 0 if empty
+  // by slot; holds index + 1, or 0 if the member is not hosted
+  std::span<std::uint32_t> hosted_at_;
   std::uint32_t size_ = 0;
   std::uint32_t end_ = 0;
-  std::uint32_t first_ = 0;  // all lower places are in use
-  // No lower place holds somebody, and somebody who does not leave.
+  std::uint32_t first_ = 0;  // all lower indexes are in use
+  // Lower bounds on the index of the first member, and of the first member that is not leaving.
   std::uint32_t lowest_ = 0, lowest_staying_ = 0;
   std::uint32_t staying_ = 0, present_ = 0;
 };

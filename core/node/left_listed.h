@@ -1,8 +1,8 @@
-// LeftListed: names that a push/pull state lists as left and that have no row here.
+// LeftListed holds names that a push/pull state lists as left and that have no row on this node.
 //
-// Serf's states name the left before they give the status times, so a merge has to remember them
-// for a moment. A small table without chains; what finds no place is forgotten, and its member
-// counts as joined until its own leave intent arrives. Owned by a Node.
+// Serf's state lists left members before their status times, so a merge must remember the names
+// briefly. This is a small open-addressing table. A name that does not fit is dropped, and its
+// member counts as joined until its leave intent arrives. Owned by ShardState.
 #pragma once
 
 #include <array>
@@ -14,9 +14,9 @@ namespace starling {
 
 class LeftListed {
  public:
-  static constexpr std::size_t places = 4096;
+  static constexpr std::size_t table_size = 4096;
 
-  // `merge`: the number of the merge, never 0. Entries of other merges make room.
+  // `merge` identifies the merge and is never 0. Entries of other merges are overwritten.
   void add(std::uint32_t merge, NameHash hash) {
     for (std::size_t step = 0; step < steps_max; ++step) {
       Entry& entry = at(hash, step);
@@ -40,9 +40,9 @@ class LeftListed {
     std::uint32_t merge = 0;
   };
   Entry& at(NameHash hash, std::size_t step) {
-    return entries_[(static_cast<std::size_t>(to_number(hash)) + step) % places];
+    return entries_[(static_cast<std::size_t>(to_number(hash)) + step) % table_size];
   }
-  std::array<Entry, places> entries_{};
+  std::array<Entry, table_size> entries_{};
 };
 
 }  // namespace starling

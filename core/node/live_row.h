@@ -1,6 +1,6 @@
-// LiveRow: keeps the counts of live members right while one row changes.
+// LiveRow is a scope guard that keeps the live member counts correct while one row changes.
 //
-// Made before a row changes its state, its owner or its abilities, and gone after it. Not nested.
+// Construct it before changing a row's state, hosted status or abilities. Scopes must not nest.
 #pragma once
 
 #include "core/node/shard_state.h"

@@ -1,9 +1,9 @@
-// Tethers: the memory of the streams that are held to learn when a process ends.
+// State of liveness connections: idle TCP connections whose close signals that a process exited.
 //
-// What is done with ours is in rounds/liveness_dial.h, with those of others in
-// exchange/liveness_accept.h. They are no sessions (node/session_pool.h): those are large, have
-// deadlines, and strangers may take all of them. Owned by a Node; shard 0's, but for what each
-// shard notes about those whom it watches. One thread.
+// rounds/liveness_dial.h handles outbound connections, and exchange/liveness_accept.h handles
+// inbound ones. They do not use sessions (node/session_pool.h), because sessions are large, have
+// deadlines, and can be exhausted by untrusted senders. Owned by ShardState; single-threaded. Shard
+// 0 holds the connections, and every shard tracks refusals for the members that it observes.
 #pragma once
 
 #include <algorithm>
@@ -20,25 +20,25 @@
 
 namespace starling {
 
-// A member that one of our shards wants to hold a tether to.
+// A member to which a shard requests a liveness connection.
 struct LivenessTarget {
   NameHash member{};
   Endpoint at;
 };
 
-// A stream from us to a member that we watch. All zero: none.
+// A connection from this node to a member that it observes. All zeros means unused.
 struct OutboundLiveness {
   enum class Stage : std::uint8_t {
     unused,
-    rests,  // dialled when it is due
-    dials,  // given up when it is due
-    holds,
+    rests,       // dialed at `due`
+    connecting,  // abandoned at `due`
+    connected,
   };
   Stage stage = Stage::unused;
-  bool wanted = false;               // still, by the shard that watches the member
-  bool held = false;                 // the process that is there has taken one from us
-  std::uint8_t failed_attempts = 0;  // ended at once, in a row
-  ShardId observer{};                // the shard
+  bool requested = false;            // the observing shard still requests this connection
+  bool held = false;                 // the remote process has accepted a connection before
+  std::uint8_t failed_attempts = 0;  // consecutive connections that closed immediately
+  ShardId observer{};                // the shard that observes the member
   NameHash member{};
   Endpoint at;
   StreamId stream{};
@@ -46,39 +46,39 @@ struct OutboundLiveness {
   Instant held_since{};
 };
 
-// A stream from somebody who watches a member that we host. All zero: none.
+// A connection from an observer of a hosted member. All zeros means unused.
 struct InboundLiveness {
   bool used = false;
   StreamId stream{};
-  NameHash meant{}, from{};
+  NameHash target{}, from{};
   IpAddress source;  // see core/base/source.h
 };
 
-// The machine of a member that this shard watches says that nobody listens there any more. All
-// zero: none.
+// Records that the machine of an observed member refuses connections. All zeros means unused.
 struct Refusal {
   bool used = false;
-  std::uint8_t asked = 0;  // pings since
+  std::uint8_t asked = 0;  // pings sent since the refusal
   NameHash member{};
   Instant since{};
   Instant due{};
 };
 
 struct LivenessConnections {
-  // A member is watched by three, and watches as many; more while tables differ, and in a Serf
-  // cluster with few starlings.
+  // A member normally has three observers and observes three members. The numbers are higher while
+  // member tables differ, and in a Serf cluster with few starling peers.
   static constexpr std::uint32_t own_max = 64;
   static constexpr std::uint32_t taken_max = 64;
-  // Of those, from one source: all watchers may live behind one address, but no stranger has more.
+  // Limit on inbound connections from one source. It lets all observers share an address, but stops
+  // an untrusted sender from filling the table.
   static constexpr std::uint32_t source_max = 8;
 
-  // What is said once, sealed and behind the longest label.
+  // Buffer for the hello message, large enough for encryption and the longest label.
   using Greeting = std::array<std::byte, 384>;
 
   explicit LivenessConnections(Arena& arena)
-      : own(arena.make_zeroed<OutboundLiveness>(own_max)),
+      : outbound(arena.make_zeroed<OutboundLiveness>(own_max)),
         greetings(arena.make_zeroed<Greeting>(own_max)),
-        taken(arena.make_zeroed<InboundLiveness>(taken_max)),
+        inbound(arena.make_zeroed<InboundLiveness>(taken_max)),
         refusals(arena.make_zeroed<Refusal>(own_max)) {}
   static std::size_t footprint() {
     Footprint sum;
@@ -89,12 +89,12 @@ struct LivenessConnections {
     return sum.total();
   }
 
-  std::span<OutboundLiveness> own;
-  std::span<Greeting> greetings;  // of each, until it is written
-  std::span<InboundLiveness> taken;
-  // Of each shard:
+  std::span<OutboundLiveness> outbound;
+  std::span<Greeting> greetings;  // one per outbound connection, valid until it is written
+  std::span<InboundLiveness> inbound;
+  // Used by every shard:
   std::span<Refusal> refusals;
-  bool wished = false;  // its last list of wishes was not empty
+  bool wished = false;  // this shard's last list of targets was not empty
 };
 
 }  // namespace starling

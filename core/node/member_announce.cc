@@ -8,7 +8,7 @@ namespace starling {
 
 namespace {
 
-// In the queue it stands where the message has its type.
+// Replaces the type byte of a queued alive message that is announced by id.
 constexpr std::byte by_id_mark{extension_message_type};
 
 std::uint32_t starling_peers_estimate(const ShardState& shard) {
@@ -23,7 +23,7 @@ bool strangers_about(const ShardState& shard) {
 
 void let_go_by_id(ShardState& shard, Subject subject) {
   const MutableBytes queued = shard.broadcasts.about(subject);
-  // Who has no digests is not told ids, and could not answer.
+  // Without digests, this node does not use extension messages and could not serve an IWANT.
   if (!shard.sync || queued.empty()) return;
   queued.front() = by_id_mark;
   shard.announcements_queued = starling_peers_estimate(shard) > 0;
@@ -57,7 +57,7 @@ std::size_t IdsAlong::add(Bytes queued) {
   }
   const bool first = out_.size() == extension_header_bytes;
   const std::size_t before = first ? 0 : out_.size();
-  Scratch scratch;  // not needed for what we have written ourselves
+  Scratch scratch;  // stays unused for messages that this node has encoded
   const Decoded<Alive> alive = decode_alive(queued.subspan(1), scratch);
   CHECK(alive);
   put_member_id({.name = to_number(hash_name(alive->node)), .incarnation = alive->incarnation},

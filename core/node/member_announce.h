@@ -1,16 +1,15 @@
-// News about members by id: what gossip says to members of our kind in place of most alive
-// messages.
+// Announces member updates to starling peers by id (IHAVE) instead of sending full alive messages.
 //
-// The problem: every member sends each alive message as often as memberlist does, 16 to 28 times,
-// and all but one of them tell somebody what he knows. The idea: the same queue, the same draws, as
-// often as ever, but a packet to a member of our kind has the hash of the name and the incarnation
-// instead, nine bytes for a hundred. Who lacks it asks (exchange/member_fetch.h). Because nobody is
-// told less often than before, nobody is missed more often; and because rare news begins at once
-// instead of with the next tick, the questions make nothing later. Members of Serf's kind find in
-// their packets what they always did.
+// memberlist sends each alive message 16 to 28 times, and all but one of the copies that a member
+// receives are redundant. starling keeps the same queue, targets and transmit count. However, a
+// packet to a starling peer carries only the name hash and incarnation: 9 bytes instead of about
+// 100. A peer that lacks the update requests it (exchange/member_fetch.h). The transmit count is
+// unchanged, so the chance of missing a peer is unchanged too. An infrequent update is announced
+// immediately instead of at the next tick, which offsets the extra round trip. Serf peers always
+// receive full messages.
 //
-// In full go what is urgent (refutations, suspicions, deaths, who comes back) and who says a name
-// for the first time: others may have to object.
+// Urgent updates (refutations, suspicions, deaths, rejoins) are always sent in full. So is a
+// member's first claim to its name, because peers may need to detect a conflict.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -18,21 +17,22 @@
 
 namespace starling {
 
-// The id of the alive message that was just queued about the subject is enough for our kind.
+// Marks the alive message just queued for `subject` to be announced to starling peers by id.
 void let_go_by_id(ShardState& shard, Subject subject);
 
-// Of a message in the queue: whether it was queued so, and the message as others take it. Valid
-// until the next call.
+// Whether a queued message was marked by announce_by_id().
 bool goes_by_id(Bytes queued);
+// Returns a queued message in its full wire form. The result is valid until the next call.
 Bytes in_full(ShardState& shard, Bytes queued);
 
-// The ids in one datagram to a member of our kind. Their cookies are yet to be given.
+// Collects the member ids for one datagram to a starling peer. The caller fills in the cookies.
 class IdsAlong {
  public:
   IdsAlong(ShardState& shard, CompoundBuilder& builder);
-  // What the id of a message that goes_by_id() has taken of the datagram. Where members of another
-  // kind are about it is as much as the message would have: otherwise packets to us would use up
-  // what theirs have no room for, and they would get fewer copies.
+  // Adds the id of a message for which is_announced_by_id() is true. Returns the number of bytes to
+  // charge to the datagram. If the cluster has Serf peers, that is the size of the full message.
+  // Otherwise packets to starling peers would use up transmits of messages that do not fit in
+  // packets to Serf peers, and Serf peers would get fewer copies.
   std::size_t add(Bytes queued);
   void finish();
 

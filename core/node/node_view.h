@@ -1,9 +1,9 @@
-// NodeView: the few numbers that the shards of one node know of each other.
+// NodeView holds the few values that the shards of one node share.
 //
-// SWIM's formulas want the size of the whole cluster, a shard holds only its part of the members.
-// So every shard publishes its counts here, and the home shard of a hosted member its health. One
-// writer for each value, relaxed: nothing is published by them, and a number that is a turn old is
-// as good. Lies in the engine's memory; every shard of the node reads it.
+// SWIM's formulas need the size of the whole cluster, but a shard holds only some of the members.
+// Each shard therefore publishes its counts here, and the home shard of a hosted member publishes
+// its health score. Each value has one writer. Counts use relaxed ordering, because they guard no
+// other data and may be one poll out of date. Stored in the engine's arena; read by every shard.
 #pragma once
 
 #include <algorithm>
@@ -24,30 +24,31 @@
 namespace starling {
 
 struct alignas(cache_line_bytes) ShardView {
-  std::atomic<std::uint32_t> nodes{0};        // listed members that the shard owns
-  std::atomic<std::uint32_t> live_others{0};  // of them alive or suspect, and hosted by others
-  std::atomic<std::uint32_t> live_starling_peers{0};  // of them, those that understand rumours
-  std::atomic<std::uint32_t> gossip_targets{0};  // members that gossip goes to, see rounds/gossip.h
-  std::atomic<std::uint32_t> serf_total{0};      // members that Serf's layer knows
-  std::atomic<std::uint64_t> member_time{0};     // the shard's Lamport clock of members
-  std::atomic<std::uint32_t> events{0};          // what shard 0's recent events add up to
-  // How far behind us the first members are that watch others, see rounds/successors.h.
+  std::atomic<std::uint32_t> nodes{0};                // listed members that the shard owns
+  std::atomic<std::uint32_t> live_others{0};          // alive or suspect members on other nodes
+  std::atomic<std::uint32_t> live_starling_peers{0};  // the starling peers among them
+  std::atomic<std::uint32_t> gossip_targets{0};  // members eligible for gossip; see rounds/gossip.h
+  std::atomic<std::uint32_t> serf_total{0};      // members known to the Serf layer
+  std::atomic<std::uint64_t> member_time{0};     // the shard's member Lamport clock
+  std::atomic<std::uint32_t> events{0};          // checksum of the recent events; shard 0 only
+  // Hash ring distances to the shard's first successors that act as observers; see
+  // rounds/successors.h.
   static constexpr std::size_t observers_shown = 4;
   std::array<std::atomic<std::uint64_t>, observers_shown> next_observers{UINT64_MAX, UINT64_MAX,
                                                                          UINT64_MAX, UINT64_MAX};
   std::array<std::atomic<std::uint64_t>, observers_shown> observers_at{};  // hashes of addresses
-  // Hosted members whose home the shard is: that do not leave, and that have not left.
+  // Hosted members whose home is this shard: those not leaving, and those that have not yet left.
   std::atomic<std::uint32_t> hosted_staying{0}, hosted_present{0};
-  // Commands that the shard has taken from shard 0, as of the last turn without answers that
-  // waited for room.
+  // Commands that the shard has received from shard 0, as of the last poll in which no response was
+  // waiting for space in the event ring.
   std::atomic<std::uint32_t> commands_done{0};
-  // The last turn that brought no datagram, in nanoseconds: what came in before it was dealt out.
-  std::atomic<Instant::rep> heard{0};
-  // The digest of the shard's rows, in the shard's own memory; nullptr where there is none. Set
-  // once, before the shards run.
+  // Time in nanoseconds of the last poll that received no datagram. All earlier datagrams have been
+  // routed to their owners.
+  std::atomic<Instant::rep> last_drained{0};
+  // The digest of the shard's rows, stored in the shard's memory; nullptr if digests are disabled.
+  // Set once, before the shards run.
   std::atomic<const DigestTable*> digest{nullptr};
-  // Which change of the keyring the shard's digest is complete under, twice its number; odd while
-  // it is made anew.
+  // Twice the keyring version under which the shard's digest is complete. Odd during a rebuild.
   std::atomic<std::uint32_t> digest_epoch{0};
 };
 
@@ -63,7 +64,7 @@ class NodeView {
     return sum.total();
   }
 
-  // Gossip that says nothing new; nothing: all of it is judged.
+  // Filter for duplicate alive messages. If empty, every alive message is processed in full.
   std::optional<KnownAlives> known;
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
@@ -73,7 +74,7 @@ class NodeView {
   std::uint32_t serf_total() const { return sum(&ShardView::serf_total); }
   std::uint32_t hosted_staying() const { return sum(&ShardView::hosted_staying); }
   std::uint32_t hosted_present() const { return sum(&ShardView::hosted_present); }
-  // The newest of the shards' member clocks.
+  // Returns the latest member clock of any shard.
   LamportTime member_time() const {
     std::uint64_t newest = 0;
     for (const ShardView& shard : shards_) {
@@ -82,7 +83,7 @@ class NodeView {
     return LamportTime{newest};
   }
 
-  // Where the rows of all shards stand together.
+  // Returns the digest root over the rows of all shards.
   Root root() const {
     Root sum;
     for (const ShardView& shard : shards_) {
@@ -94,13 +95,13 @@ class NodeView {
     }
     return sum;
   }
-  // The digests of all shards, that of shard `own` first, written to `out`, which has shards_max
-  // places.
+  // Writes the digests of all shards to `out`, starting with that of shard `own`. `out` must have
+  // shards_max entries.
   std::span<const DigestTable* const> digests(ShardId own,
                                               std::span<const DigestTable*> out) const {
     std::size_t count = 0;
     for (const ShardView& shard : shards_) {
-      // Pairs with the release store in Node's constructor.
+      // Pairs with the release store in ShardState's constructor.
       const DigestTable* const table = shard.digest.load(std::memory_order_acquire);
       if (table == nullptr) continue;
       out[count++] = table;
@@ -108,18 +109,18 @@ class NodeView {
     }
     return out.first(count);
   }
-  // Whether every shard but `own` has had a turn without a datagram since then. What it had for
-  // others is in their mail.
+  // Whether every shard except `own` has had a poll without datagrams since `since`. If so, their
+  // earlier messages for other shards are already in the shard queues.
   bool heard_since(Instant since, ShardId own) const {
     for (std::size_t i = 0; i < shards_.size(); ++i) {
       if (i == static_cast<std::size_t>(own)) continue;
       // Pairs with the release store in Shard::poll().
-      const Instant::rep heard = shards_[i].heard.load(std::memory_order_acquire);
-      if (heard < since.time_since_epoch().count()) return false;
+      const Instant::rep last_drained = shards_[i].last_drained.load(std::memory_order_acquire);
+      if (last_drained < since.time_since_epoch().count()) return false;
     }
     return true;
   }
-  // Whether the cells of all shards' digests can be read.
+  // Whether the coded symbols of all shards' digests are ready to read.
   bool cells_complete() const {
     for (const ShardView& shard : shards_) {
       const DigestTable* const table = shard.digest.load(std::memory_order_acquire);
@@ -127,11 +128,11 @@ class NodeView {
     }
     return true;
   }
-  // How often somebody wanted to read them: shards let go what nobody reads.
+  // Counts requests to read the coded symbols. Shards drop symbols that are not being read.
   std::uint32_t cell_reads() const { return cell_reads_.load(std::memory_order_relaxed); }
   void note_cell_read() { cell_reads_.fetch_add(1, std::memory_order_relaxed); }
 
-  // Whether all shards' digests are complete, under the same key.
+  // Whether the digests of all shards are complete and use the same key.
   bool digests_agree() const {
     const std::uint32_t first = shards_.front().digest_epoch.load(std::memory_order_relaxed);
     for (const ShardView& shard : shards_) {
@@ -140,9 +141,11 @@ class NodeView {
     return first % 2 == 0;
   }
 
-  // A shard drawn with the weight that its members give it; `fallback` when there are none at all.
+  // Picks a random shard, weighted by the count `weight`. Returns `fallback` if all counts are
+  // zero.
   template <class Rng>
-  ShardId draw(std::atomic<std::uint32_t> ShardView::*weight, Rng& rng, ShardId fallback) const {
+  ShardId pick_shard(std::atomic<std::uint32_t> ShardView::*weight, Rng& rng,
+                     ShardId fallback) const {
     const std::uint32_t total = sum(weight);
     if (total == 0) return fallback;
     std::uint32_t left = rng.below(total);
@@ -151,12 +154,12 @@ class NodeView {
       if (left < here) return ShardId{static_cast<std::uint8_t>(i)};
       left -= here;
     }
-    return fallback;  // a count fell meanwhile
+    return fallback;  // a count decreased concurrently
   }
 
-  // How many of `packets` go to members of which shard: the members are drawn one by one, with the
-  // weight that each shard's count gives it, and nobody twice. Shard `id` has `excluded` fewer than
-  // it says. The sum is smaller than `packets` when there are fewer members.
+  // Distributes `packets` over the shards by sampling members without replacement, where `weight`
+  // is each shard's member count. The count of shard `id` is reduced by `excluded`. Returns the
+  // number of packets per shard; the sum is less than `packets` if there are fewer members.
   template <class Rng>
   std::array<std::uint8_t, shards_max> deal(std::atomic<std::uint32_t> ShardView::*weight, Rng& rng,
                                             std::size_t packets, ShardId id = {},
@@ -179,7 +182,7 @@ class NodeView {
     return dealt;
   }
 
-  // The health of a hosted member, for the shards that are not its home.
+  // Returns the health score of a hosted member. Used by shards other than its home shard.
   std::int32_t score(std::uint32_t hosted) const {
     return scores_[hosted].load(std::memory_order_relaxed);
   }

@@ -1,10 +1,10 @@
-// Everything one turn of a shard produces: filled packets and stream operations, as plain arrays.
+// Outbox collects the output of one poll: filled packets and stream operations, as plain arrays.
 //
-// The runner lends blank packets, the shard fills them from the front, the runner sends them. The
-// production loop, an embedder, the simulator and the tests all read the same arrays. Between two
-// turns there are no blanks: what a stream event has to say by datagram it leaves to a timer.
+// The caller lends tx buffers, the shard fills them in order, and the caller sends them. The
+// production loop, embedding applications, the simulator and the tests all read the same arrays. No
+// tx buffers are available between polls, so stream event handlers defer datagrams to a timer.
 //
-// Owned by the shard; one thread.
+// Owned by the shard; single-threaded.
 #pragma once
 
 #include <algorithm>
@@ -28,14 +28,15 @@ class Outbox {
   }
   std::size_t packets_left() const { return tx_buffers_.size() - filled_; }
   std::size_t filled() const { return filled_; }
-  // A turn stops taking received packets and mail when fewer blanks than this are left: they are
-  // for timers. Of a few blanks half. Whatever one datagram asks for, it does not get them.
+  // The number of tx buffers reserved for timers: 16, or half if there are fewer than 32. A poll
+  // stops processing packets and shard messages at this level, and no datagram can use the reserve.
   std::size_t packets_reserved() const { return std::min<std::size_t>(16, tx_buffers_.size() / 2); }
   void begin_timers() { for_timers_ = 0; }
 
-  // Whether packet() has none any more.
+  // Whether packet() would return nullptr.
   bool full() const { return packets_left() <= for_timers_; }
-  // The next blank packet, addressed; nullptr when none is left. Call commit() once it is filled.
+  // Returns the next tx buffer, addressed to `to`, or nullptr if none is left. Call commit() after
+  // filling it.
   TxPacket* packet(const Endpoint& to) {
     if (full()) return nullptr;
     TxPacket& tx_buffer = tx_buffers_[filled_];
@@ -48,8 +49,8 @@ class Outbox {
     ++filled_;
   }
 
-  // A stream event leads to a few operations; a poll, to a connect, a write and a close of each
-  // session at the most. So events are taken while there is room for a poll and as much again.
+  // A stream event causes a few operations. A poll causes at most a connect, a write and a close
+  // per session. Events are accepted while more than half the array, enough for a poll, is free.
   bool takes_stream_events() const { return ops_.size() - op_count_ > ops_.size() / 2; }
   void stream(const StreamOp& op) {
     CHECK(op_count_ < ops_.size());
@@ -60,7 +61,8 @@ class Outbox {
     taken_ = op_count_;
     return taken;
   }
-  // Called at the start of every call into the shard: what was taken before is forgotten.
+  // Discards the operations that the caller has taken. Called at the start of every call into the
+  // shard.
   void drop_taken_ops() {
     if (taken_ != op_count_) return;
     taken_ = op_count_ = 0;
@@ -69,7 +71,7 @@ class Outbox {
  private:
   std::span<TxPacket> tx_buffers_;
   std::size_t filled_ = 0;
-  std::size_t for_timers_ = 0;  // blanks that are held back
+  std::size_t for_timers_ = 0;  // tx buffers currently reserved for timers
   std::span<StreamOp> ops_;
   std::size_t op_count_ = 0;
   std::size_t taken_ = 0;

@@ -8,25 +8,25 @@
 namespace starling {
 
 void note_turn(ShardState& shard, Instant now) {
-  shard.pace.turn = now;
-  if (shard.pace.turn_due < now) note_delay(shard, now, shard.pace.turn_due);
+  shard.overload.poll_start = now;
+  if (shard.overload.turn_due < now) note_delay(shard, now, shard.overload.turn_due);
 }
 
 void note_delay(ShardState& shard, Instant now, Instant due) {
   const Duration timeout = shard.options.swim.probe_timeout;
   if (now - due <= timeout / 2) return;
-  shard.counters.overload_episodes += now >= shard.pace.late_until;
-  shard.pace.late_until = now + timeout;
+  shard.counters.overload_episodes += now >= shard.overload.late_until;
+  shard.overload.late_until = now + timeout;
 }
 
 bool keeps_up(const ShardState& shard, Instant now) {
-  return now >= shard.pace.late_until && !shard.is_overloaded();
+  return now >= shard.overload.late_until && !shard.is_overloaded();
 }
 
 bool news_drain(const ShardState& shard) {
   const Dissemination& news = shard.broadcasts;
   const SwimOptions& swim = shard.options.swim;
-  // In a full queue each statement drives another out.
+  // In a full queue, each new update evicts another.
   if (news.bytes() > shard.options.capacity.queue_slab_bytes / 2) return false;
   const std::size_t tick_bytes = swim.gossip_nodes * swim.udp_buffer_bytes;
   if (news.bytes() <= tick_bytes || swim.gossip_interval <= Duration::zero()) return true;

@@ -1,25 +1,27 @@
-// Whether a shard keeps up with its work, and so may say something about others.
+// Overload detection: decides whether a shard is healthy enough to suspect other members.
 //
-// A shard that is overloaded hears answers too late and takes everybody for dead, and each of its
-// accusations is more work for all. So whoever is late starts no suspicions and ends none. Late is:
-// a turn that comes half a probe time-out later than it was asked for, or probes that are overdue
-// by that; for a probe time-out from then on, in which what had waited is answered. So is one that
-// is handed full bursts all the time (Node::overrun). And news must not grow faster than they can
-// be sent: while more waits than goes out in the time of a suspicion, further suspicions are
-// neither started nor passed on. Members that are really gone are found again.
+// An overloaded shard processes acks too late and would suspect healthy members, and each suspicion
+// adds load to the whole cluster. It therefore neither starts nor expires suspicions. A shard is
+// overloaded:
+// - for one probe timeout after a poll or a probe ran more than half a probe timeout late, which
+//   gives it time to process the backlog;
+// - while it receives a full burst of packets in every poll (ShardState::is_overloaded).
+//
+// In addition, new suspicions are neither started nor forwarded while the gossip queue would take
+// longer than a suspicion timeout to drain. Members that have really failed are detected later.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// At the beginning of a turn, before anything of it is done.
+// Call at the start of each poll, before any other work.
 void note_turn(ShardState& shard, Instant now);
-// Something was due at `due`, and is only done now.
+// Records that work due at `due` is running only now.
 void note_delay(ShardState& shard, Instant now, Instant due);
 
 bool keeps_up(const ShardState& shard, Instant now);
-// Whether what waits to be gossiped will have been sent before a suspicion ends.
+// Whether the gossip queue will drain within one suspicion timeout.
 bool news_drain(const ShardState& shard);
 
 }  // namespace starling

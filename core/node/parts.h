@@ -1,7 +1,7 @@
-// What single parts of the protocol remember between two turns.
+// State that the protocol components keep between polls.
 //
-// Each struct is a member of Node and belongs to the files named above it; scripts/checks/tidy.py
-// keeps the others away.
+// Each struct is a member of ShardState and belongs to the files named in its comment.
+// scripts/checks/tidy.py rejects access from other files.
 #pragma once
 
 #include <array>
@@ -27,58 +27,61 @@ namespace starling {
 
 struct ShardState;
 
-// An indirect probe done for somebody else.
+// An indirect ping that this node relays for a peer.
 struct ProbeRelay {
   bool used = false;
   bool nack = false;
   SequenceNumber ours{};
   SequenceNumber theirs{};
   Endpoint requester;
-  std::size_t gossip_bytes_max = 0;  // along with what is sent for it
+  std::size_t gossip_bytes_max = 0;  // limit on gossip piggybacked on the packets of this relay
 };
-// rounds/probe, node/probes.
+// Probe scheduling. Used by rounds/probe and node/probe_index.
 struct Probing {
-  std::uint32_t next = 0;  // the place of the hosted member whose tick comes next
+  std::uint32_t next = 0;  // index of the hosted member that ticks next
   Instant tick_due{};
-  // The hosted members that wait for acks: place + 1, by the low bits of the sequence number.
+  // Hosted members that wait for an ack (index + 1), indexed by the low bits of the sequence
+  // number.
   std::span<std::uint32_t> prober_of;
   std::span<ProbeRelay> relays;
 };
 
-// rounds/gossip.
+// Gossip scheduling. Used by rounds/gossip and node/send.
 struct Gossiping {
-  TokenBucket allowance;           // for gossip beyond memberlist's
-  std::uint32_t dead_targets = 0;  // dead members that still get gossip, as of the last tick
-  // What each shard's members, those of our kind apart, have not yet got of their share of packets.
+  TokenBucket allowance;           // budget for gossip beyond memberlist's fixed rounds
+  std::uint32_t dead_targets = 0;  // dead members that still receive gossip, as of the last tick
+  // Credits for weighted round-robin over target groups. Each shard has two groups: its Serf peers
+  // and its starling peers.
   static constexpr std::int64_t nobody_yet = std::numeric_limits<std::int64_t>::min();
   std::array<std::int64_t, 2 * shards_max> due = [] {
     std::array<std::int64_t, 2 * shards_max> none;
     none.fill(nobody_yet);
     return none;
   }();
-  std::array<RecentTargets, shards_max> recent;  // members here, by the shard whose rounds they got
-  // Who has just got news along with pings and acks, by a hash of its address.
+  std::array<RecentTargets, shards_max> recent;  // recent local targets, by originating shard
+  // A peer that recently received piggybacked gossip. Indexed by a hash of its address.
   struct Served {
     Endpoint at;
     std::uint32_t times = 0;
     Instant since{};
   };
   std::array<Served, 64> served{};
-  std::uint64_t refutations = 0;  // as counted when the last of them got some
+  std::uint64_t refutations = 0;  // the refutation counter at the last piggyback decision
 };
 
-// Urgent news: node/urgent, rounds/urgent.
+// Urgent updates. Used by node/urgent_queue and rounds/urgent.
 struct Urgency {
   static constexpr std::uint32_t news_max = 2'048;
-  std::span<Subject> news;   // that those who follow us have not been told yet, the oldest first
-  std::uint32_t count = 0;   // of them
-  std::uint32_t next = 0;    // the follower who is told next,
-  std::uint32_t packed = 0;  // of so many, if some have been told already
-  std::uint32_t rounds = 0;  // left
-  bool at_once = false;      // one of them begins in this turn
-  std::uint64_t queued = 0;  // statements ever, when lone followers were told last
-  Instant told_late_one{};   // who had missed a death: members/suspect
-  // How often something was urgent lately, by subject.
+  std::span<Subject> news;   // not yet sent to the ring successors, oldest first
+  std::uint32_t count = 0;   // entries in use
+  std::uint32_t next = 0;    // index of the next successor to send to
+  std::uint32_t packed = 0;  // number of updates in the packet being sent, valid if next > 0
+  std::uint32_t rounds = 0;  // urgent gossip rounds remaining
+  bool at_once = false;      // a round starts in this poll
+  std::uint64_t queued = 0;  // total messages queued as of the last send to lone successors
+  // last dead message sent in reply to a stale suspect; see members/suspect
+  Instant told_late_one{};
+  // Rate limit: how often a subject was urgent recently.
   struct Said {
     Subject subject{};
     Instant since{};
@@ -87,146 +90,153 @@ struct Urgency {
   std::array<Said, 256> said{};
 };
 
-// What holds from one reading of our followers to the next: rounds/followers.
+// State kept between refreshes of the ring successors. Used by rounds/successors.
 struct SuccessorState {
-  std::uint32_t looks_left_out = 0;  // before the list is read again; some only if it is long
-  std::uint64_t reach = 0;           // how far behind our hash it ended
-  Duration least_time{};             // shorter detection times are stretched to this
-  // Who has come with a detection time since the last look. More in a second wait for the reading.
+  // refreshes to skip before the next full scan; 0 for short lists
+  std::uint32_t looks_left_out = 0;
+  std::uint64_t reach = 0;  // hash distance from the local member at which the last scan ended
+  Duration least_time{};    // shorter detection times are raised to this minimum
+  // Members with a detection time that joined since the last refresh. If more join within a second,
+  // the rest wait for the next full scan.
   std::array<Slot, 64> newcomers{};
-  std::uint32_t count = 0;  // of them
+  std::uint32_t count = 0;  // entries in use
 };
 
-// Addresses at which somebody has failed, for the sake of the others there: rounds/fallen.
+// An address at which a member has failed, so that other members there may have failed too. Used by
+// rounds/host_failure.
 struct HostFailure {
   enum class Phase : std::uint8_t {
     none,
-    sought,  // others at this address are being looked for
-    asked,   // one was found, and a jury sits
-    gone,    // nobody answers there
+    sought,  // scanning the table for other members at this address
+    asked,   // a quorum probe of the witness is running
+    gone,    // nothing responds at this address
   };
   Phase phase = Phase::none;
   Endpoint at;
-  Instant since{};            // nobody has answered there
-  Duration step{};            // of the jury; zero: none is needed
-  Slot witness{};             // of the others the one who is to be missed soonest
-  Duration patience{};        // his
-  std::uint32_t unclear = 0;  // quorum_probes
+  Instant since{};            // no response from this address since then
+  Duration step{};            // step length of the quorum probe; zero if none is needed
+  Slot witness{};             // the remaining member there with the shortest detection time
+  Duration patience{};        // time without a response after which the witness has failed
+  std::uint32_t unclear = 0;  // number of inconclusive quorum probes
 };
 struct HostFailures {
-  std::array<HostFailure, 16> places;
-  Slot next{};       // where the search of the table goes on
-  Endpoint dialled;  // last, because somebody there came back
+  std::array<HostFailure, 16> entries;
+  Slot next{};        // where the table scan resumes
+  Endpoint redialed;  // the address last dialed because a member there rejoined
   Instant dialled_at{};
 };
 
-// The engine's first member was called dead, more than once: rounds/comeback, members/dead.
+// State for the node's first member after it was declared dead repeatedly. Used by
+// rounds/flap_damping and members/dead.
 struct FlapDamping {
-  bool asks = false;   // whether others reach it: a jury sits, or will
-  bool weak = false;   // the last jury found that they hardly do
-  bool waits = false;  // with its answer, until they do
+  bool checking = false;  // a reachability check (quorum probe) is running or scheduled
+  bool weak = false;      // the last check found this node barely reachable
+  bool deferred = false;  // the refutation is deferred until this node is reachable
   std::uint32_t failed_attempts = 0;
-  Incarnation accused{};  // the highest
-  Instant refuted{};      // when it was called dead last and said no; zero: never
+  Incarnation accused{};  // the highest incarnation declared dead
+  Instant refuted{};      // time of the last refuted death; zero if none
 };
 
-// Members that have failed for us though no jury could confirm it: members/dead. We may be cut off.
+// Members declared dead locally without a quorum. Many of them suggest that this node is isolated.
+// Used by members/dead.
 struct UnconfirmedDeaths {
   struct Death {
     Slot slot = no_slot;
     Endpoint at;
-    Instant since{};  // as its row has it
+    Instant since{};  // the row's state_changed time
   };
-  std::array<Death, 16> last;  // as many as a jury, each at another address
+  std::array<Death, 16> last;  // one per address; as many as a quorum probe has voters
   Instant newest{};
 };
 
-// How the shard keeps up: node/keep_up.
+// Overload detection. Used by node/overload.
 struct OverloadState {
-  Instant turn{};                     // when this one began
-  Instant turn_due = Instant::max();  // when this shard asked to be called again
+  Instant poll_start{};               // start of the current poll
+  Instant turn_due = Instant::max();  // the deadline that the previous poll returned
   Instant late_until{};
-  std::uint32_t full_polls = 0;  // turns in a row that were handed a full burst
+  std::uint32_t full_polls = 0;  // consecutive polls that received a full burst of packets
 };
 
-// Members that go: node/forget, rounds/reap.
+// Member removal. Used by node/remove and rounds/reap.
 struct Reaping {
-  // Members pruned while they are still leaving go this many at a time; more wait for the reaper.
+  // Limit on pending prunes of members that are still leaving. Further ones wait for the reaper.
   static constexpr std::uint32_t prunes_max = 64;
   std::array<Slot, prunes_max> prunes;
-  Instant crowded_sweep{};  // when the last sweep of a table with few free rows began
+  Instant crowded_sweep{};  // start of the last sweep triggered by a nearly full table
 };
 
-// Push/pull states that are being merged: exchange/merge.
+// Push/pull states that are being merged. Used by exchange/merge.
 struct Merging {
-  std::uint32_t epoch = 0;        // names one of them
-  std::span<std::uint32_t> left;  // by slot: the epoch in which it was listed as left
-  LeftListed left_unknown;        // the same for names without a row
+  std::uint32_t epoch = 0;        // identifies one merge
+  std::span<std::uint32_t> left;  // by slot: the epoch in which the member was listed as left
+  LeftListed left_unknown;        // names listed as left that have no row
 };
 
-// What a shard adds to its node's push/pull state. The bytes lie in the shard's own memory.
+// One shard's contribution to the local state. The bytes are stored in that shard's memory.
 struct LocalStatePart {
   Bytes nodes;     // node states
   Bytes left;      // names of left members
   Bytes statuses;  // names and status times
   std::uint32_t node_count = 0, left_count = 0, status_count = 0;
 };
-// A node's state, put together from the parts of all shards: exchange/image_gather.
+// Assembles the local state from the parts of all shards. Used by exchange/local_state_gather.
 struct LocalStateGather {
   MutableBytes part_buffer;
-  LocalStatePart part;                           // what shard 0 has asked for last,
-  std::uint64_t request = 0;                     // and with which request
-  std::array<LocalStatePart, shards_max> parts;  // shard 0
+  LocalStatePart part;                           // this shard's part, as last requested by shard 0
+  std::uint64_t request = 0;                     // the number of that request
+  std::array<LocalStatePart, shards_max> parts;  // shard 0 only
 };
 
-// An event in the round under way.
+// One event in the current round of event gossip.
 struct RoundItem {
   EventId id{};
-  GossipAction say{};
+  GossipAction action{};
   std::uint8_t peers = 0;
 };
-// User events that this node talks about: rounds/rumours, exchange/event_ids. Front shard.
+// User events that this node is gossiping. Used on shard 0 by rounds/event_gossip and
+// exchange/event_fetch.
 struct EventGossipState {
   static constexpr std::uint32_t events_max = 4'096;
-  std::span<EventId> events;  // the longest first
+  std::span<EventId> events;  // oldest first
   std::uint32_t events_count = 0;
-  Instant next_round{};  // not before
-  bool at_once = false;  // it begins in this turn
-  // The round under way: what is said, to how many, and how many of them have been told.
+  Instant next_round{};  // earliest start of the next round
+  bool at_once = false;  // the next round starts in this poll
+  // The current round: its items, its number of peers, and how many of those have been sent to.
   std::span<RoundItem> sayings;
   std::uint32_t sayings_count = 0;
-  std::uint32_t peers = 0, told = 0, first = 0;
+  std::uint32_t peers = 0, peers_sent = 0, first = 0;
   std::uint64_t round = 0;
-  std::array<std::uint8_t, shards_max> share{};  // of the peers, by shard
-  std::array<Slot, stop_fanout_max> chosen;      // this shard's
-  // What peers have answered to the checksums of the last round.
+  std::array<std::uint8_t, shards_max> share{};  // number of peers per shard
+  std::array<Slot, stop_fanout_max> chosen;      // the peers that this shard owns
+  // Checksums sent in the last round, and the replies to them.
   std::uint32_t sums_sent = 0, sums_equal = 0, sums_different = 0;
 };
-// Ordered events: members/user_events, shard/commands_in.
+// Ordered events. Used by members/user_events and shard/commands_in.
 struct OrderedEvents {
-  LamportTime shared{};  // the time that those of this node share
+  LamportTime shared{};  // the Lamport time that this node's ordered events share
   Instant shared_until{};
-  Instant expected_until{};   // some have come lately, so more may
-  Instant uncertain_since{};  // events wait to be told whether they are ordered
+  Instant expected_until{};     // more ordered events are expected until then
+  Instant provisional_since{};  // since when events from a push/pull have waited for their stamps
 };
-// The members of this shard that another shard's round of events goes to: rounds/rumours.
+// This shard's targets for another shard's round of event gossip. Used by rounds/event_gossip.
 struct EventRound {
   ShardId shard{};
   std::uint64_t number = 0;
   std::uint32_t count = 0;
   std::array<Slot, stop_fanout_max> chosen;
 };
-// Lists of recent events, for members whose checksum differs: exchange/event_ids.
+// Lists of recent event ids, sent to peers whose checksum differs. Used by exchange/event_fetch.
 struct EventLists {
   static constexpr std::uint32_t tried_max = 1'024;
-  std::uint32_t number = 0;  // of the last one that came
-  // Pairs of checksums for which one was sent, by their low bits.
+  std::uint32_t number = 0;  // counts the lists received
+  // Checksum pairs for which a list was already sent, indexed by their low bits.
   std::span<std::uint32_t> tried;
-  std::uint32_t failed_attempts = 0;  // sent in a row for such pairs, and nobody lacked anything
-  std::uint32_t wait = 0;             // such pairs to let pass before the next one
+  std::uint32_t failed_attempts = 0;  // consecutive lists for repeated pairs that repaired nothing
+  std::uint32_t wait = 0;             // backoff: repeated pairs to skip before the next list
   bool past_known = false;            // see note_past_known
   bool without_past = false;          // see note_join
-  // Who got the newest ones. The ids that he says until then are those that ours lacked.
+  // Recent recipients of a list. Until `until`, ids from that peer are the ones that the list
+  // lacked.
   struct Sent {
     Endpoint to;
     Instant until{};
@@ -235,50 +245,50 @@ struct EventLists {
   std::uint32_t sent_next = 0;
 };
 
-// A trace under way, of one event: exchange/event_trace. Front shard.
+// A running trace of one event. Used on shard 0 by exchange/event_trace.
 struct EventTracing {
   struct Asked {
     Endpoint at;
     bool answered = false;
   };
   std::span<Asked> asked;
-  std::uint32_t count = 0;     // of them
-  std::uint32_t awaited = 0;   // as many as the shards are to name
-  std::uint32_t answered = 0;  // have answered
-  std::uint32_t next = 0;      // whom to ask next in this round
+  std::uint32_t count = 0;     // entries of `asked` in use
+  std::uint32_t awaited = 0;   // number of peers requested from the shards
+  std::uint32_t answered = 0;  // number of peers that have responded
+  std::uint32_t next = 0;      // index of the next peer to query in this round
   std::uint32_t rounds = 0;
   std::uint32_t number = 0;      // counts traces
-  std::uint64_t request_id = 0;  // of the command; 0: no trace is under way
+  std::uint64_t request_id = 0;  // of the trace command; 0 if no trace is running
   EventId event{};
   Instant began{}, next_round{};
 };
 
-// User events that may have been missed: Lamport times before `to`, from `from` on. members/
-// user_events, exchange/event_repair.
+// The Lamport time range [from, to) in which user events may have been missed. Used by
+// members/user_events and exchange/event_repair.
 struct EventRepair {
   LamportTime from{}, to{};
-  std::uint32_t tries = 0;  // members asked for them
+  std::uint32_t tries = 0;  // number of peers queried for this range
 };
-// Lamport times of user events that later ones wait for: members/event_order.
+// The Lamport time range whose gaps hold back later user events. Used by members/lamport_order.
 struct EventOrder {
-  LamportTime from{};  // everything before it was told or given up
-  LamportTime to{};    // what is missing before it is given up when the timer is due
+  LamportTime from{};  // all earlier times have been delivered or skipped
+  LamportTime to{};    // gaps before this time are skipped when the timer fires
 };
 
-// All hosted members leave: shard/leave.
+// Progress of a leave of all hosted members. Used by shard/leave.
 struct Leaving {
-  bool all = false;              // they are to leave
-  std::uint64_t request_id = 0;  // the command that wants it; shard 0
-  std::uint32_t next = 0;        // where to look for the next that begins to leave
+  bool all = false;              // all hosted members must leave
+  std::uint64_t request_id = 0;  // of the leave command; shard 0 only
+  std::uint32_t next = 0;        // index of the next hosted member to start leaving
 };
 
-// A new keyring on its way to the other shards: shard/rekey.
+// A keyring change that is being distributed to the other shards. Used by shard/rekey.
 struct KeyChange {
-  std::uint64_t request_id = 0;  // of the command that waits; 0: none does
-  std::uint64_t number = 0;      // counts keyrings
+  std::uint64_t request_id = 0;  // of the waiting command; 0 if none
+  std::uint64_t number = 0;      // keyring version
 };
 
-// Numbers of all shards, being added up for stats commands: shard/stats.
+// Sums the statistics of all shards for stats commands. Used by shard/stats.
 struct StatsGathering {
   struct Tokens {
     static constexpr std::uint32_t tokens_max = 64;
@@ -286,28 +296,37 @@ struct StatsGathering {
     std::uint32_t count = 0;
   };
   Stats sum;
-  bool complete = false;  // `sum` is
-  Tokens asked;           // who is answered with these numbers
-  Tokens next;            // who has asked since they were asked for: the next gathering's
+  bool complete = false;  // `sum` includes all shards
+  Tokens asked;           // commands that the current gathering serves
+  Tokens next;            // commands that arrived after it started; the next gathering serves them
 };
 
-// Commands that shard 0 hands to other shards: shard/mail_in, shard/commands_in.
+// Flow control for commands that shard 0 forwards to other shards. Used by shard/shard_messages_in
+// and shard/commands_in.
 struct CommandFlow {
-  // That a shard may be sent ahead of what it has done.
+  // Limit on the commands forwarded to one shard and not yet completed.
   static constexpr std::uint32_t ahead_max = 64;
-  std::array<std::uint32_t, shards_max> sent{};  // shard 0, by shard
-  std::uint32_t taken = 0;                       // by this shard
-  std::uint32_t hosted_generation = 0;           // shard 0: counts members taken in
+  std::array<std::uint32_t, shards_max> sent{};  // shard 0 only: commands forwarded to each shard
+  std::uint32_t taken = 0;                       // commands that this shard has received
+  std::uint32_t hosted_generation = 0;           // shard 0 only: counts hosted members added
 };
 
-// What a shard asks the others for: node/requests.
-enum class Purpose : std::uint8_t { image, stats, keys, leave, push_pull_peer, repair_peer, count };
+// The kinds of request that a shard sends to the other shards. Used by node/shard_requests.
+enum class Purpose : std::uint8_t {
+  local_state,
+  stats,
+  keys,
+  leave,
+  push_pull_peer,
+  repair_peer,
+  count
+};
 struct Request {
   using Ask = void (*)(ShardState& shard, ShardId shard_id, std::uint64_t number);
   Ask ask = nullptr;
   std::uint64_t number = 0;
-  std::uint32_t missing = 0;  // shards that have not answered, as a bit mask
-  Instant until{};            // then nobody waits for them any more
+  std::uint32_t missing = 0;  // bit mask of the shards that have not responded
+  Instant until{};            // the request is abandoned at this time
 };
 
 }  // namespace starling

@@ -1,10 +1,10 @@
-// Hearing: after a pause, what came in meanwhile is heard before any timer fires.
+// PauseGuard delays timers after a process pause until pending input has been processed.
 //
-// A process that stood still wakes up with timers that are due, deaths among them, and with the
-// words that would have stopped them in its sockets. So when a turn comes late, timers wait until a
-// turn brings no datagram and every other shard of the node has had such a turn as well. A shard
-// that gets more than it can read never comes to that: after patience_max its timers go on all the
-// same, and do not wait again before it has caught up once. Owned by a Node; one thread.
+// A paused process resumes with expired timers, including suspicion timeouts, while the refutations
+// that would cancel them are still in its sockets. After a late poll, timers therefore wait until
+// every shard of the node has had a poll without datagrams. A saturated shard never reaches that
+// point. Its timers resume after hold_max and are not delayed again until it has caught up once.
+// Owned by ShardState; single-threaded.
 #pragma once
 
 #include <algorithm>
@@ -15,30 +15,30 @@ namespace starling {
 
 class PauseGuard {
  public:
-  // So much after the time that the shard asked for, a turn is late.
+  // A poll is late if it starts this long after the requested deadline.
   static constexpr Duration late_after = std::chrono::milliseconds(100);
-  // Longer than it takes to read what a socket holds, shorter than what a suspicion lasts.
+  // Longer than it takes to drain a socket, and shorter than a suspicion timeout.
   static constexpr Duration patience_max = std::chrono::seconds(1);
 
   explicit PauseGuard(Instant start) : due_(start) {}
 
-  // A turn begins.
+  // Call at the start of each poll.
   void begin(Instant now) {
     const bool late = now > due_ && now - due_ > late_after;
     if (!late || behind_) return;
     behind_ = waits_ = true;
     since_ = now;
   }
-  // Since when the shard catches up; Instant::min() when it does not.
+  // Returns when the shard started to catch up, or Instant::min() if it is not behind.
   Instant since() const { return behind_ ? since_ : Instant::min(); }
-  // Nothing that came before since() is left to hear.
+  // Call when all input that arrived before since() has been processed.
   void caught_up() { behind_ = waits_ = false; }
-  // Whether timers wait.
+  // Whether timers must be delayed.
   bool waits(Instant now) {
     waits_ = waits_ && now - since_ < patience_max;
     return waits_;
   }
-  // The turn ends; the next one is wanted at `due`.
+  // Call at the end of each poll. `due` is the deadline of the next poll.
   void end(Instant due) { due_ = due; }
 
  private:

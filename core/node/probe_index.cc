@@ -4,7 +4,7 @@ namespace starling {
 
 namespace {
 
-// The place where the prober of a sequence number is noted.
+// Returns the index entry for a sequence number.
 std::uint32_t& prober_place(ShardState& shard, SequenceNumber sequence) {
   return shard.probing.prober_of[to_number(sequence) & (shard.probing.prober_of.size() - 1)];
 }

@@ -1,21 +1,21 @@
-// Finds the hosted member that waits for the answer to a ping.
+// Maps the sequence number of an ack to the hosted member whose probe is waiting for it.
 //
-// Every hosted member runs one probe at a time (protocol/memberlist section 11). It is found by the
-// low bits of the sequence number that its answer carries.
+// Each hosted member runs one probe at a time (protocol/memberlist section 11). The index is keyed
+// by the low bits of the sequence number.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// A number for this member's next probe, noted. Its place is needed by no running probe: half of
-// the places are free at any time.
+// Allocates and registers a sequence number for the member's next probe. Skips numbers that collide
+// with a running probe; at least half of the index is always free.
 SequenceNumber sequence_for(ShardState& shard, const Hosted& member);
-// The hosted member that runs the probe with this number; nullptr when none does.
+// Returns the hosted member that is running the probe with this number, or nullptr.
 Hosted* prober(ShardState& shard, SequenceNumber sequence);
-// Ends a probe without a verdict.
+// Ends a probe without a result.
 void end_probe(ShardState& shard, Hosted& member);
-// The fallback ping over a stream was answered.
+// Records an ack to the TCP fallback ping.
 void stream_ping_acked(ShardState& shard, SequenceNumber sequence);
 
 }  // namespace starling

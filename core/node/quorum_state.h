@@ -1,6 +1,6 @@
-// Juries: the memory of those that sit now. What they do is in rounds/quorum_probe.h.
+// State of the running quorum probes. The logic is in rounds/quorum_probe.h.
 //
-// Owned by a Node; one thread. Bound: quorum_probes_max sit at a time.
+// Owned by ShardState; single-threaded. At most quorum_probes_max run at a time.
 #pragma once
 
 #include <algorithm>
@@ -17,49 +17,51 @@
 
 namespace starling {
 
-// What a jury is about.
+// Why a quorum probe was started.
 enum class QuorumReason : std::uint8_t {
-  suspicion,  // SWIM's, which is about to end
-  silence,    // somebody whom we watch does not answer
-  weakness,   // the same, and he has not answered half of what he was asked lately
-  place,      // somebody there has failed: does anybody at all answer at his address?
-  ourselves,  // we were called dead again: does anybody reach us?
+  suspicion,     // a SWIM suspicion is about to expire
+  silence,       // an observed member has missed heartbeats
+  weakness,      // missed heartbeats from a member that has recently missed half of its pings
+  host_failure,  // a member has failed: checks whether anything still responds at its address
+  ourselves,     // this node was declared dead again: checks whether peers can reach it
 };
-// Answers are counted to the end, and all are asked each time.
-constexpr bool counts(QuorumReason charge) {
-  return charge == QuorumReason::weakness || charge == QuorumReason::ourselves;
+// Whether the probe measures loss: it pings every voter in each step and does not stop at the first
+// ack.
+constexpr bool counts(QuorumReason reason) {
+  return reason == QuorumReason::weakness || reason == QuorumReason::ourselves;
 }
 
 struct QuorumProbe {
-  bool sits = false;
-  bool reached = false;  // the accused has answered
-  QuorumReason charge{};
-  std::uint8_t steps = 0;  // it sits for so many
+  bool running = false;
+  bool reached = false;  // the target has responded
+  QuorumReason reason{};
+  std::uint8_t steps = 0;  // total number of steps
   Duration step_length{};
   Slot accused{};
-  NameHash accused_hash{};    // the row may be taken by another name meanwhile
-  Incarnation incarnation{};  // the accused's, when the jury was called
-  Instant suspected{};        // when the suspicion began that it is about
+  NameHash accused_hash{};    // detects reuse of the row by another member
+  Incarnation incarnation{};  // the target's incarnation when the probe started
+  Instant suspected{};        // start of the suspicion that the probe checks
   Instant began{};
-  std::uint32_t generation = 0;  // tells the answers to one jury from those to the next
+  std::uint32_t generation = 0;  // distinguishes responses to successive probes in this entry
   std::uint32_t step = 0;
-  std::uint32_t asked = 0;    // of the accused and the jurors, in this step
-  std::uint32_t voters = 0;   // known
-  std::uint32_t missing = 0;  // still to be named by other shards
-  std::uint32_t questions = 0, replies = 0, answers = 0;  // see Evidence
+  std::uint32_t asked = 0;    // pings sent in this step, to the target and the voters
+  std::uint32_t voters = 0;   // voters known so far
+  std::uint32_t missing = 0;  // voters that other shards have yet to supply
+  std::uint32_t questions = 0, replies = 0, answers = 0;  // see QuorumTally
   std::array<Voter, voters_max> voter{};
 };
 
 class QuorumProbes {
  public:
   static constexpr std::uint32_t quorum_probes_max = 256;
-  // Of them, those about suspicions: where thousands are suspected, silence is still looked into.
+  // Limit on probes for suspicions, so that thousands of suspicions cannot crowd out probes for
+  // missed heartbeats.
   static constexpr std::uint32_t suspicions_max = 64;
 
-  // A jury about a suspicion sits for so many steps, a probe time-out in all.
+  // A probe for a suspicion runs for this many steps, which total one probe timeout.
   static constexpr std::uint32_t steps = 8;
   static Duration step(Duration probe_timeout) {
-    // The wheel knows milliseconds.
+    // The timer wheel has a resolution of 1 ms.
     return std::max<Duration>(probe_timeout / steps, std::chrono::milliseconds(1));
   }
 
@@ -71,50 +73,51 @@ class QuorumProbes {
     return sum.total();
   }
 
-  QuorumProbe& at(std::uint32_t place) { return quorum_probes_[place]; }
+  QuorumProbe& at(std::uint32_t index) { return quorum_probes_[index]; }
 
-  // A free one; nullptr when all that may be about this sit.
-  QuorumProbe* open(QuorumReason charge) {
+  // Allocates a probe. Returns nullptr if the limit for this reason is reached.
+  QuorumProbe* open(QuorumReason reason) {
     if (sitting_ == quorum_probes_max) return nullptr;
-    if (charge == QuorumReason::suspicion && about_suspicions_ == suspicions_max) return nullptr;
-    std::uint32_t place = 0;
-    while (quorum_probes_[place].sits) ++place;
+    if (reason == QuorumReason::suspicion && about_suspicions_ == suspicions_max) return nullptr;
+    std::uint32_t index = 0;
+    while (quorum_probes_[index].running) ++index;
     generation_ = (generation_ + 1) & generation_mask;
-    quorum_probes_[place] = {.sits = true, .charge = charge, .generation = generation_};
+    quorum_probes_[index] = {.running = true, .reason = reason, .generation = generation_};
     ++sitting_;
-    about_suspicions_ += charge == QuorumReason::suspicion;
-    return &quorum_probes_[place];
+    about_suspicions_ += reason == QuorumReason::suspicion;
+    return &quorum_probes_[index];
   }
   void close(QuorumProbe& quorum_probe) {
-    quorum_probe.sits = false;
+    quorum_probe.running = false;
     --sitting_;
-    about_suspicions_ -= quorum_probe.charge == QuorumReason::suspicion;
+    about_suspicions_ -= quorum_probe.reason == QuorumReason::suspicion;
   }
-  std::uint32_t place_of(const QuorumProbe& quorum_probe) const {
+  std::uint32_t index_of(const QuorumProbe& quorum_probe) const {
     return static_cast<std::uint32_t>(&quorum_probe - quorum_probes_.data());
   }
 
-  // True when as many as can sit at a time have all found their suspects gone, one after the other:
-  // then many members are, and it is not us who have the trouble.
+  // Whether the last suspicions_max probes all confirmed a failure. That indicates a mass failure
+  // and not a problem on this node.
   bool agree() const { return gone_in_a_row_ >= suspicions_max; }
-  void note(QuorumResult finding) {
+  void record_result(QuorumResult finding) {
     gone_in_a_row_ =
         finding == QuorumResult::gone ? std::min(gone_in_a_row_ + 1, suspicions_max) : 0;
   }
 
-  // What an answer carries: whose it is, and to which jury. Other sequence numbers lack this bit.
+  // The sequence number of a response encodes the probe index, the responder and the generation.
+  // Only quorum probe sequence numbers have this bit set.
   static constexpr std::uint32_t sequence_bit = 1u << 23;
   static constexpr std::uint32_t the_accused = voters_max;
-  struct Answer {
-    std::uint32_t place, who, generation;
+  struct ResponseId {
+    std::uint32_t index, who, generation;
   };
   std::uint32_t sequence(const QuorumProbe& quorum_probe, std::uint32_t who) const {
-    return sequence_bit | place_of(quorum_probe) << 15 | who << 10 | quorum_probe.generation;
+    return sequence_bit | index_of(quorum_probe) << 15 | who << 10 | quorum_probe.generation;
   }
   static bool is_answer(SequenceNumber number) { return (to_number(number) & sequence_bit) != 0; }
-  static Answer answer(SequenceNumber number) {
+  static ResponseId response_id(SequenceNumber number) {
     const std::uint32_t bits = to_number(number);
-    return {.place = bits >> 15 & (quorum_probes_max - 1),
+    return {.index = bits >> 15 & (quorum_probes_max - 1),
             .who = bits >> 10 & 31,
             .generation = bits & generation_mask};
   }

@@ -30,7 +30,7 @@ void prune_later(ShardState& shard, Instant now, Slot slot) {
     shard.wheel.arm(shard.prune_timer(place), now + prune_delay(shard));
     return;
   }
-  // All places are taken: the reaper finds the member with its next round.
+  // All prune timers are in use. The reaper removes the member on its next tick.
 }
 
 void prune_due(ShardState& shard, Instant now, std::uint32_t place) {

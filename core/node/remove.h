@@ -1,21 +1,21 @@
-// Forgetting one member: what both layers do when the last who knows it lets it go.
+// Removes a member once neither the memberlist layer nor the Serf layer knows it.
 //
-// protocol/serf section 6. A row of the member table lives while either layer knows the member, and
-// until its last report is out.
+// See protocol/serf section 6. A row of the member table exists while either layer knows the
+// member, and until its last event has been reported.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// Reports member-reap and forgets the member.
+// Reports member-reap and removes the member from the Serf layer.
 void erase_member(ShardState& shard, Instant now, Slot slot);
-// Frees a row that nobody knows any more, once its last report is out.
+// Frees a row if neither layer knows the member and no report is pending.
 void release_row(ShardState& shard, Slot slot);
 
-// A member that leaves has left memberlist, too, when this has passed.
+// Returns the time after which a leaving member has also left memberlist.
 Duration prune_delay(const ShardState& shard);
-// A member that still leaves is to be forgotten a little later.
+// Schedules the removal of a member that is still leaving, after prune_delay().
 void prune_later(ShardState& shard, Instant now, Slot slot);
 void prune_due(ShardState& shard, Instant now, std::uint32_t place);
 

@@ -13,8 +13,8 @@ constexpr std::optional<MemberEventKind> change_of(std::uint8_t code) {
   return static_cast<MemberEventKind>(code - 2);
 }
 
-// What to report of a row that has waited with `before` when another change comes: the newest, but
-// a status must not hide a change that the owner has not seen yet, nor an update a join.
+// Combines the pending change of a row with a new one. The newer change wins, except that a status
+// change never replaces a pending change and an update never replaces a join.
 constexpr std::uint8_t merged(std::uint8_t before, std::uint8_t next) {
   constexpr std::uint8_t join = code_of(MemberEventKind::join);
   constexpr std::uint8_t update = code_of(MemberEventKind::update);
@@ -22,9 +22,9 @@ constexpr std::uint8_t merged(std::uint8_t before, std::uint8_t next) {
   return before == join && next == update ? join : next;
 }
 
-// With a sentence. Stats are longer, but sent only while no answer waits.
+// Allows for a short error text. Stats are larger, but are sent only while no response is deferred.
 constexpr std::size_t answer_bytes_usual = 512;
-// What other members say takes no more than half.
+// Doubled because query responses from peers may use half of the ring.
 constexpr std::size_t answers_bytes(std::uint32_t answers_max) {
   return 2 * answer_bytes_usual * std::size_t{answers_max};
 }

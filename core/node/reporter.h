@@ -1,11 +1,13 @@
-// Reports what happens to the owner of the engine, through the event ring.
+// Reporter delivers events to the application through the event ring. When the ring is full:
 //
-// Answers must arrive, whoever else fills the ring: those that find no room wait in a ring of their
-// own and leave before anything else. That has room for all answers that can be due at a time, as
-// long as no command is taken while behind(). Member rows must arrive as well: a row that does not
-// fit now is remembered and sent later with its newest content. Everything else may be lost; traces
-// stop while a quarter of the ring or less is free, so that they never displace a member. Owned by
-// a Node; one thread.
+// - Command responses are never lost. They wait in an overflow ring and are sent before anything
+//   else. That ring holds all responses that can be pending, provided that the shard accepts no
+//   command while behind() is true.
+// - Member rows are never lost. A row that does not fit is sent later with its latest content.
+// - All other events may be dropped. Traces are dropped while at most a quarter of the ring is
+//   free, so that they never displace a member event.
+//
+// Owned by ShardState; single-threaded.
 #pragma once
 
 #include <concepts>
@@ -24,18 +26,19 @@ class Reporter {
  public:
   struct Limits {
     std::uint32_t members_max = 0;
-    std::uint32_t answers_max = 0;  // that may be due at a time
+    std::uint32_t answers_max = 0;  // responses that can be pending at once
     std::uint32_t shard = 0, shards = 1;
   };
   Reporter(Arena& arena, const Limits& limits, EventWriter events);
   static std::size_t footprint(const Limits& limits);
-  // Traces whose bit is not set are not written. All are, without this call.
+  // Sets the bit mask of trace kinds to report. All kinds are reported by default.
   void want_traces(std::uint64_t traces) { traces_ = traces; }
 
-  // The row as it is now. `change` as in events::Member.
+  // Reports the current content of a row. See events::Member for `change`.
   void member(Instant now, const MemberTable& members, const SerfMembers& serf, Slot slot,
               std::optional<MemberEventKind> change, Counters& counters);
-  // Sends what waits while there is room: answers, then rows. Calls on_row(Slot) for each row sent.
+  // Sends deferred responses, then deferred rows, while the ring has space. Calls on_row(Slot) for
+  // each row sent.
   template <std::invocable<Slot> OnRow>
   void flush(Instant now, const MemberTable& members, const SerfMembers& serf, OnRow&& on_row) {
     if (!flush_answers()) return;
@@ -45,43 +48,43 @@ class Reporter {
       on_row(*slot);
     }
   }
-  // True while a row waits to be sent: it must not be freed.
+  // Whether the row is waiting to be reported. A pending row must not be freed.
   bool pending(Slot slot) const { return pending_[static_cast<std::size_t>(slot)] != 0; }
-  // True while nothing waits and the ring has room to spare.
+  // Whether nothing is deferred and the ring has spare capacity.
   bool calm() const { return !waits() && events_.roomy(); }
-  // True while answers wait for the owner: take no command.
+  // Whether responses are deferred. The shard must not accept commands meanwhile.
   bool behind() const { return !answers_out_.empty(); }
-  // True while anything waits for the owner.
+  // Whether any response or row is deferred.
   bool waits() const { return queue_count_ > 0 || behind(); }
 
-  // False: however long the owner drains, there will be no room for it.
+  // Whether the event is small enough to fit in the ring once the ring is drained.
   template <class Kind>
   bool ever_takes(const Kind& event) const {
     return events_.ever_takes(event);
   }
-  // An answer to a command, with its token in place; for token 0 nobody waits.
+  // Sends a command response, deferring it if necessary. Does nothing if its request_id is 0.
   template <class Kind>
   void answer(Instant now, const Kind& answer) {
     if (answer.request_id == 0 || send(now, answer)) return;
     const bool kept = answers_in_.send(now, answer);
     DCHECK(kept);
   }
-  // The same for a command that ends with events::Done.
+  // Sends an events::Done response.
   void done(Instant now, std::uint64_t request_id, CommandResult result, std::uint64_t number = 0,
             std::string_view text = {}, const WireError& error = {});
-  // What another member says to a query: waits as an answer does, but not too many of them. False:
-  // lost.
+  // Sends a peer's response to a query. It is deferred like a command response, but may use only
+  // half of the overflow ring. Returns false if the event was dropped.
   template <class Kind>
   bool offer(Instant now, const Kind& event) {
     if (send(now, event)) return true;
     return ever_takes(event) && answers_in_.half_free() && answers_in_.send(now, event);
   }
-  // Anything that may be lost: false.
+  // Sends an event on a best-effort basis. Returns false if it was dropped.
   template <class Kind>
   bool send(Instant now, const Kind& event) {
     return !behind() && events_.send(now, event);
   }
-  // Whether the owner has something new to look at since the last call.
+  // Whether any event was written to the ring since the last call.
   bool take_sent() { return events_.take_sent(); }
 
   struct TraceDetails {
@@ -100,17 +103,17 @@ class Reporter {
 
   bool send_row(Instant now, const MemberTable& members, const SerfMembers& serf, Slot slot,
                 std::optional<MemberEventKind> change);
-  // False: some are left.
+  // Returns false if some responses remain deferred.
   bool flush_answers();
-  // The row that was sent; nothing when there was no room.
+  // Sends the oldest deferred row and returns its slot, or nullopt if the ring is full.
   std::optional<Slot> flush_row(Instant now, const MemberTable& members, const SerfMembers& serf);
 
   EventWriter events_;
-  EventWriter answers_in_;  // answers that wait
+  EventWriter answers_in_;  // overflow ring for deferred responses
   RingReader answers_out_;
   std::uint64_t traces_ = ~std::uint64_t{0};
-  std::span<std::uint8_t> pending_;  // by slot: what is to be told, see code_of; 0: nothing
-  std::span<Slot> queue_;            // slots with a pending row, oldest first, as a ring
+  std::span<std::uint8_t> pending_;  // by slot: the change to report (see code_of), or 0
+  std::span<Slot> queue_;            // circular queue of slots with a pending row, oldest first
   std::uint32_t shard_, shards_;
   std::uint32_t queue_head_ = 0;
   std::uint32_t queue_count_ = 0;

@@ -40,7 +40,7 @@ Route route_of_user_message(const ShardState& shard, Bytes message) {
   return route_by_subject(shard, subject);
 }
 
-// Messages that are not laid out as Go writes them are decoded in full.
+// Slow path for messages whose layout differs from Go's encoding: decodes the whole message.
 std::string_view decoded_subject(ShardState& shard, Bytes message) {
   const Bytes body = message.subspan(1);
   shard.decode_scratch.reset();
@@ -66,7 +66,7 @@ ShardId owner_of(const ShardState& shard, SequenceNumber sequence) {
 Route route_of(ShardState& shard, Bytes message) {
   if (message.empty()) return {shard.id};
   const Bytes body = message.subspan(1);
-  // shard 0 runs the exchange. What another node's exchange asks every shard can answer.
+  // Shard 0 runs this node's exchange. Any shard can respond to a peer's exchange.
   if (message.front() == std::byte{sync_message_type}) {
     return {is_from_responder(message) ? shard_zero : shard.id};
   }

@@ -1,38 +1,42 @@
-// Which shard a message belongs to: the owner of the member it is about.
+// Routes each received message to the shard that must process it.
 //
-// Pings are answered where they arrive, acks and nacks go to the shard whose number their sequence
-// carries, user events, queries and their answers to shard 0, where the node remembers which it has
-// seen and which it has asked. With one shard everything is its own and none of this runs.
+// A message about a member goes to that member's owner. A ping is handled by the shard that
+// receives it. Acks and nacks go to the shard encoded in their sequence number. User events,
+// queries and query responses go to shard 0, which holds the deduplication buffers and open
+// queries. A node with one shard skips routing.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// The shard of node-wide work: streams, user events, queries, commands.
+// The shard that handles node-wide work: streams, user events, queries and commands.
 inline constexpr ShardId shard_zero{0};
 
-// The shard that must apply a message, and whom the message is about.
+// The shard that must apply a message, and the member that the message is about.
 struct Route {
   ShardId owner{};
-  NameHash subject{};  // 0: nobody
+  NameHash subject{};  // 0 if the message is not about a member
 };
-// Of a message with its type byte first. What cannot be decoded stays here, where it is counted.
+// Routes a message that starts with its type byte. An undecodable message stays on this shard,
+// which counts it.
 Route route_of(ShardState& shard, Bytes message);
-// The shard that a sequence number waits in; a number of no shard stays here, unmatched.
+// Returns the shard that waits for this sequence number, or this shard if the encoded id is
+// invalid.
 ShardId owner_of(const ShardState& shard, SequenceNumber sequence);
 
-// Sends one of namespace mails; a record that is lost because the ring is full is counted.
+// Sends a message from namespace shard_messages. If the ring is full, counts a drop and returns
+// false.
 template <class Kind>
 bool post(ShardState& shard, ShardId to, const Kind& mail) {
   const bool sent = shard.queues.send(to, mail);
   ++(sent ? shard.counters.shard_messages_sent : shard.counters.shard_messages_dropped);
   return sent;
 }
-// The same with messages of a datagram; each counts.
+// Sends messages of one datagram as a batch. Each message is counted separately.
 void post_batch(ShardState& shard, ShardId to, const Endpoint& from,
                 std::span<const RoutedMessage> routed_messages);
-// The same to every other shard.
+// Sends a message to every other shard.
 template <class Kind>
 void post_all(ShardState& shard, const Kind& mail) {
   for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {

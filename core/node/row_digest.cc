@@ -26,11 +26,11 @@ DigestTerm mark_with(const ShardState& shard, Slot slot, const TextHashes& texts
     : shard_(shard),
       slot_(slot),
       hash_(hash),
-      watches_(shard.sync && shard.sync->heartbeats != slot),
-      outer_(watches_ ? std::exchange(shard.sync->heartbeats, slot) : no_slot),
-      before_(watches_ ? mark() : DigestTerm{}) {}
+      watches_(shard.sync && shard.sync->guarded_row != slot),
+      outer_(watches_ ? std::exchange(shard.sync->guarded_row, slot) : no_slot),
+      before_(watches_ ? current_term() : DigestTerm{}) {}
 
-DigestTerm RowDigest::mark() {
+DigestTerm RowDigest::current_term() {
   if (!counts(shard_, slot_)) return {};
   const std::uint32_t as_of = shard_.members.text_changes();
   if (!texts_ || texts_as_of_ != as_of) {
@@ -43,8 +43,8 @@ DigestTerm RowDigest::mark() {
 
 [[gnu::flatten]] RowDigest::~RowDigest() {
   if (!watches_) return;
-  shard_.sync->heartbeats = outer_;
-  const DigestTerm after = mark();
+  shard_.sync->guarded_row = outer_;
+  const DigestTerm after = current_term();
   if (before_ == after) return;
   DigestTable& digest = shard_.sync->digest;
   const auto cells = DigestTable::InCells{to_number(slot_) < shard_.sync->celled_end};

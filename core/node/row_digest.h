@@ -1,8 +1,8 @@
-// RowDigest: keeps the digest right while one row changes.
+// RowDigest is a scope guard that keeps the digest correct while one row changes.
 //
-// Made before a row changes and gone after it: takes what the row added to the digest out and puts
-// in what it adds now. Scopes for the same row may nest; the outermost does the work. A node
-// without digests pays nothing.
+// Construct it before changing the row. The destructor replaces the row's old term in the digest
+// with its new term. Scopes for the same row may nest; only the outermost updates the digest. Does
+// nothing if digests are disabled.
 #pragma once
 
 #include <optional>
@@ -14,28 +14,28 @@ namespace starling {
 class RowDigest {
  public:
   RowDigest(ShardState& shard, Slot slot) : RowDigest(shard, slot, shard.members.hash(slot)) {}
-  // For who has the hash of the row's name at hand.
+  // For callers that already have the hash of the row's name.
   RowDigest(ShardState& shard, Slot slot, NameHash hash);
   ~RowDigest();
   RowDigest(const RowDigest&) = delete;
   RowDigest& operator=(const RowDigest&) = delete;
 
  private:
-  DigestTerm mark();
+  DigestTerm current_term();
 
   ShardState& shard_;
   const Slot slot_;
   const NameHash hash_;
   const bool watches_;
   const Slot outer_;
-  std::optional<TextHashes> texts_;  // of the row as it was marked last
-  std::uint32_t texts_as_of_ = 0;    // MemberTable::text_changes at that time
+  std::optional<TextHashes> texts_;  // cached hashes of the row's name and metadata
+  std::uint32_t texts_as_of_ = 0;    // MemberTable::text_changes when texts_ was computed
   const DigestTerm before_;
 };
 
-// What the row adds to the digest; DigestTerm{} where it does not count.
+// Returns the row's term in the digest, or DigestTerm{} if the row is not included.
 DigestTerm term_of_row(const ShardState& shard, Slot slot);
-// The row as reconciliation sees it.
+// Returns the row as a record for anti-entropy.
 MemberRecord record_of(const ShardState& shard, Slot slot);
 
 }  // namespace starling

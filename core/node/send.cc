@@ -20,7 +20,7 @@ std::size_t encryption_overhead(const ShardState& shard, bool only_when_sending)
   return shard.policy.encryption_version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
 }
 
-// What a datagram may hold besides the compound header, `taken` bytes of it being used already.
+// Returns the bytes left for messages in a datagram, after headers and the `taken` bytes in use.
 std::size_t gossip_budget(const ShardState& shard, std::size_t taken, bool piggyback) {
   const std::size_t overhead = compound_header_bytes + label_overhead(shard.policy.label.label) +
                                encryption_overhead(shard, piggyback) + taken;
@@ -28,7 +28,7 @@ std::size_t gossip_budget(const ShardState& shard, std::size_t taken, bool piggy
   return overhead < limit ? limit - overhead : 0;
 }
 
-// The messages of a datagram body, one by one. `kin`: it goes to somebody who understands all.
+// Adds each message of a datagram body. Drops extension messages unless `starling_peers` is true.
 void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
   const auto add = [&](Bytes message) {
     if (starling_peers || message.empty() || message.front() != std::byte{extension_message_type}) {
@@ -42,14 +42,14 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
   for (Bytes part; parts->next(part);) add(part);
 }
 
-// Each statement is sent a fixed number of times. Pings of a gateway come in bursts: their acks
-// would take all copies to one address, and others would never hear it. But whoever accuses a
-// member of ours gets the refutation.
+// Limits piggybacking per address. Each update is sent a fixed number of times, and a gateway's
+// pings arrive in bursts, so the acks could use up all transmits on one address. A new refutation
+// is exempt, so that it reaches the peer that sent the suspicion.
 bool gets_news_along(ShardState& shard, const Endpoint& to) {
   constexpr Duration a_burst = std::chrono::milliseconds(5);
   constexpr std::uint32_t times_max = 2;
   Gossiping& gossiping = shard.gossiping;
-  const Instant now = shard.pace.turn;
+  const Instant now = shard.overload.poll_start;
   auto& served =
       gossiping.served[hash_bytes(to.address.bytes(), to.port) % gossiping.served.size()];
   if (served.at != to || now - served.since >= a_burst) served = {.at = to, .since = now};
@@ -57,7 +57,7 @@ bool gets_news_along(ShardState& shard, const Endpoint& to) {
   return ++served.times <= times_max || before != shard.counters.refutations;
 }
 
-// The finished datagram, with the cookies that are for this address.
+// Finishes the datagram and fills in the cookies for its destination.
 Bytes finish_for(ShardState& shard, CompoundBuilder& builder, const Endpoint& to,
                  bool starling_peers) {
   const Bytes body = builder.finish();
@@ -108,8 +108,8 @@ void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message) {
 
 void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
                       std::size_t gossip_bytes_max, bool starling_peers) {
-  // By itself it is short and says nothing twice: an attempt to compress it costs more than all
-  // else that a ping does.
+  // A bare message is short and has no redundancy. Trying to compress it would cost more than all
+  // other work for a ping.
   if (!anything_to_gossip(shard) || !gets_news_along(shard, to)) {
     return send_uncompressed(shard, to, message);
   }
@@ -119,8 +119,8 @@ void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
     return;
   }
   std::size_t space = std::min(gossip_budget(shard, message.size(), true), gossip_bytes_max);
-  // Where many are overrun, a packet full of news costs its receiver ten times what a ping does. A
-  // few statements still go along: the newest first, so that who is accused refutes with the ack.
+  // Under overload, a packet full of updates costs its receiver ten times as much as a bare ping. A
+  // few updates are still included, newest first, so that a refutation travels with the ack.
   if (shard.is_overloaded()) space = std::min(space, piggyback_when_overloaded);
   fill_broadcasts(shard, builder, space, starling_peers);
   send_datagram(shard, to, finish_for(shard, builder, to, starling_peers), false);

@@ -1,7 +1,7 @@
-// Sending one datagram: bare, with gossip piggybacked, or as a gossip packet.
+// Sends one datagram: a bare message, a message with piggybacked gossip, or a gossip packet.
 //
-// protocol/memberlist sections 4.3, 4.6, 14.1-14.3. A full outbox drops the datagram, as a full
-// socket would; the callers that may not lose theirs look at packets_left() first.
+// See protocol/memberlist sections 4.3, 4.6 and 14.1-14.3. A full outbox drops the datagram, as a
+// full socket would. Callers that must not lose a datagram check packets_left() first.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -9,23 +9,25 @@
 
 namespace starling {
 
-// `message` as it is, e.g. ping+suspect or a direct user message.
+// Sends `message` without gossip, for example a ping+suspect compound or a direct user message.
 void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc);
-// The same without trying to compress it: digests, cells and lone acks do not get smaller.
+// Sends `message` without gossip or compression. Digests, coded symbols and bare acks do not
+// compress.
 void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message);
-// `message` and as many queued broadcasts as fit, or only a few while the shard is overrun. For
-// pings, indirect pings, acks and nacks. `gossip_bytes_max`: for those that anybody may ask for.
-// `kin`: it goes to a member of our kind.
+// Sends `message` with as many queued broadcasts as fit, or only a few while the shard is
+// overloaded. Used for pings, indirect pings, acks and nacks. `gossip_bytes_max` limits
+// amplification in replies to untrusted senders. `starling_peers` is true if the recipient is a
+// starling peer.
 void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
                       std::size_t gossip_bytes_max = SIZE_MAX, bool starling_peers = false);
-// A packet of queued broadcasts for a member, behind what another shard has put together. False
-// when there is nothing left to say.
+// Sends a gossip packet to a member: the messages in `from_another_shard`, then queued broadcasts.
+// Returns false if there is nothing to send.
 bool send_gossip(ShardState& shard, Slot to, Bytes from_another_shard = {});
-// The body of such a packet, for another shard to send; in node.packet_scratch.
+// Builds the body of a gossip packet in shard.packet_scratch, for another shard to send.
 Bytes gossip_body(ShardState& shard, bool starling_peers);
-// Gossip that went out by other ways counts, too.
+// Charges gossip that was sent by other means to the gossip budget.
 void spend_on_gossip(ShardState& shard, std::uint64_t bytes);
-// What one datagram holds of messages, with what a compound one takes for each.
+// Returns the bytes available for messages in one datagram, including per-part compound overhead.
 std::size_t tx_buffer_size(const ShardState& shard);
 
 // Encodes `message` and sends it with piggybacked gossip.
@@ -38,23 +40,24 @@ void send_message(ShardState& shard, const Endpoint& to, const Message& message,
   if (out.ok()) send_with_gossip(shard, to, out.written(), gossip_bytes_max, starling_peers);
 }
 
-// A Serf message, its type byte first, straight to a member, outside gossip.
+// Sends a Serf message, which starts with its type byte, directly to a member.
 void send_user_message(ShardState& shard, const Endpoint& to, Bytes message);
 
-// Answers leave some packets to the timers.
+// Whether a response may be sent without using the tx buffers reserved for timers.
 inline bool may_answer(const ShardState& shard) {
   return shard.out.packets_left() > shard.out.packets_reserved();
 }
 
-// Messages for one peer in as few datagrams as hold them. Has node.packet_scratch until send().
+// Packs messages for one peer into as few datagrams as possible. Uses shard.packet_scratch until
+// send() is called.
 class PacketBatcher {
  public:
   PacketBatcher(ShardState& shard, const Endpoint& to)
       : shard_(shard), to_(to), builder_(shard.packet_scratch) {}
 
-  // False: no packet is left for it but those that timers need.
+  // Returns false if only the tx buffers reserved for timers remain.
   bool add(Bytes message);
-  // What has not left yet.
+  // Sends the messages that are still buffered.
   void send();
 
  private:
@@ -63,7 +66,7 @@ class PacketBatcher {
   CompoundBuilder builder_;
 };
 
-// Where a hosted member says it can be reached: the Source fields of pings.
+// Returns the Source fields for a hosted member's pings: its name and advertised address.
 Source own_source(const ShardState& shard, const Hosted& member);
 
 }  // namespace starling

@@ -19,7 +19,7 @@ InboundLimits limits_of(const EngineOptions& options) {
   return limits;
 }
 
-// The buffers of one session, a multiple of cache lines.
+// Returns the buffer size of one session, a multiple of the cache line size.
 std::size_t buffer_bytes(const InboundLimits& limits) {
   Footprint need;
   need.bytes(InboundStream::frame_buffer_bytes(limits));
@@ -33,11 +33,11 @@ std::size_t buffer_bytes(const InboundLimits& limits) {
 }  // namespace
 
 std::size_t Sessions::local_state_bytes_max(const EngineOptions& options) {
-  // A node state: keys and numbers below 100 bytes, address, versions, name and metadata; and the
-  // name once more with its status time, perhaps in the list of the left.
+  // Per member: a node state (under 100 bytes of keys and numbers, plus address, versions, name and
+  // metadata), the name again with its status time, and possibly again in the left list.
   const std::size_t member = 160 + meta_bytes_max + 3 * (options.capacity.name_bytes_max + 16);
   const std::size_t all = options.capacity.members_max * member;
-  // Larger states are cut, see local_state.h.
+  // Larger states are truncated; see local_state.h.
   return 4096 + std::min(all, options.state_limits.bytes_max) +
          2 * options.capacity.event_slab_bytes + options.serf.event_slots * 64;
 }
@@ -45,10 +45,10 @@ std::size_t Sessions::local_state_bytes_max(const EngineOptions& options) {
 std::size_t Sessions::footprint(const EngineOptions& options) {
   Footprint need;
   need.bytes(options.capacity.streams_max * buffer_bytes(limits_of(options)));
-  const std::size_t image = local_state_bytes_max(options);
+  const std::size_t state_bytes = local_state_bytes_max(options);
   for (std::uint32_t i = 0; i < local_states_max; ++i)
-    need.bytes(EnvelopeEncoder::stream_bound(image));
-  need.bytes(image);
+    need.bytes(EnvelopeEncoder::stream_bound(state_bytes));
+  need.bytes(state_bytes);
   need.bytes(EnvelopeEncoder::stream_bound(options.capacity.stream_compress_bytes_max));
   return need.total();
 }
@@ -61,9 +61,10 @@ Sessions::Sessions(Arena& arena, const EngineOptions& options, const EnvelopePol
       buffers_(arena.bytes(options.capacity.streams_max * buffer_bytes(limits_))) {
   sessions_.reserve(options.capacity.streams_max);
   sources_.resize(options.capacity.streams_max);
-  const std::size_t image = local_state_bytes_max(options);
-  for (MutableBytes& buffer : images_) buffer = arena.bytes(EnvelopeEncoder::stream_bound(image));
-  message_ = arena.bytes(image);
+  const std::size_t state_bytes = local_state_bytes_max(options);
+  for (MutableBytes& buffer : images_)
+    buffer = arena.bytes(EnvelopeEncoder::stream_bound(state_bytes));
+  message_ = arena.bytes(state_bytes);
   compressed_ =
       arena.bytes(EnvelopeEncoder::stream_bound(options.capacity.stream_compress_bytes_max));
 }
@@ -90,7 +91,7 @@ Session* Sessions::acquire(Session::Kind kind) {
   session->message = Session::Message::none;
   session->writing = session->answered = session->state_wanted = session->local_state_requested =
       false;
-  session->image = 0;
+  session->local_state_buffer = 0;
   session->source = 0;
   session->inbound.reset(kind == Session::Kind::inbound);
   session->versions = {};
@@ -105,8 +106,8 @@ Session* Sessions::acquire(Session::Kind kind) {
 }
 
 void Sessions::return_local_state(Session& session) {
-  if (session.image != 0) local_state_lent_[session.image - 1] = false;
-  session.image = 0;
+  if (session.local_state_buffer != 0) local_state_lent_[session.local_state_buffer - 1] = false;
+  session.local_state_buffer = 0;
 }
 
 void Sessions::release(Session& session) {
@@ -177,7 +178,7 @@ MutableBytes Sessions::lend_local_state(Session& session) {
   for (std::uint32_t i = 0; i < local_states_max; ++i) {
     if (local_state_lent_[i]) continue;
     local_state_lent_[i] = true;
-    session.image = i + 1;
+    session.local_state_buffer = i + 1;
     return images_[i];
   }
   return {};

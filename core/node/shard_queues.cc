@@ -7,19 +7,19 @@ namespace starling {
 
 namespace {
 
-// Before each message of a bundle.
+// Precedes each message in a batch.
 struct RoutingLabel {
   NameHash subject;
   KnownAlives::Sum sum;
   std::uint32_t bytes;
 };
 
-// This part of a ring is left free by mails that give way.
+// Low-priority messages leave 1/8 of the maximum record size free in each ring.
 constexpr std::size_t reserved_share = 8;
-// What a command may say to one shard.
+// Upper bound on the bytes that one command sends to one shard.
 constexpr std::size_t command_message_bytes = 8'192;
 
-// Rings nobody uses are smaller than any that is.
+// Size of the unused ring from a shard to itself. Every ring in use is larger.
 constexpr std::size_t smallest_ring_bytes = 64;
 std::size_t ring_bytes_of(std::size_t from, std::size_t to, std::size_t ring_bytes) {
   return from == to ? smallest_ring_bytes : ring_bytes;
@@ -47,7 +47,7 @@ bool ShardQueues::takes(ShardId to, std::size_t bytes, bool gives_way) const {
   return !gives_way || ring.space() >= bytes + ring.record_bytes_max() / reserved_share;
 }
 
-// The messages go from where they lie straight into the ring.
+// Copies the messages directly into the ring, without an intermediate buffer.
 bool ShardQueues::send_batch(ShardId to, const Endpoint& from,
                              std::span<const RoutedMessage> routed_messages) {
   std::size_t content = routed_messages.size() * sizeof(RoutingLabel);
@@ -57,7 +57,7 @@ bool ShardQueues::send_batch(ShardId to, const Endpoint& from,
   MutableBytes buffer = ring_to(to).claim(bytes);
   if (buffer.empty()) return false;
   const shard_messages::MessageBatch bundle{
-      .from = from, .routed_messages = buffer.last(content)};  // as yet to be written
+      .from = from, .routed_messages = buffer.last(content)};  // the content is written below
   buffer = buffer.subspan(ShardMessageRecords::write_struct(buffer, {}, bundle));
   const auto append = [&buffer](Bytes part) {
     if (!part.empty()) std::memcpy(buffer.data(), part.data(), part.size());

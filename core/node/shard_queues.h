@@ -1,11 +1,11 @@
-// Mail: what the shards of one node send each other, through byte rings, one for each ordered pair.
+// Messages between the shards of one node, sent through one byte ring per ordered pair of shards.
 //
-// A shard is to its neighbour what a peer is: facts travel as the very bytes that came from the
-// network, and the owner of the member decodes and judges them as if they had come to it. A ring
-// that is full loses the record, as a socket would, and it is counted: nobody ever waits for
-// another shard. What the network says heals through anti-entropy; what the owner of the engine
-// asked for is small, a part of each ring is kept free for it, and no command is taken without
-// that. A shard that waits for an answer asks again (node/shard_requests.h).
+// A shard treats other shards like peers. It forwards network messages as raw bytes, and the
+// member's owner decodes and applies them as if it had received them itself. A full ring drops and
+// counts the record, as a socket would, so a shard never blocks on another. Anti-entropy repairs
+// dropped network messages. Application commands are small: part of each ring is reserved for them,
+// and no command is accepted unless that space is free. A shard that waits for a response resends
+// its request (node/shard_requests.h).
 #pragma once
 
 #include <array>
@@ -33,36 +33,36 @@ namespace starling {
 
 struct LocalStatePart;
 
-// What a shard wants a random member for.
+// The purpose for which a shard requests a random member.
 enum class PeerUse : std::uint8_t { push_pull, event_repair };
 
-// One struct for each thing that a shard says to another. Those that `gives_way` leave a part of
-// the ring free for the others: facts from the network, and what comes as often as they do.
+// One struct per message type. Types marked `low_priority` may not use the reserved part of the
+// ring. They are the network messages and other messages of similar frequency.
 namespace shard_messages {
 
-// ---- what the network said ----------------------------------------------------------------------
+// ---- messages from the network ------------------------------------------------------------------
 
-// Messages that came in one datagram, see read_batch.
+// Messages received in one datagram; see read_batch.
 struct MessageBatch {
   Endpoint from;
   Bytes routed_messages;
   static constexpr auto views = std::tuple(&MessageBatch::routed_messages);
   static constexpr bool gives_way = true;
 };
-// An alive, suspect or dead message that a push/pull brought.
+// An alive, suspect or dead message from a push/pull.
 struct Merged {
   Bytes message;
   static constexpr auto views = std::tuple(&Merged::message);
   static constexpr bool gives_way = true;
 };
-// The state that is merge number `merge` lists a member as left.
+// The push/pull state of merge number `merge` lists a member as left.
 struct LeftListed {
   std::uint32_t merge = 0;
   std::string_view name;
   static constexpr auto views = std::tuple(&LeftListed::name);
   static constexpr bool gives_way = true;
 };
-// ... and gives it a status time.
+// The push/pull state of merge number `merge` gives a member's status time.
 struct StatusListed {
   std::uint32_t merge = 0;
   LamportTime time{};
@@ -71,25 +71,25 @@ struct StatusListed {
   static constexpr bool gives_way = true;
 };
 
-// ---- sending through members that another shard owns
-// ---------------------------------------------
+// ---- sending to members that another shard owns -------------------------------------------------
 
-// A datagram's body for a random member of the receiver. Those that follow each other go to
-// different ones.
+// A datagram body for a random member of the receiving shard. Consecutive bodies go to different
+// members.
 struct Gossip {
-  bool starling_peers = false;  // for a member of our kind, if there is one; otherwise for another
+  bool starling_peers = false;  // true: prefer a starling peer; false: a Serf peer
   Bytes body;
   static constexpr auto views = std::tuple(&Gossip::body);
   static constexpr bool gives_way = true;
 };
-// A datagram's body for those members of the receiver that follow the node, see rounds/urgent.h.
+// A datagram body for the ring successors that the receiving shard owns; see rounds/urgent.h.
 struct Urgent {
-  bool lone = false;  // only for those that gossip would miss among gateways
+  bool lone = false;  // only for successors that gossip would miss in a cluster of gateways
   Bytes body;
   static constexpr auto views = std::tuple(&Urgent::body);
   static constexpr bool gives_way = true;
 };
-// A part of a round of events, for one of as many members of our kind as the receiver draws.
+// Part of an event gossip round, for number `member` of the `members` starling peers that the
+// receiving shard picks.
 struct Extension {
   std::uint64_t round = 0;
   std::uint8_t member = 0, members = 0;
@@ -97,24 +97,24 @@ struct Extension {
   static constexpr auto views = std::tuple(&Extension::body);
   static constexpr bool gives_way = true;
 };
-// A peer's recent events are not shard 0's.
+// A peer's event checksum, which differs from that of shard 0.
 struct EventsOf {
   Endpoint peer;
   std::uint32_t sum = 0;
   static constexpr bool gives_way = true;
 };
-// shard 0 wants to know where so many random members of our kind are that the receiver owns.
+// Shard 0 requests the addresses of `members` random starling peers of the receiving shard.
 struct TracePeersWanted {
   std::uint32_t trace = 0;
   std::uint8_t members = 0;
 };
-// One of them.
+// One address in response to TracePeersRequest.
 struct TracePeer {
   std::uint32_t trace = 0;
   Endpoint at;
   static constexpr bool gives_way = true;
 };
-// An indirect ping for random members of the receiver to pass on.
+// An indirect ping to send to `members` random members of the receiving shard.
 struct RelayWanted {
   SequenceNumber probe{};
   std::uint32_t members = 0;
@@ -122,38 +122,38 @@ struct RelayWanted {
   static constexpr auto views = std::tuple(&RelayWanted::ping);
   static constexpr bool gives_way = true;
 };
-// One of them was asked.
+// Confirms that one indirect ping of a RelayRequest was sent.
 struct RelaySent {
   SequenceNumber probe{};
-  bool nack = false;  // it may say that it got no answer either
+  bool nack = false;  // the relay may send a nack
 };
-// Somebody at this address has failed; the receiver looks after its own members there.
+// A member at this address has failed. The receiving shard checks its own members at that address.
 struct HostSuspected {
   Endpoint at;
-  Instant since{};  // nobody has answered there
-  Duration step{};  // of a jury; zero: the machine itself says that nobody listens there any more
+  Instant since{};  // no response from this address since then
+  Duration step{};  // step length of the quorum probe; zero if the machine refused a connection
 };
-// A jury needs jurors who are not at the address of the accused.
+// Requests voters for a quorum probe. Voters must not share the target's address.
 struct VotersRequest {
   SequenceNumber quorum_probe{};
   std::uint32_t members = 0;
   Endpoint accused;
 };
-// Of those that were wanted, as many as there are.
+// The response to VotersRequest. It may contain fewer voters than requested.
 struct Voters {
   SequenceNumber quorum_probe{};
-  std::uint32_t wanted = 0;
+  std::uint32_t requested = 0;
   std::uint32_t found = 0;
   std::array<Endpoint, voters_max> at;
 };
-// A Serf message for random members of the receiver to pass on.
+// A Serf message to relay through `members` random members of the receiving shard.
 struct AnswerRelays {
   std::uint32_t members = 0;
   Bytes message;
   static constexpr auto views = std::tuple(&AnswerRelays::message);
   static constexpr bool gives_way = true;
 };
-// shard 0 asks for a random member.
+// Shard 0 requests a random member.
 struct PeerWanted {
   std::uint64_t request = 0;
   PeerUse use{};
@@ -161,19 +161,19 @@ struct PeerWanted {
 struct Peer {
   std::uint64_t request = 0;
   PeerUse use{};
-  bool found = false;  // otherwise nobody is there
+  bool found = false;  // false if the shard has no suitable member
   Endpoint at;
   std::string_view name;
   static constexpr auto views = std::tuple(&Peer::name);
 };
 
-// ---- streams, which shard 0 has ----------------------------------------------------------
+// ---- streams, which shard 0 handles -------------------------------------------------------------
 
-// It is to join whoever is there: a failed member, perhaps.
+// Requests a join with the node at this address, for example to reconnect a failed member.
 struct Dial {
   Endpoint at;
 };
-// A fallback ping for a probe.
+// Requests a TCP fallback ping for a probe.
 struct StreamPing {
   SequenceNumber probe{};
   Instant until{};
@@ -184,31 +184,30 @@ struct StreamPing {
 struct StreamPingAcked {
   SequenceNumber probe{};
 };
-// To whom the sender wants to hold tethers, one LivenessTarget after the other: see
+// The members to which the sender requests liveness connections, as an array of LivenessTarget. See
 // rounds/liveness_dial.h.
 struct LivenessRequest {
   Bytes wishes;
   static constexpr auto views = std::tuple(&LivenessRequest::wishes);
 };
-// One that the receiver wanted has ended.
+// A liveness connection that the receiving shard requested has closed.
 struct LivenessClosed {
   NameHash member{};
-  bool refused = false;  // and nobody listens there any more
+  bool refused = false;  // the machine also refuses new connections
 };
-// Our state for a push/pull is wanted, see exchange/local_state_gather.h.
+// Requests the receiving shard's part of the local state; see exchange/local_state_gather.h.
 struct LocalStateRequest {
   std::uint64_t request = 0;
 };
-// The sender leaves the part as it is until the next request.
+// The response to LocalStateRequest. The sender leaves `part` unchanged until the next request.
 struct LocalState {
   std::uint64_t request = 0;
   const LocalStatePart* part = nullptr;
 };
 
-// ---- network coordinates, see node/coordinate_update.h
-// ------------------------------------------------
+// ---- network coordinates; see node/coordinate_update.h ------------------------------------------
 
-// A probe of a member has found out something. `payload`: its ack's.
+// The round trip time of a probe. `payload` is the ack's payload.
 struct Measured {
   Duration round_trip{};
   std::string_view name;
@@ -216,70 +215,72 @@ struct Measured {
   static constexpr auto views = std::tuple(&Measured::name, &Measured::payload);
   static constexpr bool gives_way = true;
 };
-// Our coordinate, as acks carry it.
+// This node's coordinate, encoded as an ack payload.
 struct OwnCoordinate {
   Bytes payload;
   static constexpr auto views = std::tuple(&OwnCoordinate::payload);
   static constexpr bool gives_way = true;
 };
-// Serf has forgotten a member.
+// Serf has reaped a member, so its cached coordinate can be removed.
 struct CoordinateUseless {
   std::string_view name;
   static constexpr auto views = std::tuple(&CoordinateUseless::name);
   static constexpr bool gives_way = true;
 };
 
-// ---- comparing tables by digests, see exchange/digest_shards.h
-// -------------------------------------
+// ---- digest-based anti-entropy; see exchange/digest_shards.h ------------------------------------
 
-// A message of wire/sync.h: the receiver does what concerns its rows.
+// A message from wire/sync.h. The receiving shard handles the part that concerns its rows.
 struct SyncPart {
   Endpoint from;
   Bytes message;
   static constexpr auto views = std::tuple(&SyncPart::message);
   static constexpr bool gives_way = true;
 };
-// The receiver sends `to` its rows of these buckets whose names have none of the fingerprints.
+// The receiving shard sends `to` its rows in these buckets whose names match none of the
+// fingerprints.
 struct SyncUnseen {
   SyncHeader exchange;
   Bucket first{};
   std::uint32_t buckets = 0;
   Endpoint to;
-  Bytes fingerprints;  // of four bytes each
+  Bytes fingerprints;  // four bytes each
   static constexpr auto views = std::tuple(&SyncUnseen::fingerprints);
   static constexpr bool gives_way = true;
 };
-// It asks the peer who of those that it shows as failed has left.
+// The receiving shard asks the peer which of the shard's failed members have left.
 struct SyncFailed {
   SyncHeader question;
   Endpoint peer;
   static constexpr bool gives_way = true;
 };
-// It says when it is through with what came before.
+// A barrier. The receiving shard responds with SyncThrough once it has processed all earlier
+// messages.
 struct SyncWait {
   std::uint64_t number = 0;
 };
 struct SyncThrough {
   std::uint64_t number = 0;
 };
-// An exchange wants to read the cells of the receiver's digest.
+// An exchange needs the coded symbols of the receiving shard's digest.
 struct CellsWanted {
   static constexpr bool gives_way = true;
 };
 
-// ---- what the owner of the engine wants ---------------------------------------------------------
+// ---- commands from the application --------------------------------------------------------------
 
-// A command for the shard that owns its subject; as it came.
+// An unmodified command record, forwarded to the shard that owns its subject.
 struct Command {
   Bytes record;
   static constexpr auto views = std::tuple(&Command::record);
 };
-// A member is hosted in place `id`. Its home decides whether it may come, and answers the command.
+// Adds a hosted member at index `id`. Its home shard accepts or rejects it and responds to the
+// command.
 struct Host {
   HostedId id{};
   std::uint32_t generation = 0;
-  bool home = false;             // the receiver is its home
-  std::uint64_t request_id = 0;  // of the command, for the home
+  bool home = false;             // the receiver is the member's home shard
+  std::uint64_t request_id = 0;  // of the command; used by the home shard
   Endpoint advertise;
   std::string_view name;
   Bytes meta;
@@ -289,23 +290,23 @@ struct Unhosted {
   HostedId id{};
   std::uint32_t generation = 0;
 };
-// Every member whose home is the receiver is to leave.
+// Starts the leave of all hosted members whose home is the receiving shard.
 struct LeaveWanted {
   std::uint64_t request = 0;
 };
 struct LeaveBegun {
   std::uint64_t request = 0;
 };
-// How far the leave of a hosted member is.
+// Reports the leave stage of a hosted member.
 struct Leaving {
   HostedId id{};
   std::uint32_t generation = 0;
   LeaveStage stage{};
   static constexpr bool gives_way = true;
 };
-// The join of all members whose home is the receiver is to be announced.
+// Broadcasts join intents for the hosted members whose home is the receiving shard.
 struct Announce {};
-// The health score of a member whose home is the receiver changes.
+// Changes the health score of a hosted member whose home is the receiving shard.
 struct Health {
   HostedId id{};
   std::int32_t change = 0;
@@ -317,12 +318,12 @@ struct StatsWanted {
 struct StatsPart {
   std::uint64_t request = 0;
   Stats stats;
-  static constexpr bool gives_way = true;  // asked for again
+  static constexpr bool gives_way = true;  // requested again if dropped
 };
-// All keys, see shard/rekey.cc.
+// The complete keyring; see shard/rekey.cc.
 struct Keys {
   std::uint64_t request = 0;
-  std::uint64_t number = 0;  // counts keyrings
+  std::uint64_t number = 0;  // keyring version
   Bytes keyring;
   static constexpr auto views = std::tuple(&Keys::keyring);
 };
@@ -343,22 +344,22 @@ using Any =
 
 using ShardMessage = shard_messages::Any;
 
-// A message for another shard, and the name that it is about: the receiver fetches the rows of many
-// from memory before it applies the first.
+// A network message for another shard, with the hash of its subject. The hash lets the receiver
+// prefetch the rows of a whole batch before it applies the first message.
 struct RoutedMessage {
-  NameHash subject{};  // 0: about nobody
+  NameHash subject{};  // 0 if the message is not about a member
   Bytes message;
-  KnownAlives::Sum sum{};  // of an alive, where somebody has asked for it
+  KnownAlives::Sum sum{};  // checksum of an alive message, if already computed
 };
-// Messages in one bundle; the receiver may be asked for as many answers.
+// Limit on messages per batch. Each message may require a response from the receiver.
 inline constexpr std::size_t batch_messages_max = 32;
-// The messages of a bundle, in order; how many. Their views point into the bundle.
+// Unpacks a batch in order and returns the number of messages. Their views point into the batch.
 std::size_t read_batch(Bytes bundle, std::span<RoutedMessage, batch_messages_max> routed_messages);
 
-// One shard's ends of all its rings. Move-only; used by the shard's thread.
+// One shard's ends of all its rings. Move-only; used only on the shard's thread.
 class ShardQueues {
  public:
-  // `to` and `from` by shard number; the shard's own places hold rings nobody uses.
+  // Indexed by shard id. The entries at the shard's own id are unused.
   struct Ends {
     std::vector<RingWriter> to;
     std::vector<RingReader> from;
@@ -366,7 +367,7 @@ class ShardQueues {
   ShardQueues() = default;
   explicit ShardQueues(Ends ends) : ends_(std::move(ends)) {}
 
-  // False: the ring is full and the record lost.
+  // Returns false if the ring is full. The message is then dropped.
   template <class Kind>
   bool send(ShardId to, const Kind& mail) {
     constexpr bool gives_way = requires {
@@ -377,11 +378,11 @@ class ShardQueues {
     note_written(to);
     return true;
   }
-  // A mails::Bundle of 1 to batch_messages_max messages below 64 KiB each.
+  // Sends a MessageBatch of 1 to batch_messages_max messages, each smaller than 64 KiB.
   bool send_batch(ShardId to, const Endpoint& from, std::span<const RoutedMessage> routed_messages);
 
-  // Calls on_shard_message(ShardId from, const Mail&) for at most records_max records of each
-  // sender. True when there may be more.
+  // Calls on_shard_message(ShardId from, const ShardMessage&) for at most records_max records per
+  // sender. Returns true if more records may remain.
   template <class OnShardMessage>
   bool drain(std::size_t records_max, OnShardMessage&& on_shard_message) {
     bool more = false;
@@ -393,18 +394,19 @@ class ShardQueues {
     }
     return more;
   }
-  // True when another shard has sent something since the last drain.
+  // Whether any incoming ring holds a message.
   bool waiting() const {
     for (const RingReader& ring : ends_.from) {
       if (!ring.empty()) return true;
     }
     return false;
   }
-  // True while every ring has room for what a command makes its shard tell the others.
+  // Whether every outgoing ring has space for the messages that one command can cause.
   bool takes_commands() const;
-  // True while every ring has at least half its room: a stream that feeds them may go on.
+  // Whether every outgoing ring has ample free space, so that a stream that feeds the rings may
+  // continue.
   bool roomy() const;
-  // Shards that were written to since the last call, as a bit mask: they may have to be woken.
+  // Returns a bit mask of the shards written to since the last call. They may need a wakeup.
   std::uint32_t take_written() { return std::exchange(written_, 0); }
 
  private:
@@ -412,7 +414,7 @@ class ShardQueues {
   using ShardMessageRecords = Records<NoHeader, ShardMessage>;
 
   RingWriter& ring_to(ShardId shard) { return ends_.to[static_cast<std::size_t>(shard)]; }
-  // Whether the ring to a shard has room for a record of so many bytes.
+  // Whether the ring to shard `to` has space for a record of this size.
   bool takes(ShardId to, std::size_t bytes, bool gives_way) const;
   void note_written(ShardId to) { written_ |= 1u << static_cast<unsigned>(to); }
 

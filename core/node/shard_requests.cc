@@ -4,7 +4,7 @@ namespace starling {
 
 namespace {
 
-// Longer than a busy shard's turn; a ring is full for a burst of packets at most.
+// Longer than one poll of a busy shard. A ring stays full for at most one burst of packets.
 constexpr Duration between_questions = std::chrono::milliseconds(20);
 
 void ask_again_later(ShardState& shard, Instant now) {

@@ -1,14 +1,13 @@
-// Requests: what a shard wants of the others, asked for until each has answered.
+// Reliable requests from one shard to others, resent until every shard has responded.
 //
-// Mail is lost while a ring is full (shard_queues.h), so whoever waits for an answer must ask
-// again, or it would wait for ever. A request has a number, which its answers repeat, so that one
-// that comes late or twice does no harm. It has a purpose, and for each a shard has one request at
-// a time. One timer asks again those that have not answered, and gives up on requests whose time is
-// over.
+// Shard messages are dropped while a ring is full (shard_queues.h), so a shard that waits for a
+// response must retry. Responses echo the request number, which makes late or duplicate responses
+// harmless. A shard has at most one request per Purpose in flight. A single timer resends to the
+// shards that have not responded and abandons expired requests.
 //
-// Commands are not requests: no command is taken before the rings have room for what it makes the
-// shards tell each other (takes_commands in shard/shard_messages_in.h). Nor are relays and jurors,
-// which a probe or a jury wants within half a second: a lost one is one fewer.
+// Commands do not use this mechanism, because a command is accepted only when the rings have space
+// for its messages (accepts_commands in shard/shard_messages_in.h). Requests for relays and voters
+// do not use it either: a probe needs them within half a second and tolerates a missing one.
 #pragma once
 
 #include <bit>
@@ -21,7 +20,7 @@ namespace starling {
 constexpr std::uint32_t bit_of(ShardId shard_id) {
   return 1u << static_cast<unsigned>(shard_id);
 }
-// All shards but this one, as a bit mask.
+// Returns a bit mask of all shards except this one.
 constexpr std::uint32_t other_shards(const ShardState& shard) {
   const std::uint32_t all = shard.shards == 32 ? ~0u : (1u << shard.shards) - 1;
   return all & ~bit_of(shard.id);
@@ -33,19 +32,20 @@ void for_each_shard(std::uint32_t shards, Fn&& fn) {
   }
 }
 
-// Asks these shards, at once and again until they have answered or `patience` is over. A request of
-// the same purpose that still runs is given up. Returns its number.
+// Sends a request to the shards in the mask `shards`, and resends it until they respond or
+// `timeout` expires. Abandons any pending request with the same purpose. Returns the request
+// number.
 std::uint64_t ask_shards(ShardState& shard, Instant now, Purpose purpose, std::uint32_t shards,
                          Request::Ask ask, Duration patience = Duration::max());
-// A shard has answered. True: it is the last that was missing.
+// Records a response. Returns true if it was the last one outstanding.
 bool take_answer(ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number);
-// Whether a shard's answer to the request of this number is awaited.
+// Whether a response from shard `from` to request `number` is outstanding.
 bool awaits(const ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number);
-// Whether any answer is missing.
+// Whether any response is outstanding.
 bool under_way(const ShardState& shard, Purpose purpose);
-// Nobody is asked any more.
+// Abandons the request.
 void give_up(ShardState& shard, Purpose purpose);
-// The timer.
+// Timer handler: resends pending requests.
 void ask_again(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -10,18 +10,18 @@ namespace starling {
 
 namespace {
 
-// Messages of one turn before they are applied; a datagram may unfold to parts_max of them.
+// Messages buffered in one poll before they are applied. One datagram can hold up to parts_max.
 constexpr std::size_t parts_per_poll = 4096;
 constexpr std::size_t scratch_bytes = 65'536;
 constexpr std::uint32_t recent_intents_max = 4096;
 constexpr std::uint32_t serf_updates_max = 16'384;
 
-// A subject for each slot, and above them one for the refutations of each hosted member.
+// One subject per slot, followed by one per hosted member for its refutations.
 std::uint32_t subjects_of(const EngineOptions& options) {
   return options.capacity.members_max + options.capacity.hosted_max;
 }
 
-// Twice what can wait at a time, so that a free place is near.
+// At least twice the number of concurrent probes, so that a free entry is quick to find.
 std::size_t prober_places(const CapacityOptions& capacity) {
   return std::bit_ceil(std::size_t{capacity.hosted_max} * 2 + 14);
 }
@@ -37,12 +37,12 @@ EnvelopePolicy policy_of(const EngineOptions& options) {
 AllowList allow_list_of(const EngineOptions& options) {
   AllowList list;
   for (const std::string& network : options.swim.cidrs_allowed) {
-    CHECK(list.add(network));  // validate has looked at them
+    CHECK(list.add(network));  // validate() has already checked the networks
   }
   return list;
 }
 
-// The longest message that a datagram has room for. A longer one would wait in its queue for ever.
+// Returns the largest message that fits in a datagram. A larger one would never leave its queue.
 std::uint32_t queued_bytes_max(const EngineOptions& options, std::size_t part_overhead) {
   const EnvelopePolicy policy = policy_of(options);
   const std::size_t sealing = options.keyring.empty()          ? 0
@@ -61,8 +61,8 @@ DisseminationLimits membership_limits(const EngineOptions& options) {
           .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes)};
 }
 
-// `prefix`: what the queue keeps before a message, in place of the type byte of the message of
-// memberlist's that it travels in.
+// `prefix` is the number of bytes that the queue stores before each message. The prefix is counted
+// in place of the type byte of the enclosing memberlist user message.
 DisseminationLimits serf_limits(const EngineOptions& options, std::size_t prefix) {
   return {
       .updates_max = serf_updates_max,
@@ -90,8 +90,8 @@ AnswerableQueryLimits answerable_limits(const CapacityOptions& capacity) {
           .name_bytes_max = static_cast<std::uint32_t>(capacity.name_bytes_max)};
 }
 
-// Answers that may be due at a time: to what waits for a broadcast, for a stream, for the end of a
-// query or of a trace, and to the commands that another shard may have sent ahead.
+// Sizes the reporter for all responses that can be pending at once: commands waiting for a
+// broadcast, a stream, a query or a trace, and commands already forwarded by shard 0.
 Reporter::Limits report_limits(const CapacityOptions& capacity, std::uint32_t shard = 0,
                                std::uint32_t shards = 1) {
   return {.members_max = capacity.members_max,
@@ -101,7 +101,7 @@ Reporter::Limits report_limits(const CapacityOptions& capacity, std::uint32_t sh
           .shards = shards};
 }
 
-// The allowance may gather for a tick, so that a quiet tick does not cost the next one its share.
+// The burst is one gossip interval, so an idle tick does not reduce the budget of the next.
 TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
   return {.bytes_per_second = swim.gossip_bytes_per_second_max,
           .burst = std::clamp<Duration>(swim.gossip_interval, Duration::zero(),
@@ -109,12 +109,12 @@ TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
 }
 
 std::size_t stream_ops_max(const CapacityOptions& capacity) {
-  // See Outbox::takes_stream_events. A tether is closed and dialled again.
+  // See Outbox::accepts_stream_events. A liveness connection can be closed and redialed.
   return std::size_t{capacity.streams_max} * 8 + LivenessConnections::own_max * 8 + 64;
 }
 
-// What the node goes on with: without secrets, and with what it is able to do. The keys change
-// while it runs, and a copy of the first ones would outlive their removal.
+// Returns the options that the shard keeps: abilities are filled in and secrets are removed. Keys
+// change at run time, and a copy of the initial keys would outlive their removal.
 EngineOptions settled(const EngineOptions& given) {
   EngineOptions options = given;
   options.versions.abilities =
@@ -124,14 +124,14 @@ EngineOptions settled(const EngineOptions& given) {
   return options;
 }
 
-// What the entropy is used for, see Keystream.
+// Domain separators for values derived from the entropy; see Keystream.
 constexpr std::uint32_t purpose_nonces = 1;
 constexpr std::uint32_t purpose_cookies = 2;
 constexpr std::uint32_t purpose_places = 3;
 constexpr std::uint32_t purpose_known = 4;
 constexpr std::uint32_t purpose_coordinates = 5;
 
-// An engine without keys may have no entropy. Then its seed is all that an outsider does not know.
+// An engine without encryption keys may have no entropy. Its seed is then the only secret.
 KeystreamBlock secret_of(const EngineOptions& given, std::uint32_t purpose, ShardId id = {}) {
   return keystream_block(given.entropy, {static_cast<std::uint32_t>(given.seed),
                                          static_cast<std::uint32_t>(given.seed >> 32),
@@ -145,7 +145,7 @@ Entropy cookie_key_of(const EngineOptions& given) {
   return key;
 }
 
-// Every shard of a node cuts the members the same way, every node another way.
+// All shards of a node compute the same bucket map. Different nodes compute different maps.
 BucketMap buckets_of(const EngineOptions& options, std::uint32_t shards, Rng& rng) {
   if (shards == 1) return BucketMap(1, rng);
   Rng shared(options.seed ^ 0x6275'636b'6574'7300);
@@ -156,7 +156,7 @@ std::uint64_t seed_of(const EngineOptions& options, ShardId id) {
   return options.seed + static_cast<std::uint64_t>(id) * 0x9e37'79b9'7f4a'7c15;
 }
 
-// Where the names that strangers bring go in a table: nobody outside can tell.
+// Derives a secret key for a hash table, so that untrusted senders cannot predict its indexes.
 HashKey place_key(const EngineOptions& given, std::uint32_t purpose, ShardId id = {}) {
   const KeystreamBlock block = secret_of(given, purpose, id);
   std::uint64_t secret = 0;
@@ -287,8 +287,9 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       sessions(arena, options, policy, cipher),
       merging{.left = arena.make<std::uint32_t>(options.capacity.members_max)},
       liveness_connections(arena) {
-  if (place.shards > 1) image.part_buffer = arena.bytes(Sessions::local_state_bytes_max(options));
-  // A node without keys takes none later, as in Serf.
+  if (place.shards > 1)
+    local_state_gather.part_buffer = arena.bytes(Sessions::local_state_bytes_max(options));
+  // As in Serf, a node that starts without keys cannot be given any later.
   if (cipher.enabled()) cipher.reserve(Keyring::keys_max);
   if (options.serf.coordinates && place.id == ShardId{0}) {
     coordinates.emplace(arena, options, place_key(given, purpose_coordinates));
@@ -299,9 +300,9 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
     view->shard(id).digest.store(&sync->digest, std::memory_order_release);
   }
   report.want_traces(options.traces);
-  // Each clock starts at 1 and goes past what an earlier run has seen.
+  // Each Lamport clock starts at 1 and advances past the time saved by the previous run.
   member_clock.increment();
-  // That was true, however far from 1 it is.
+  // Restored times are trusted, however large the jump.
   const SerfOptions& restored = options.serf;
   const auto restore = [](auto& clock, LamportTime seen) {
     if (seen == LamportTime{}) return;
@@ -331,7 +332,7 @@ bool ShardState::all_left() const {
 Duration ShardState::probe_spacing() const {
   const Duration spacing = options.swim.probe_interval / std::max<std::int64_t>(1, hosted.size());
   if (alone()) return spacing;
-  // Each shard probes its own members: its share of the ticks is its share of the members.
+  // Each shard probes its own members, so its share of the ticks equals its share of the members.
   if (live_others == 0) return options.swim.probe_interval;
   const auto all = std::max(view->live_others(), live_others);
   return Duration(
@@ -364,8 +365,8 @@ void ShardState::publish_hosted() {
 }
 
 SequenceNumber ShardState::next_sequence() {
-  // The top 8 bits name the shard that waits for the answer, the next two are for quorum_probes and
-  // for those that we watch.
+  // The top 8 bits identify the shard that waits for the ack. The next two bits are reserved for
+  // quorum probes and heartbeats.
   sequence = (sequence + 1) & (HeartbeatTable::sequence_bit - 1);
   if (sequence == 0) sequence = 1;
   return SequenceNumber{static_cast<std::uint32_t>(id) << 24 | sequence};

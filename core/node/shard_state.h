@@ -1,9 +1,9 @@
-// The memory of a shard: every piece of the protocol, side by side, with nothing happening yet.
+// ShardState holds all protocol state of one shard. It contains almost no logic.
 //
-// The work is done by free functions, one file for each kind of turn or message (gossip_tick,
-// probe_ticks, apply_alive, ...), which take the Node they work on. That keeps the pieces below
-// ignorant of each other and this struct the only place where they meet. Owned by a Shard, used on
-// its shard; everything of variable size comes from the engine's memory.
+// Free functions do the work, with one file per timer or message type (gossip_tick, probe_ticks,
+// apply_alive, ...). Each takes the ShardState it operates on, so the components below do not
+// depend on each other and meet only in this struct. Owned by ShardImpl and used only on the
+// shard's thread. Everything of variable size is allocated from the engine's arena.
 #pragma once
 
 #include <array>
@@ -49,7 +49,7 @@
 
 namespace starling {
 
-// Timers are numbers in the wheel: first the fixed ones, then one range per kind.
+// Timer ids in the wheel: first these fixed timers, then one range per kind (TimerRanges).
 enum class FixedTimer : std::uint32_t {
   gossip,
   probe_tick,
@@ -60,24 +60,24 @@ enum class FixedTimer : std::uint32_t {
   reconnect,
   queue_check,
   gossip_surplus,
-  requests,              // what the other shards have not answered is asked for again
-  leave_more,            // the next of the many hosted members that leave
-  digest_rekey,          // the digest goes on taking rows in under its new key
-  event_repair,          // user events that were missed are asked for
-  event_order,           // user events no longer wait for older ones
-  event_gossip,          // the next round of events
-  event_wants,           // nobody has answered a question for them
-  member_wants,          // nor one about these
-  uncertain_events,      // nobody has sent what a push/pull brought
-  event_trace,           // members are asked, or asked again, for their part in a trace
-  cells,                 // the digest's cells are being made, or an exchange waits for them
-  followers,             // who follows us is looked up again
-  urgent,                // the next round of urgent news
-  urgent_more,           // some of those who follow us are still to be told
-  flap_damping,          // others are asked whether they reach us
-  host_failures,         // the table is searched for those who live where somebody has failed
-  liveness_connections,  // one is dialled, or has been for too long
-  refusals,              // a member whose machine refuses streams is asked again
+  requests,            // resends requests that other shards have not responded to
+  leave_more,          // starts the leave of the next batch of hosted members
+  digest_rekey,        // adds the next batch of rows to the digest under its new key
+  event_repair,        // requests missed user events
+  event_order,         // delivers user events that are held back behind a gap
+  event_gossip,        // starts the next round of event gossip
+  event_wants,         // an IWANT request for user events has timed out
+  member_wants,        // an IWANT request for member updates has timed out
+  provisional_events,  // no starling peer has sent the stamps of events from a push/pull
+  event_trace,         // sends or resends trace requests
+  cells,               // builds the digest's coded symbols, or resumes an exchange that needs them
+  followers,           // refreshes the ring successors
+  urgent,              // starts the next round of urgent gossip
+  urgent_more,         // sends urgent updates to the remaining ring successors
+  flap_damping,        // checks whether peers can reach this node
+  host_failures,       // scans the table for members at the address of a failed member
+  liveness_connections,  // dials a liveness connection, or times out a dial
+  refusals,              // pings a member again whose machine refuses connections
   count,
 };
 
@@ -101,7 +101,7 @@ constexpr TimerId timer(FixedTimer fixed) {
   return TimerId{static_cast<std::uint32_t>(fixed)};
 }
 
-// The network coordinate of the node, and those of others; see coordinate_update.h.
+// The network coordinate of this node and the cached coordinates of peers; see coordinate_update.h.
 struct CoordinateState {
   CoordinateState(Arena& arena, const EngineOptions& options, HashKey places)
       : client(options.seed ^ 0x636f'6f72'6469'6e61),
@@ -110,28 +110,28 @@ struct CoordinateState {
   CoordinateClient client;
   CoordinateCache cache;
 };
-// Our coordinate as acks carry it.
+// This node's coordinate, encoded as an ack payload.
 struct CoordinatePayload {
   std::array<std::byte, 160> buffer;
-  std::size_t bytes = 0;  // 0: coordinates are off
+  std::size_t bytes = 0;  // 0 if coordinates are disabled
 };
 
-// Where a shard stands among the shards of its node. By itself: the only one.
+// The position of a shard within its node. The default describes a node with a single shard.
 struct ShardPlacement {
   ShardId id{};
   std::uint32_t shards = 1;
-  NodeView* view = nullptr;  // shared by all shards; nullptr: the shard makes its own
+  NodeView* view = nullptr;  // shared by all shards; if nullptr, the shard creates its own
   ShardQueues queues;
 };
 
-// Where the fingerprints of known alives go: the same for all shards.
+// Returns the hash key of the KnownAlives table. All shards of a node get the same key.
 HashKey key_of_known(const EngineOptions& given);
 
 struct ShardState {
   ShardState(Arena& arena, const EngineOptions& options, Instant start, EventWriter events,
              ShardPlacement place = {});
 
-  // Memory that one shard's Node takes from its arena.
+  // Returns the number of bytes that one ShardState allocates from its arena.
   static std::size_t footprint(const EngineOptions& options);
 
   TimerId waiter_timer(std::uint32_t i) const { return TimerId{timers.waiters + i}; }
@@ -151,41 +151,45 @@ struct ShardState {
     return TimerId{timers.suspicions + static_cast<std::uint32_t>(slot)};
   }
 
-  // Hosted by this engine: memberlist's "myself".
+  // Whether this node hosts the member. Corresponds to memberlist's local node.
   bool is_self(Slot slot) const { return hosted.of(slot) != nullptr; }
-  // Whose name stands under what the engine says about others on its own account.
+  // The member name to use as the sender of suspect and dead messages that this node originates.
   std::string_view speaker_name();
-  // Whether any hosted member does not leave; whether all have left.
+  // Whether any hosted member has not started to leave.
   bool any_alive_itself() const;
+  // Whether all hosted members have left.
   bool all_left() const;
   bool alone() const { return shards == 1; }
   bool owns(NameHash hash) const { return alone() || buckets.owner(hash) == id; }
-  // The shard that owns the row of a hosted member decides for it; the others only know its name.
+  // The home shard of a hosted member owns its row and acts for it. Other shards only know its
+  // name.
   ShardId home(const Hosted& member) const { return buckets.owner(member.hash); }
   bool at_home(const Hosted& member) const { return owns(member.hash); }
-  // A hosted member's current metadata, as its row has it.
+  // Returns the current metadata in a hosted member's row.
   Bytes meta(const Hosted& member) const {
     return member.slot == no_slot ? Bytes{} : members.meta(member.slot);
   }
-  // memberlist's n: everybody in its node list, ourselves, the dead and the left included.
+  // memberlist's n: the size of the node list, including hosted, dead and left members.
   std::uint32_t nodes() const { return alone() ? peers.size() : std::max(1u, view->nodes()); }
   std::uint32_t serf_total() const {
     return alone() ? serf.counts().total : std::max(1u, view->serf_total());
   }
   bool anybody_else() const { return live_others > 0 || (!alone() && view->live_others() > 0); }
-  // The member clock after everything that any shard has witnessed.
+  // Returns the member clock, advanced to the latest time that any shard has witnessed.
   LamportTime member_time();
   std::int32_t health(const Hosted& member) const {
     return at_home(member) ? member.awareness.score() : view->score(to_number(member.id));
   }
-  // More arrives than this shard gets through: it must not add to the load of a busy network.
-  bool is_overloaded() const { return pace.full_polls >= overload_polls; }
+  // Whether packets arrive faster than this shard processes them. An overloaded shard must not add
+  // load to the network.
+  bool is_overloaded() const { return overload.full_polls >= overload_polls; }
   static constexpr std::uint32_t overload_polls = 8;
-  // Lets the other shards see this shard's numbers; the second those of its hosted members.
+  // Publishes this shard's counts to the other shards through NodeView.
   void publish();
+  // Publishes only the counts of hosted members.
   void publish_hosted();
-  // Interval between the probe ticks of two hosted members: together they make one tick each in a
-  // probe interval.
+  // Returns the interval between the probe ticks of consecutive hosted members, chosen so that each
+  // member ticks once per probe interval.
   Duration probe_spacing() const;
   SequenceNumber next_sequence();
   Nonce next_nonce();
@@ -197,29 +201,29 @@ struct ShardState {
   const std::uint32_t shards;
   Rng rng;
   Keystream nonces;
-  const Entropy cookie_key;  // the same in all shards, see cookie.h
+  const Entropy cookie_key;  // identical in all shards; see cookie.h
   BucketMap buckets;
   TimerWheel wheel;
   PauseGuard pause_guard;
   Outbox out;
-  std::optional<NodeView> own_view;  // when there is only this shard
+  std::optional<NodeView> own_view;  // used only if the node has a single shard
   NodeView* view;
   ShardQueues queues;
   Counters counters;
   Reporter report;
 
-  // Bytes in and out.
-  Keyring keyring;       // what the cipher works with
-  KeyChange key_change;  // shard 0
+  // Packet encoding and decoding.
+  Keyring keyring;       // the keys that `cipher` uses
+  KeyChange key_change;  // shard 0 only
   Cipher cipher;
   EnvelopeDecoder envelope_decoder;
   EnvelopeEncoder envelope_encoder;
-  std::span<Bytes> parts;       // messages of the packets taken in this turn
-  MutableBytes packet_scratch;  // one datagram being built
-  MutableBytes user_scratch;    // one user message being prefixed with its type
+  std::span<Bytes> parts;       // messages of the packets received in this poll
+  MutableBytes packet_scratch;  // buffer for the datagram being built
+  MutableBytes user_scratch;    // buffer for prefixing one user message with its type byte
   Scratch decode_scratch;
 
-  // memberlist's part.
+  // memberlist layer.
   MemberTable members;
   PeerList peers;
   Suspicions suspicions;
@@ -234,19 +238,20 @@ struct ShardState {
   HostedMembers hosted;
   Dissemination broadcasts;
   Gossiping gossiping;
-  bool announcements_queued =
-      false;  // some was queued in this turn for our kind, see node/member_announce.h
-  OverloadState pace;
+  // An IHAVE for starling peers was queued in this poll; see node/member_announce.h.
+  bool announcements_queued = false;
+  OverloadState overload;
   AllowList admission;
   Probing probing;
   Reaping reaping;
   std::uint32_t sequence = 0;
-  // Alive or suspect members that others host; of them, those of our kind (see node/live_row.h).
+  // Alive or suspect members that other nodes host, and the starling peers among them. Maintained
+  // by node/live_row.h.
   std::uint32_t live_others = 0, live_starling_peers = 0;
-  // Said once that there is no room for a further row or for metadata; until a row goes.
+  // Set after "table full" or "no space for metadata" was reported. Cleared when a row is freed.
   bool rows_full_told = false, metas_full_told = false;
 
-  // Serf's part.
+  // Serf layer.
   SerfMembers serf;
   RecentIntents recent_intents;
   LamportClock member_clock;
@@ -254,37 +259,37 @@ struct ShardState {
   EventRepair event_repair;
   EventOrder event_order;
   OrderedEvents ordered;
-  // User events among members of our kind; all but event_round shard 0's.
+  // Event gossip among starling peers. Except for event_round, only shard 0 uses the event fields.
   EventGossipState event_gossip;
   EventRound event_round;
   WantList event_wants;
-  WantList member_wants;  // each shard's own, by the hashes of their names
+  WantList member_wants;  // per shard, keyed by name hash
   EventLists event_lists;
   EventTracing event_tracing;
   QueryBuffer queries;
-  OpenQueries open_queries;  // shard 0, as the next
-  AnswerableQueries answerable;
+  OpenQueries open_queries;      // shard 0 only
+  AnswerableQueries answerable;  // shard 0 only
   Dissemination intent_queue;
   Dissemination event_queue;
   Dissemination query_queue;
   Leaving leaving;
   Waiters waiters;
 
-  std::optional<CoordinateState> coordinates;  // shard 0; nothing where they are off
+  std::optional<CoordinateState> coordinates;  // shard 0 only; empty if coordinates are disabled
   CoordinatePayload coordinate_payload;
 
-  // Anti-entropy by digests; nothing where SyncState::possible says no.
+  // Digest-based anti-entropy. Empty unless SyncState::possible().
   std::optional<SyncState> sync;
 
   // Streams.
   Sessions sessions;
   Merging merging;
-  LocalStateGather image;
+  LocalStateGather local_state_gather;
   LivenessConnections liveness_connections;
 
-  // The other shards.
+  // Coordination with the other shards.
   std::array<Request, static_cast<std::size_t>(Purpose::count)> requests{};
-  StatsGathering stats;  // shard 0
+  StatsGathering stats;  // shard 0 only
   CommandFlow commands;
 };
 

@@ -9,10 +9,9 @@ namespace starling {
 
 namespace {
 
-// Changes after which cells that nobody reads are let go, at least: as many rows have new ones in
-// one turn.
+// Minimum number of changes before unread symbols are dropped. One poll can rebuild this many rows.
 constexpr std::uint32_t unread_changes_min = 4'096;
-// Some hundred nanoseconds each.
+// Each row takes a few hundred nanoseconds.
 constexpr std::uint32_t cell_rows_per_poll = 4'096;
 constexpr Duration between_cell_portions = std::chrono::milliseconds(1);
 

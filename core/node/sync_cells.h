@@ -1,25 +1,26 @@
-// The cells of the digest: there when an exchange wants them, and otherwise not kept up to date.
+// Builds the digest's coded symbols on demand and drops them while they are unused (rateless IBLT:
+// Yang, Gilad, Alizadeh 2024).
 //
-// The problem: a row's change costs some fifteen cells in each of two symbols, more than everything
-// else that a news costs, and only an exchange between different tables reads them. The idea: the
-// cells are kept as long as that is cheaper than to make them anew. When as many rows have changed
-// as a quarter of the table, and nobody has read a cell meanwhile, a shard lets its cells go; who
-// wants them has them made from the rows, a portion in a turn. A small table has them at once, so a
-// node with one shard starts without.
+// A row change removes one term and adds another, and each touches about fifteen coded symbols.
+// That costs more than all other work for an update, yet only an exchange between differing tables
+// reads the symbols. A shard therefore maintains them only while that is cheaper than a rebuild. It
+// drops them once a quarter of its rows have changed without a read, and rebuilds them on request,
+// one batch per poll. A small table is rebuilt in a single poll, so a node with one shard starts
+// without symbols.
 //
-// Called on the shard that owns the node. With several shards each looks after its own; whoever
-// needs them asks the others by mail, and tries again a little later.
+// Each shard maintains its own symbols on its own thread. A shard that needs all of them sends a
+// request to the others and retries shortly afterwards.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// A row has changed: the cells may not be worth their cost any more.
+// Counts a row change, and drops the symbols if they are no longer worth maintaining.
 void note_cell_change(ShardState& shard);
-// Whether the cells of all shards can be read now. If not, they are on their way.
+// Whether the symbols of all shards are ready to read. If not, starts building them.
 bool cells_ready(ShardState& shard, Instant now);
-// Goes on making this shard's cells; arms its own timer while rows are left.
+// Adds the next batch of rows to this shard's symbols. Arms the timer if rows remain.
 void gather_cells(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -10,15 +10,15 @@ namespace starling {
 
 namespace {
 
-// Cells tell tables apart that differ in about a third of their number. A table that is small needs
-// few: it is streamed in a moment. Each of several shards has as many as its node needs: they add
-// up.
+// Coded symbols can decode a difference of about a third of their number. A small table needs few,
+// because streaming it is fast. The symbols of all shards are summed, so each shard keeps as many
+// as the whole node needs.
 std::uint32_t cells_for(const EngineOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.capacity.members_max} * options.shards / 32;
   return static_cast<std::uint32_t>(std::bit_ceil(std::clamp<std::uint64_t>(rows, 1024u, 32'768u)));
 }
 
-// What labels and encryption may add to a message.
+// Upper bound on the envelope overhead of a message, excluding the label text.
 constexpr std::size_t envelope_overhead_bytes = 64;
 
 ExchangeOptions exchange_options(const EngineOptions& options) {
@@ -28,7 +28,7 @@ ExchangeOptions exchange_options(const EngineOptions& options) {
   return exchange;
 }
 
-// Each datagram's worth of rows that an exchange brings may be gossiped on this often.
+// Rate limit for gossiping rows learned in an exchange.
 constexpr TokenBucket::Rate synced_rows_rate{.bytes_per_second = 4'096,
                                              .burst = std::chrono::seconds(1)};
 
@@ -40,8 +40,8 @@ SyncState::SyncState(Arena& arena, const EngineOptions& options, Instant start)
              cells_for(options)),
       exchange(arena, exchange_options(options)),
       gossip_allowance(synced_rows_rate, start) {
-  // One shard makes those of a small table in the turn that wants them. Several need a moment,
-  // which a first exchange should not wait.
+  // A single shard builds the symbols of a small table in the poll that needs them. Several shards
+  // take longer, so they start with symbols to avoid delaying the first exchange.
   if (options.shards > 1) return;
   digest.drop_cells();
   celled_end = 0;

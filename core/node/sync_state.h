@@ -1,8 +1,8 @@
-// What a shard keeps for reconciliation with peers of this kind: the digest of its rows, and the
-// exchange it runs.
+// A shard's state for anti-entropy with starling peers: the digest of its rows and the running
+// exchange.
 //
-// Part of a Node; what happens with it is in sync_tick. Of several shards each keeps the digest of
-// its own rows, and shard 0 runs the exchange.
+// Part of ShardState; the logic is in exchange/digest_sync.h. Each shard keeps the digest of its
+// own rows, and shard 0 runs the exchange.
 #pragma once
 
 #include <array>
@@ -20,24 +20,27 @@ namespace starling {
 struct SyncState {
   SyncState(Arena& arena, const EngineOptions& options, Instant start);
   static std::size_t footprint(const EngineOptions& options);
-  // The longest message that an exchange sends.
+  // Returns the maximum size of an exchange message.
   static std::size_t space(const EngineOptions& options);
-  // Whether these options allow it: datagrams and names of a usual size, not switched off.
+  // Whether the options allow digests: they must be enabled, datagrams large enough and names short
+  // enough.
   static bool possible(const EngineOptions& options);
 
   DigestTable digest;
   Exchange exchange;
-  // News of large exchanges is not gossiped on: everybody finds it in the same way.
+  // Limits the gossip of rows learned in an exchange. Peers find large differences through their
+  // own exchanges.
   TokenBucket gossip_allowance;
-  Slot heartbeats = no_slot;   // the row that a RowDigest looks after now
-  SyncHeader left_question{};  // the last of exchange/left_sync.h, by which its answers are known
-  bool reported = true;        // the outcome of the exchange was taken note of
+  Slot guarded_row = no_slot;  // the row that a RowDigest currently guards
+  // header of the last exchange/left_sync.h request; matches its responses
+  SyncHeader left_question{};
+  bool reported = true;  // the outcome of the exchange has been reported
 
-  // The rows before this slot are in the digest's cells; see sync_cells.h.
+  // Rows before this slot are included in the coded symbols; see sync_cells.h.
   std::uint32_t celled_end = UINT32_MAX;
-  std::uint32_t cell_changes = 0;  // since somebody was seen to read the cells
+  std::uint32_t cell_changes = 0;  // row changes since the last check for reads
   std::uint32_t cell_reads = 0;    // NodeView::cell_reads at that time
-  // An exchange that waits for the cells of all shards.
+  // An exchange that waits for the coded symbols of all shards.
   struct Waiting {
     Endpoint peer;
     SyncCookie cookie;
@@ -45,48 +48,49 @@ struct SyncState {
   };
   std::optional<Waiting> waiting;
 
-  // Peers that were asked where they stand: one now and then, and those that a large table is to
-  // join with. More joins at a time go ahead without knowing.
+  // A pending request for a peer's digest summary, sent periodically or before a node with a large
+  // table joins. If all entries are in use, further joins proceed without a summary.
   struct Ask {
     bool used = false;
     bool periodic = false;
-    std::uint8_t tries_left = 0;  // it is of this kind: no answer means that a datagram was lost
+    std::uint8_t tries_left = 0;  // set for a starling peer, where no response implies packet loss
     SequenceNumber sequence{};
     Endpoint peer;
-    DialOptions dial;  // of a join
-    // Of a join without streams that has had its answer, and now waits for the peer's clocks.
+    DialOptions dial;  // join only
+    // Set if a join without streams has received the summary and now waits for the peer's clocks.
     std::optional<DigestSummary> digest_summary{};
     Instant due{};
   };
   std::array<Ask, 16> asks;
-  // A join without streams that ends with the exchange under way.
+  // A join without streams that completes when the running exchange ends.
   std::optional<DialOptions> joins;
-  // A new primary key makes other marks. Until all rows are in under it, those from this slot on
-  // are not, and the digest says nothing to anybody.
+  // A new primary key changes all digest terms. During the rebuild, rows from this slot on are not
+  // yet included, and the digest must not be used.
   std::uint32_t digested_end = UINT32_MAX;
   bool complete() const { return digested_end == UINT32_MAX; }
-  Instant quiet_until{};  // no exchange before: peers have yet to change their key
+  Instant quiet_until{};  // no exchange starts earlier, so that peers can change their key
 
-  Instant full_due{};  // no full push/pull with a periodic peer before
+  Instant full_due{};  // earliest time for a periodic full push/pull
 
-  // "This is where I stand" says nothing while other shards are still at what came before it. One
-  // that comes in, or goes out, waits here until each of them has said that it is through.
+  // A sync message that carries the final digest is meaningless while other shards are still
+  // processing earlier messages. It is held here, inbound or outbound, until all shards have
+  // acknowledged a barrier.
   struct Held {
-    std::uint64_t number = 0;   // names it among the shards; 0: unused
-    std::uint32_t missing = 0;  // shards that have not answered, as a bit mask
+    std::uint64_t number = 0;   // barrier number; 0 if unused
+    std::uint32_t missing = 0;  // bit mask of the shards that have not acknowledged
     bool outgoing = false;
     Endpoint peer;
     std::array<std::byte, sync_finished_bytes> message;
   };
-  std::array<Held, 16>
-      held;  // one for each peer that compares at this moment; the oldest gives way
+  // One entry per peer with a running exchange. The oldest entry is evicted.
+  std::array<Held, 16> held;
   std::uint64_t held_count = 0;
 
-  // Event buffers that were exchanged by a stream last. They may stay different, because one side
-  // joined later.
+  // Checksums of the event buffers last exchanged over a stream. They can differ permanently if one
+  // side joined later.
   struct EventDifference {
     std::uint32_t ours = 0, theirs = 0;
-    bool listed = false;  // the last difference was left to lists
+    bool listed = false;  // the last difference was left to event id lists to repair
   } event_difference;
 };
 

@@ -13,8 +13,7 @@ void make_urgent(ShardState& shard, Instant now, Subject subject) {
   constexpr Duration a_moment = std::chrono::seconds(1);
   constexpr std::uint32_t often = 3;
   Urgency& urgency = shard.urgency;
-  // Of two subjects that share a place the newer one has it: this holds back who fails and returns
-  // without end, and nobody else.
+  // On a collision the newer subject takes the entry, so only a flapping member is rate limited.
   auto& said = urgency.said[static_cast<std::uint32_t>(subject) % urgency.said.size()];
   if (said.subject != subject || now - said.since >= a_moment) said = {subject, now, 0};
   if (++said.times > often) return;
@@ -32,14 +31,14 @@ void meet_soon(ShardState& shard, Slot slot, bool came) {
   const NameHash hash = shard.members.hash(slot);
   if (to_number(hash) - to_number(shard.hosted.at(0).hash) > following.reach) return;
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
-  if (row != nullptr && came) row->counted = false;  // it may live elsewhere now
+  if (row != nullptr && came) row->counted = false;  // its address may have changed
   if (row != nullptr && row->hash == hash && row->counted && row->time == time) return;
   following.newcomers[following.count++] = slot;
 }
 
 void watch_again(ShardState& shard, Instant now, Slot slot) {
-  // Somebody lives there after all: who has not fallen yet is spared.
-  for (HostFailure& place : shard.host_failures.places) {
+  // The host is reachable after all, so its remaining members are not declared dead.
+  for (HostFailure& place : shard.host_failures.entries) {
     if (place.phase == HostFailure::Phase::gone && place.at == shard.members.endpoint(slot))
       place = {};
   }

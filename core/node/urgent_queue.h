@@ -1,26 +1,26 @@
-// Urgent news: deaths, and returns from death. They do not wait for the ticks of gossip.
+// Queues urgent updates: deaths, and rejoins after a death. They do not wait for a gossip tick.
 //
-// Who learns of one tells others at once, see rounds/urgent.h; here it is only noted. A statement
-// is sent as often as any other, and sooner.
+// rounds/urgent.h forwards them immediately. An urgent update has the same transmit limit as any
+// other update; it is only sent sooner.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// How soon the failure of a member is to be known: as it says itself, or as our options say of
-// those that say nothing.
+// Returns a member's detection time: the value in its tag, or else the detect_others option.
 DetectTime detect_time(const ShardState& shard, Slot slot);
 
-// What was queued about the subject is urgent, unless there was much to say about it just now.
+// Marks the queued update about `subject` as urgent, at most three times per second and subject.
 void make_urgent(ShardState& shard, Instant now, Subject subject);
 
-// The member has come, or has other tags. If it has a time, it is not to wait until a long list of
-// followers is read again. `came`: it was not there before, or had failed or left.
-// Bound: Following::newcomers; further ones wait for the reading.
+// Call when a member joins or changes its tags. A member with a detection time is then added at the
+// next successor refresh instead of waiting for a full scan. `came` is true if the member is new or
+// had failed or left. Members that do not fit in SuccessorState::newcomers wait for the scan.
 void meet_soon(ShardState& shard, Slot slot, bool came);
 
-// The member is back: if we watch it, it is asked in this turn, and not when the dead are told.
+// Call when a dead member rejoins. If this shard observes the member, it sends a heartbeat in this
+// poll instead of at the slower interval for dead members.
 void watch_again(ShardState& shard, Instant now, Slot slot);
 
 }  // namespace starling

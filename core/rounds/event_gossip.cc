@@ -37,14 +37,14 @@ GossipPart read_gossip_part(Bytes parts) {
           number(3)};
 }
 
-// ---- whom -------------------------------------------------------------------------------------
+// ---- Target selection ----
 
 bool place_among(const ShardState& shard, std::span<const Slot> slots, const Endpoint& place) {
   return std::ranges::any_of(slots,
                              [&](Slot slot) { return shard.members.endpoint(slot) == place; });
 }
 
-// Living members of our kind, distinct addresses first.
+// Picks random live starling peers with distinct addresses. Returns the number picked.
 std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
   if (shard.live_starling_peers == 0) return 0;
   std::array<Slot, stop_fanout_max> drawn;
@@ -60,7 +60,7 @@ std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
     chosen[count++] = slot;
   }
   if (count == found) return count;
-  // Some share an address: others are drawn for them, once.
+  // Some picks shared an address. Make one attempt to replace them.
   const std::span<const Slot> before = chosen.first(count);
   found =
       shard.peers.sample(shard.rng, std::span(drawn).first(chosen.size() - count), [&](Slot slot) {
@@ -73,23 +73,23 @@ std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
   return count;
 }
 
-// ---- one packet -------------------------------------------------------------------------------
+// ---- Sending ----
 
-// Sends the body, in node.packet_scratch, with the cookies that are for this member.
+// Sends the first `bytes` of shard.packet_scratch, after filling in the cookies for the target.
 void send_body(ShardState& shard, Slot to, std::size_t bytes) {
-  // Another may live in the row since it was drawn.
+  // The row may have been reused since the target was picked.
   if (!shard.members.occupied(to) || !speaks_extensions(shard.members.versions(to))) return;
   const Endpoint at = shard.members.endpoint(to);
   const MutableBytes body = shard.packet_scratch.first(bytes);
   give_cookies(shard, body, at.address);
-  // Ids cannot be compressed, and a garbled one costs a question: no checksum beside UDP's.
+  // Ids do not compress. UDP's checksum is enough, because a corrupt id only costs one IWANT.
   if (body.front() == std::byte{extension_message_type}) return send_uncompressed(shard, at, body);
   send_datagram(shard, at, body, shard.members.versions(to).protocol_max >= 5);
 }
 
-// ---- shard 0's rounds ------------------------------------------------------------------
+// ---- Rounds (shard 0) ----
 
-// One target of the round under way: which shard owns it, and its number there.
+// A target of the current round: its owner, and its index among that shard's targets.
 struct Target {
   ShardId shard;
   std::uint32_t index;
@@ -100,7 +100,7 @@ Target target_of(const EventGossipState& event_gossip, std::uint32_t number) {
   return {ShardId{static_cast<std::uint8_t>(shard_id)}, number};
 }
 
-// What one target is told, in as few packets as hold it.
+// Packs the messages for one target into as few packets as possible.
 class Telling {
  public:
   Telling(ShardState& shard, Target target)
@@ -118,7 +118,7 @@ class Telling {
     encode(SyncCookie{}, EventChecksum{.sum = shard_.events.digest()}, out);
     add(out.written());
   }
-  // The event itself while the packet has room for it; of many its id, for which others ask.
+  // Adds the event if it fits in the current packet. Otherwise announces its id (IHAVE).
   void event(const EventBuffer::Held& event) {
     const Bytes message = event_message(shard_, event);
     if (!fits(message.size())) return id(event.id);
@@ -175,23 +175,23 @@ class Telling {
   std::size_t ids_count_ = 0;
 };
 
-// What the last round has led to, as far as the rule wants to know.
+// Updates the event's count of idle rounds from the responses to the previous round.
 void settle(const EventGossipState& event_gossip, DeliveryRecord& delivery) {
   GossipProgress& progress = delivery.progress;
   if (progress.rounds == 0) return;
   if (delivery.rule.kind == StopKind::digest) {
-    // An answer that was lost counts neither way.
+    // If a reply was lost, the round counts as neither idle nor useful.
     if (event_gossip.sums_different > 0) {
       progress.idle = 0;
     } else if (event_gossip.sums_equal >= event_gossip.sums_sent) {
       count_up(progress.idle);
     }
-  } else if (delivery.asked) {
+  } else if (delivery.requested) {
     progress.idle = 0;
   } else {
     count_up(progress.idle);
   }
-  delivery.asked = false;
+  delivery.requested = false;
 }
 
 void begin_round(ShardState& shard) {
@@ -199,14 +199,14 @@ void begin_round(ShardState& shard) {
   const std::uint32_t members = starling_peers(shard) + 1;
   std::uint32_t left = 0;
   event_gossip.sayings_count = 0;
-  event_gossip.told = event_gossip.peers = 0;
+  event_gossip.peers_sent = event_gossip.peers = 0;
   std::uint32_t sums_peers = 0;
   for (const EventId id : event_gossip.events.first(event_gossip.events_count)) {
     const auto event = shard.events.find(id);
     if (!event) continue;
     DeliveryRecord& delivery = *event->delivery;
-    // More arrives than this shard gets through: others say it meanwhile, but for what we have
-    // sent.
+    // An overloaded shard sends only the events that this node originated. Peers spread the rest in
+    // the meantime.
     if (shard.is_overloaded() && delivery.progress.hop != 0) {
       event_gossip.events[left++] = id;
       continue;
@@ -214,14 +214,14 @@ void begin_round(ShardState& shard) {
     settle(event_gossip, delivery);
     const Step step = next_step(delivery.rule, delivery.progress, members,
                                 static_cast<std::uint32_t>(shard.rng.next()));
-    if (step.over) continue;
+    if (step.done) continue;
     event_gossip.events[left++] = id;
     count_up(delivery.progress.rounds);
     count_up(delivery.progress.sent, step.peers);
-    if (step.say == GossipAction::nothing) continue;
-    if (step.say == GossipAction::checksum)
+    if (step.action == GossipAction::nothing) continue;
+    if (step.action == GossipAction::checksum)
       sums_peers = std::max<std::uint32_t>(sums_peers, step.peers);
-    event_gossip.sayings[event_gossip.sayings_count++] = {id, step.say, step.peers};
+    event_gossip.sayings[event_gossip.sayings_count++] = {id, step.action, step.peers};
     event_gossip.peers = std::max<std::uint32_t>(event_gossip.peers, step.peers);
   }
   event_gossip.events_count = left;
@@ -247,15 +247,15 @@ void begin_round(ShardState& shard) {
 
 void tell(ShardState& shard, std::uint32_t number) {
   const EventGossipState& event_gossip = shard.event_gossip;
-  // Some rules tell fewer than others: not always the members of the same shard.
+  // Some rules use only the first few targets. The random offset spreads those over the shards.
   Telling telling(shard,
                   target_of(event_gossip, (number + event_gossip.first) % event_gossip.peers));
   bool summed = false;
   for (const RoundItem& item : event_gossip.sayings.first(event_gossip.sayings_count)) {
     if (number >= item.peers) continue;
-    if (item.say == GossipAction::id) telling.id(item.id);
-    if (item.say == GossipAction::checksum && !std::exchange(summed, true)) telling.sum();
-    if (item.say != GossipAction::event) continue;
+    if (item.action == GossipAction::id) telling.id(item.id);
+    if (item.action == GossipAction::checksum && !std::exchange(summed, true)) telling.sum();
+    if (item.action != GossipAction::event) continue;
     if (const auto event = shard.events.find(item.id)) telling.event(*event);
   }
   telling.finish();
@@ -285,20 +285,21 @@ void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes 
   if (part.rule.kind == StopKind::count) {
     return broadcast_event(shard, message, Readers::everybody);
   }
-  // Alone, it waits for whoever comes.
+  // Serf peers need the broadcast queue. A node without peers also queues the event, until one
+  // joins.
   if (others(shard) == 0 || others(shard) > starling_peers(shard))
     broadcast_event(shard, message, Readers::strangers);
   if (!fits_datagram(shard, *held)) return;
 
   EventGossipState& event_gossip = shard.event_gossip;
   if (event_gossip.events_count == event_gossip.events.size()) {
-    // Whoever misses the one talked about longest hears of it by the probes.
+    // Drop the oldest event. Peers that miss it recover it through the event checksum in probes.
     std::ranges::copy(event_gossip.events.subspan(1), event_gossip.events.begin());
     --event_gossip.events_count;
     ++shard.counters.event_gossip_truncated;
   }
   event_gossip.events[event_gossip.events_count++] = held->id;
-  // A timer would fire with the next tick; at each hop that is up to a millisecond.
+  // Send in this poll. A timer would add up to a millisecond at each hop.
   if (event_gossip.next_round <= now) {
     event_gossip.at_once = true;
     return;
@@ -314,15 +315,15 @@ void event_gossip_tick(ShardState& shard, Instant now) {
 void event_gossip_due(ShardState& shard, Instant now) {
   EventGossipState& event_gossip = shard.event_gossip;
   const TimerId due = timer(FixedTimer::event_gossip);
-  if (event_gossip.told == event_gossip.peers) {
+  if (event_gossip.peers_sent == event_gossip.peers) {
     event_gossip.next_round = now + round_interval(shard);
     begin_round(shard);
   }
   const std::uint64_t bytes_before = shard.counters.bytes_out;
-  while (event_gossip.told < event_gossip.peers && shard.out.packets_left() > 0)
-    tell(shard, event_gossip.told++);
+  while (event_gossip.peers_sent < event_gossip.peers && shard.out.packets_left() > 0)
+    tell(shard, event_gossip.peers_sent++);
   spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
-  if (event_gossip.told < event_gossip.peers) {
+  if (event_gossip.peers_sent < event_gossip.peers) {
     shard.wheel.arm(due, now);
   } else if (event_gossip.events_count > 0) {
     shard.wheel.arm(due, std::max(now, event_gossip.next_round));

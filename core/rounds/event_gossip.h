@@ -1,13 +1,14 @@
-// Rounds of events: what this node says of its own accord about user events, by their stop rules.
+// Event gossip: pushes user events to starling peers in rounds, until each event's stop rule ends
+// it (core/serf/stop_rule.h). This is rumor mongering (Demers et al. 1987).
 //
-// A round is due when there is news, but not sooner than half a gossip interval after the last one.
-// So a rare event leaves at once, and frequent ones share packets. To members of our kind only: the
-// others get events with memberlist's gossip, as often as ever (core/node/broadcast.h). A round
-// goes to members with distinct addresses, because an engine that hosts many needs to hear a thing
-// once.
+// A new event starts a round, but rounds are at least half a gossip interval apart. A rare event is
+// therefore sent immediately, and frequent events share packets. The targets of a round have
+// distinct addresses, because a node that hosts many members needs only one copy. Serf peers
+// receive events through memberlist's gossip, with its usual retransmit count
+// (core/node/broadcast.h).
 //
-// shard 0 has the events. It deals a round to the shards by how many members of our kind each
-// owns; those draw the members and send. core/serf/stop_rule.h has the rules.
+// Shard 0 holds the events. It divides a round's targets among the shards in proportion to the
+// starling peers that each owns. Each shard picks its targets and sends the packets.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -15,18 +16,18 @@
 
 namespace starling {
 
-// A new event, which apply_user_event has taken: passes it on by its rule. `message`: as it came,
-// without memberlist's type byte.
+// Starts forwarding a new event that apply_user_event has accepted. `message` is the event as
+// received, without memberlist's type byte. `ours` is true if this node originated the event.
 void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes message, bool ours);
-// At the end of a turn: the round of what is new, if one may begin already.
+// Called at the end of a poll. Starts a round if a new event can be sent immediately.
 void event_gossip_tick(ShardState& shard, Instant now);
-// The timer: the next round, or the rest of one for which there were too few packets.
+// Timer handler. Starts the next round, or resumes a round that ran out of tx buffers.
 void event_gossip_due(ShardState& shard, Instant now);
-// What another shard says to one of our members.
+// Sends a packet from another shard's round to a member that this shard owns.
 void forward_extension(ShardState& shard, ShardId from, const shard_messages::Extension& mail);
 
-// The part of an event that says by which rule it travels; nothing for the usual one. `room` holds
-// the bytes.
+// gossip_part encodes the event part that carries `rule` into `buffer`. The result is empty for the
+// default rule.
 using GossipPartBuffer = std::array<std::byte, 2 + gossip_part_bytes>;
 Bytes gossip_part(StopRule rule, GossipPartBuffer& buffer);
 

@@ -1,14 +1,14 @@
-// Coming back: whoever was called dead twice in a minute looks whether it is there.
+// Flap damping: a member that is declared dead twice within a minute checks that it is reachable.
 //
-// A member that most messages do not reach hears now and then that it has failed, and says no; a
-// moment later it fails again. Each time the whole cluster changes its mind. So the second time we
-// refute as well, and call a jury on ourselves: sixteen random members are asked to ping us. If
-// less than a quarter of the questions lead to an answer, the next accusation is left standing, and
-// we ask again after 1, 2, 4, 4 ... seconds, until others reach us or that minute is over. Members
-// without a detection time, or with one on trial, refute at once, as memberlist does.
+// A member with heavy inbound packet loss is declared dead, refutes, and is declared dead again;
+// each cycle is broadcast to the whole cluster. After its second death within a minute, the member
+// refutes and asks 16 random peers to ping it (a quorum probe of itself). If fewer than 25% of
+// those pings succeed, it does not refute the next death. It repeats the check after 1, 2, 4, 4,
+// ... seconds until it is reachable or a minute has passed. A member in dry-run mode or without a
+// detection time always refutes immediately, as in memberlist.
 //
-// An accusation that comes while that jury sits waits for its finding. One that a push/pull brings
-// is left standing while no datagram reaches us (members/suspect.cc).
+// A dead message that arrives during the check waits for the result. An accusation in a push/pull
+// is not refuted while this node receives no datagrams (members/suspect.cc).
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -16,11 +16,11 @@
 
 namespace starling {
 
-// The timer: the next jury.
+// Timer handler. Starts the next reachability check.
 void flap_damping_due(ShardState& shard, Instant now);
 void flap_damping_on_result(ShardState& shard, Instant now, const QuorumTally& seen);
-// We were too late to hear its answers: another is called at once. For who waits it counts as in
-// vain, so that the wait ends.
+// Restarts a check that was canceled because the shard stalled or was overloaded. If a refutation
+// is pending, the check counts as failed, so that the delay stays bounded.
 void flap_damping_on_no_result(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -12,10 +12,11 @@ namespace starling {
 
 namespace {
 
-// How soon surplus rounds go on. A few turns in each tick spread them instead of sending bursts.
+// The delay before surplus rounds resume. It spreads them over the gossip interval, avoiding
+// bursts.
 constexpr Duration surplus_interval = std::chrono::milliseconds(20);
-// Rounds in a row that may find nothing to send: to members of one kind there may be nothing to
-// say.
+// The maximum number of consecutive empty rounds. A round can be empty despite a backlog, because
+// some updates are only for Serf peers or only for starling peers.
 constexpr int failed_rounds_max = 8;
 
 bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
@@ -26,9 +27,9 @@ bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
   return now - shard.members.state_changed(slot) <= shard.options.swim.gossip_to_the_dead_time;
 }
 
-// Members for which `wanted` holds: first of all those that did not get the last packets of
-// `shard`, then those that got theirs longest ago. So an update reaches as many as it is sent to,
-// and in a small cluster everybody. How many were found.
+// Picks members that satisfy `eligible` and returns their number. Prefers members that did not
+// receive the last packets of shard `shard_id`, then the least recent recipients. Each transmission
+// of an update thus reaches a different member, which covers all of a small cluster.
 template <class Wanted>
 std::size_t sample(ShardState& shard, ShardId shard_id, std::span<Slot> chosen,
                    const Wanted& wanted) {
@@ -45,8 +46,8 @@ std::size_t sample(ShardState& shard, ShardId shard_id, std::span<Slot> chosen,
   return found;
 }
 
-// The other shards must know how many members here gossip may go to. In a long list the dead are
-// few enough not to matter, and too many to look at.
+// Counts the dead members that still receive gossip, so that other shards know this shard's number
+// of targets. Returns 0 for a long list, where the scan is expensive and the dead matter little.
 std::uint32_t count_dead_targets(const ShardState& shard, Instant now) {
   constexpr std::uint32_t few = 64;
   if (shard.alone() || shard.peers.size() > few) return 0;
@@ -61,7 +62,7 @@ bool send_to_own_members(ShardState& shard, Instant now, std::size_t packets) {
   std::array<Slot, RecentTargets::slots_max> chosen;
   const std::size_t count = sample(shard, shard.id, std::span(chosen).first(packets),
                                    [&](Slot slot) { return gets_gossip(shard, now, slot); });
-  // There may be nothing for one of our kind, and something for the next.
+  // The queues may have nothing for a starling peer but something for the next target.
   bool sent = false;
   for (const Slot slot : std::span(chosen).first(count)) {
     const bool told = send_gossip(shard, slot);
@@ -71,14 +72,16 @@ bool send_to_own_members(ShardState& shard, Instant now, std::size_t packets) {
   return sent;
 }
 
-// Of another shard only its owner knows the members: a packet for it says for which kind it is.
+// The Serf peers or the starling peers of one shard. Only the owner knows the individual members,
+// so other shards address their packets to a group.
 struct Group {
   ShardId shard;
   bool starling_peers;
 };
 
-// Whose turn it is: each group gets as many packets as it has members, spread evenly. Of a small
-// cluster, packets in a row reach everybody. Nobody: there are fewer members than `drawn` packets.
+// Picks the group for the next packet by smooth weighted round-robin, weighted by member count. In
+// a small cluster, consecutive packets thus reach every member. `picked` is the number of packets
+// already assigned in this round. Returns nullopt if that covers all members.
 std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
   std::array<std::int64_t, 2 * shards_max> members{};
   std::int64_t total = 0;
@@ -99,12 +102,12 @@ std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
       due[i] = Gossiping::nobody_yet;
       continue;
     }
-    // Not at every node at the same moment.
+    // Start at a random credit, so that nodes do not pick the same group at the same time.
     if (due[i] == Gossiping::nobody_yet) {
       due[i] =
           static_cast<std::int64_t>(shard.rng.below(static_cast<std::uint64_t>(total))) - total / 2;
     }
-    // What is left of a time with other members must not decide for long who gets packets.
+    // Clamp the credit, so that an earlier membership does not skew the choice for long.
     due[i] = std::clamp(due[i], -total, total) + members[i];
     if (next == due.size() || due[i] > due[next]) next = i;
   }
@@ -113,7 +116,7 @@ std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
                .starling_peers = next % 2 != 0};
 }
 
-// What this shard has to say to members of other shards goes there by mail.
+// Gossip for members of other shards is passed to their owners in shard messages.
 bool send_through_shards(ShardState& shard, Instant now, std::size_t packets) {
   bool sent = false;
   for (std::size_t drawn = 0; drawn < packets; ++drawn) {
@@ -133,8 +136,8 @@ bool send_through_shards(ShardState& shard, Instant now, std::size_t packets) {
   return sent;
 }
 
-// Whether more is queued than the packets of one tick hold together: then some of it is not sent in
-// this tick at all, however often it still has to be.
+// Returns true if the queues exceed the packets of one tick, so that some updates would not be sent
+// even once in this tick.
 bool backlogged(const ShardState& shard) {
   std::size_t queued = 0;
   for (const Dissemination* queue :
@@ -145,7 +148,7 @@ bool backlogged(const ShardState& shard) {
 }
 
 bool may_send_surplus(ShardState& shard, Instant now) {
-  // Urgent news that waits for the allowance has it first.
+  // Pending urgent updates have priority on the allowance.
   if (shard.is_overloaded() || shard.urgency.count > 0) return false;
   const std::size_t round_bytes =
       shard.options.swim.gossip_nodes * shard.options.swim.udp_buffer_bytes;
@@ -194,7 +197,7 @@ void send_for_others(ShardState& shard, Instant now, ShardId from,
     const bool starling_peers = speaks_extensions(shard.members.versions(slot));
     return starling_peers == mail.starling_peers && gets_gossip(shard, now, slot);
   });
-  // There was one when the packet was made.
+  // The group had a member when the packet was built. Fall back to any target.
   if (found == 0) {
     found = sample(shard, from, chosen, [&](Slot slot) { return gets_gossip(shard, now, slot); });
   }

@@ -1,13 +1,15 @@
-// The gossip tick: queued updates to a few random members. protocol/memberlist section 14.1.
+// Gossip: sends queued updates to a few random members on each tick (protocol/memberlist section
+// 14.1). This is the dissemination component of SWIM (Das, Gupta, Motivala 2002).
 //
-// memberlist sends gossip_nodes packets a tick, whatever waits. While all that is queued fits into
-// them, this does the same. Beyond that (a thousand updates a second in a cluster of a million need
-// a hundred times as many packets) memberlist's queue grows without end. Here further rounds
-// follow, each to members drawn anew, until the rest fits into the packets of a tick or the
-// allowance of SwimOptions::gossip_bytes_per_second_max is spent. An update is sent as often as
-// ever, only sooner. A shard that more arrives at than it gets through sends none of these rounds:
-// where everybody gossips at that rate, acks would be lost for news, and each lost ack makes more
-// news.
+// memberlist sends gossip_nodes packets per tick, regardless of the backlog. Starling does the same
+// while the queues fit in those packets. Beyond that, memberlist's queue grows without bound: 1,000
+// updates per second in a cluster of a million need 100 times as many packets. Starling instead
+// sends surplus rounds, each to newly picked members, until the backlog fits in one tick or the
+// allowance (SwimOptions::gossip_bytes_per_second_max) is spent. Each update keeps its retransmit
+// count and is only sent sooner.
+//
+// An overloaded shard sends no surplus rounds. Otherwise gossip would crowd out acks, and each lost
+// ack would cause more updates.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -15,18 +17,18 @@
 namespace starling {
 
 void gossip_tick(ShardState& shard, Instant now);
-// One round: queued updates to gossip_nodes members; false when nothing was sent.
+// Sends one round of queued updates to gossip_nodes members. Returns false if nothing was sent.
 bool gossip_round(ShardState& shard, Instant now);
-// Whether what gossip may send beyond memberlist's packets has room for one more.
+// Returns true if the allowance for surplus gossip covers one more packet.
 bool may_send_more(ShardState& shard, Instant now);
-// Another shard's gossip, for a random member of this one; ours is added while there is room. The
-// packets of one of its rounds go to different members.
+// Sends another shard's gossip to a random member of this shard, and fills the remaining space with
+// this shard's updates. The packets of one round go to different members.
 void send_for_others(ShardState& shard, Instant now, ShardId from,
                      const shard_messages::Gossip& mail);
-// Further rounds between two ticks, while updates are queued that the ticks cannot hold.
+// Sends surplus rounds between ticks, while the backlog exceeds the packets of one tick.
 void gossip_surplus_tick(ShardState& shard, Instant now);
 
-// The blanks that a tick may need.
+// The maximum number of tx buffers that a tick needs.
 inline std::size_t gossip_packets_max(const ShardState& shard) {
   return shard.options.swim.gossip_nodes;
 }

@@ -17,39 +17,40 @@ namespace starling {
 
 namespace {
 
-// Beyond that the shortest times are stretched.
+// The limit per node. Above it, the shortest detection times are extended.
 constexpr double pings_per_second_max = 20'000;
 double pings_a_second(Duration within) {
   return 4e9 / static_cast<double>(within.count());
 }
-// Who was called dead is not told more often than this, and more rarely the longer ago it was.
+// The interval between dead messages to a dead member is at least dead_notice_min, and at least the
+// time since its death divided by dead_notice_divisor.
 constexpr Duration tell_least = std::chrono::milliseconds(100);
 constexpr int tell_share = 32;
 constexpr std::uint8_t acks_while_dead_max = 8;
-// Who never answered may not be there at all: anybody can say that a member lives somewhere. Nor
-// may his watchers, who have heard him. So after two pings a jury is called, and then at most once
-// a minute.
+// A member that has never acked may not exist, because any sender can announce any address. It may
+// also be real and have failed along with its earlier observers. So a quorum probe starts after two
+// pings, and then at most once a minute.
 constexpr Duration first_answer_interval = std::chrono::seconds(1);
 constexpr Duration first_answer_soon = std::chrono::milliseconds(250);
 constexpr Duration serf_quorum_interval = std::chrono::minutes(1);
 constexpr Duration serf_quorum_step = std::chrono::milliseconds(100);
 constexpr std::uint8_t pings_to_a_stranger = 2, serf_quorum_steps = 5;
-// A timer may fire so much later than it was asked to, because the wheel counts in milliseconds.
+// The resolution of the timing wheel. A timer may fire this much late.
 constexpr Duration wheel_step = std::chrono::milliseconds(1);
-// Who has not answered so many of the last 32 pings may be half there: then answers are counted.
+// If this many of the last 32 pings were missed, the member may be lossy and acks are counted.
 constexpr int missed_of_the_weak = 16;
-// Of two members neither can ask anybody. Where so many pings have been lost before this silence,
-// it must last so many times as long.
+// A two-member cluster has no voters. If missed_of_the_doubtful pings were lost before the current
+// outage, the number of direct pings is multiplied by patience_of_two.
 constexpr int missed_of_the_doubtful = 4;
 constexpr std::uint32_t patience_of_two = 8;
-// Silences shorter than so many steps are not told of.
+// Outages of at most this many steps are not traced.
 constexpr int steps_of_note = 2;
 
-// How the time between the first ping that nobody answers and the verdict is spent.
+// The schedule from the first missed heartbeat to the decision.
 struct Steps {
   Duration length{};
-  std::uint32_t alone = 0;         // pings of our own
-  std::uint32_t quorum_probe = 0;  // then others are asked
+  std::uint32_t alone = 0;         // steps with direct pings
+  std::uint32_t quorum_probe = 0;  // subsequent steps with a quorum probe
   bool enough() const { return alone > 0; }
 };
 Steps steps_of(const HeartbeatTarget& row) {
@@ -73,8 +74,9 @@ void look(ShardState& shard, HeartbeatTarget& row, Instant due) {
   shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.place_of(row)), due);
 }
 
-// The next of our own moments, a quarter of the member's time apart. Its watchers each have others,
-// by their names; and of those that we watch eight have the same, so that we wake up once for them.
+// Schedules the next regular heartbeat, with a period of a quarter of the detection time. The phase
+// depends on this node's name, so observers are staggered. Groups of eight rows share a phase to
+// reduce wakeups.
 void look_soon(ShardState& shard, Instant now, HeartbeatTarget& row) {
   const Duration period = row.time.within / 4;
   const std::uint64_t group = shard.heartbeats.place_of(row) / 8 * 0x9e37'79b9'7f4a'7c15;
@@ -106,8 +108,9 @@ void ask(ShardState& shard, Instant now, HeartbeatTarget& row) {
   repeat_ping(shard, row);
 }
 
-// Who answers and does not refute has done so already, and all copies were lost. To it the old
-// accusation is settled. One of a later incarnation makes it speak again, a member of Serf's, too.
+// A dead member that acks without refuting has already refuted, but every copy was lost. It ignores
+// the old dead message. A suspect message with a higher incarnation makes it refute again; this
+// also works for Serf peers.
 void write_accusation(ShardState& shard, const HeartbeatTarget& row, Writer& out) {
   const Incarnation known = shard.members.incarnation(row.slot);
   const std::string_view name = shard.members.name(row.slot);
@@ -118,14 +121,14 @@ void write_accusation(ShardState& shard, const HeartbeatTarget& row, Writer& out
   encode(Suspect{.incarnation = later, .node = name, .from = shard.speaker_name()}, out);
 }
 
-// A ping and the statement that it is dead, for the member to refute.
+// Sends a dead member a ping and an accusation, so that it can refute.
 void tell_the_failed(ShardState& shard, Instant now, HeartbeatTarget& row) {
   row.sent = 0;
   row.judged = false;
   if (!row.time || row.time.dry_run || row.heard == Instant{}) return;
   std::array<std::byte, 2048> ping_buffer, dead_buffer;
   Writer ping(ping_buffer), dead(dead_buffer);
-  // Not a brief one: its ack is to bring the refutation, which may go no other way.
+  // Not a brief ping: the ack may be the only packet that can carry the refutation.
   Ping question = ping_of(shard, row);
   question.digest_summary = {};
   encode(question, ping);
@@ -138,12 +141,12 @@ void tell_the_failed(ShardState& shard, Instant now, HeartbeatTarget& row) {
   look(shard, row, now + std::max({row.time.within, tell_least, dead_for / tell_share}));
 }
 
-// Others can be asked, and what they say will be heard in time.
+// Returns true if the shard can run a quorum probe and process the acks in time.
 bool may_judge(const ShardState& shard) {
   return !shard.is_overloaded() && news_drain(shard);
 }
 
-// `step` is for look_for_others_at.
+// `step` is passed to check_host_failure.
 void call_dead(ShardState& shard, Instant now, HeartbeatTarget& row, Duration step) {
   look(shard, row, now + std::max(row.time.within, tell_least));
   const shard_messages::HostSuspected fell{.at = shard.members.endpoint(row.slot),
@@ -171,31 +174,30 @@ void declare(ShardState& shard, Instant now, HeartbeatTarget& row) {
 }
 
 void answered(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  const Duration silence = now - row.unheard;
+  const Duration gap = now - row.unheard;
   if (row.sent > steps_of_note) {
     const bool would_have_failed = row.verdict != Instant{};
-    shard.report.trace(now,
-                       would_have_failed ? TraceKind::dry_run_failure : TraceKind::silence_ended,
-                       {.name = shard.members.name(row.slot),
-                        .number = static_cast<std::uint64_t>(silence.count())},
-                       shard.counters);
+    shard.report.trace(
+        now, would_have_failed ? TraceKind::dry_run_failure : TraceKind::silence_ended,
+        {.name = shard.members.name(row.slot), .number = static_cast<std::uint64_t>(gap.count())},
+        shard.counters);
   }
-  if (row.sent > 1) row.longest = std::max(row.longest, silence);
+  if (row.sent > 1) row.longest = std::max(row.longest, gap);
   row.verdict = {};
   row.sent = 0;
   row.failed_attempts = 0;
   row.cut = false;
-  row.judged = false;  // a jury that sits notices
+  row.judged = false;  // cancels a running quorum probe
   row.heard = now;
   look_soon(shard, now, row);
 }
 
 void note_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Duration trip) {
-  // Faster ones count at once, slower ones little by little: it may have stood still for a moment.
+  // Adopt a lower sample immediately. Smooth a higher one, which may be due to a short pause.
   const bool first = row.heard == Instant{};
   row.round_trip =
       first || trip < row.round_trip ? trip : row.round_trip + (trip - row.round_trip) / 8;
-  // One slow answer is nothing to warn of.
+  // Do not warn on the first sample alone.
   const bool far = !first && !steps_of(row).enough();
   if (far && !row.far) {
     shard.report.trace(now, TraceKind::too_far,
@@ -206,9 +208,10 @@ void note_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Durat
   row.far = far;
 }
 
-// So long must times be for us to get through: whoever wants to be missed later is not touched.
+// Returns the minimum detection time that keeps the heartbeat rate within the limit, or zero if the
+// rate is within it already. Members with longer times are unaffected.
 Duration least_time(const ShardState& shard) {
-  std::array<std::uint32_t, 64> shorter_than{};  // rows by the power of two above their time
+  std::array<std::uint32_t, 64> shorter_than{};  // histogram of log2(detection time)
   double pings = 0;
   for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
     const HeartbeatTarget& row = shard.heartbeats.at(place);
@@ -221,7 +224,7 @@ Duration least_time(const ShardState& shard) {
   }
   const double most = pings_per_second_max / shard.shards;
   if (pings <= most) return {};
-  // What each group sends at most, from the slowest on.
+  // Add up an upper bound on each bucket's ping rate, starting with the longest times.
   std::uint32_t rows = std::accumulate(shorter_than.begin(), shorter_than.end(), 0u);
   double slower = 0;
   for (std::size_t power = shorter_than.size() - 1; power-- > 0;) {
@@ -241,7 +244,7 @@ void ask_the_unheard(ShardState& shard, Instant now, HeartbeatTarget& row) {
     row.judged = start_quorum_probe(
         shard, now,
         {.accused = row.slot,
-         .charge = QuorumReason::silence,
+         .reason = QuorumReason::silence,
          .step_length = std::max(row.time.within / 2 / serf_quorum_steps, serf_quorum_step),
          .steps = serf_quorum_steps});
     row.weighed = false;
@@ -284,7 +287,7 @@ void observe_successors(ShardState& shard, Instant now) {
 }
 
 void observe_new_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  // Since the reading rows may have gone.
+  // Member rows may have been released since the last rebuild.
   const auto lives = [&](const HeartbeatTarget& other) {
     return still_there(shard, other) && is_exposed(shard.members.state(other.slot));
   };
@@ -310,7 +313,7 @@ void repeat_ping(ShardState& shard, const HeartbeatTarget& row) {
 }
 
 void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  row.judged = false;  // a jury that sits notices
+  row.judged = false;  // cancels a running quorum probe
   row.verdict = now;
   ++shard.counters.process_exits_detected;
   shard.report.trace(now, TraceKind::process_ended, {.name = shard.members.name(row.slot)},
@@ -327,7 +330,8 @@ void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place) {
   if (row.heard == Instant{}) return ask_the_unheard(shard, now, row);
   const Steps steps = steps_of(row);
   if (row.verdict != Instant{}) {
-    // On trial it is asked until it answers. One that has come back is watched as before.
+    // In a dry run, keep pinging until the member acks. Otherwise the member has refuted, and
+    // normal heartbeats resume.
     if (row.time.dry_run) {
       ask(shard, now, row);
       return look(shard, row, now + row.time.within / 4);
@@ -336,21 +340,21 @@ void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place) {
     row.sent = 0;
     bring_back_others_at(shard, now, row.slot);
   }
-  // Whoever oversleeps begins again: what was not heard while we were away is no evidence.
+  // Restart the count after a local stall, because acks missed during it prove nothing.
   if (now - row.due > steps.length + wheel_step) row.sent = 0;
   const bool others = (shard.alone() ? shard.live_others : shard.view->live_others()) > 1;
   const bool weak = others && std::popcount(row.missed) >= missed_of_the_weak;
   const bool doubtful = !others && missed_before(row) >= missed_of_the_doubtful;
   const std::uint32_t alone = doubtful ? patience_of_two * steps.alone : steps.alone;
   if (steps.enough() && row.sent >= alone) {
-    // Where our own pings prove nothing, the jury's questions span half of its time.
+    // If the direct path is broken, the quorum probe alone must span half the detection time.
     const Duration step =
         row.cut && !weak ? row.time.within / 2 / (steps.quorum_probe - 1) : steps.length;
     if (!may_judge(shard)) {
       row.sent = 0;
     } else if (start_quorum_probe(shard, now,
                                   {.accused = row.slot,
-                                   .charge = weak ? QuorumReason::weakness : QuorumReason::silence,
+                                   .reason = weak ? QuorumReason::weakness : QuorumReason::silence,
                                    .step_length = step,
                                    .steps = static_cast<std::uint8_t>(steps.quorum_probe)})) {
       row.judged = true;
@@ -364,7 +368,7 @@ void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place) {
 
 void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
   std::uint32_t age = 0;
-  HeartbeatTarget* const row = shard.heartbeats.asked_by(sequence, age);
+  HeartbeatTarget* const row = shard.heartbeats.row_for_ack(sequence, age);
   if (row == nullptr || !row->time || !still_there(shard, *row)) {
     ++shard.counters.acks_unmatched;
     return;
@@ -374,12 +378,12 @@ void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence
   if (row->heard != Instant{}) row->heard = now;
   if (shard.members.state(row->slot) == MemberState::dead &&
       row->acks_while_dead < acks_while_dead_max) {
-    // The refutation may stand behind the ack.
+    // Wait briefly, because the refutation may follow the ack.
     if (++row->acks_while_dead == 1) look(shard, *row, now + row->time.within / 4);
   }
   if (row->judged && row->weighed) return;
   if (row->sent == 0 || !is_exposed(shard.members.state(row->slot))) return;
-  // While nobody answers the pings are a step apart.
+  // Unacked pings are sent one step apart.
   const Duration apart = row->heard == Instant{} ? first_answer_interval : steps_of(*row).length;
   if (age < row->sent) note_round_trip(shard, now, *row, now - row->asked + age * apart);
   answered(shard, now, *row);
@@ -394,8 +398,8 @@ void silence_judged(ShardState& shard, Instant now, Slot slot, QuorumResult find
   row->there = static_cast<std::uint8_t>(seen.there);
   if (finding == QuorumResult::gone || finding == QuorumResult::lossy)
     return declare(shard, now, *row);
-  // Our way to it is broken, or we are cut off. Others look after it as well; each further jury
-  // waits longer.
+  // The direct path is broken, or this node is isolated. The member has other observers, so back
+  // off exponentially.
   if (row->failed_attempts < 4) ++row->failed_attempts;
   const int quorum_probes = row->failed_attempts;
   row->cut = finding == QuorumResult::alive;

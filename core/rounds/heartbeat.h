@@ -1,21 +1,19 @@
-// Watching: whether those that follow us still answer, and what follows when one does not.
+// Heartbeats: fast failure detection for this node's ring successors.
 //
-// memberlist is accurate because it waits; here accuracy comes from asking others. A member that
-// says how soon its failure is to be known (core/swim/detect_time.h: its time D) is pinged by each
-// of its watchers every D / 4. One that does not answer is asked again each D / 16, then a jury is
-// called (rounds/quorum_probe.h), and D / 2 after the first ping that nobody answered it has
-// failed, if nobody else reaches it either. Whoever is silent for less than that never fails. Any
-// answer ends the doubt, and a doubt that passes costs the cluster nothing. The pings are
-// memberlist's, so real Serf members are watched like all others. Where round trips are long so are
-// the steps; where D / 2 does not hold four of them SWIM alone decides, as it does for members
-// without a time.
+// A member with detection time D (core/swim/detect_time.h) is pinged by each of its observers every
+// D / 4. After a missed heartbeat the observer retries every D / 16, then starts a quorum probe
+// (rounds/quorum_probe.h). If no voter reaches the member either, it is declared dead D / 2 after
+// the first missed heartbeat. Shorter pauses are tolerated: any ack ends the check, and nothing is
+// broadcast. Heartbeats are memberlist pings, so they also work for Serf peers. The retry step
+// grows with the round-trip time. If D / 2 is shorter than four steps, or the member has no
+// detection time, only SWIM decides.
 //
-// Who answers, but not half of the time, is judged by a jury that counts: one that is reached less
-// than a third as often as its jurors has failed, too. Whoever was called dead twice in a minute
-// looks first whether it is reached (flap_damping.h), or it would go in and out.
+// A member that misses half of its heartbeats gets a quorum probe that counts acks. It is declared
+// dead if it is reached less than a third as often as the voters' own loss predicts. Flap damping
+// (flap_damping.h) keeps such a member from oscillating.
 //
-// The pings carry no gossip: that is sent a fixed number of times, and would be spent on three
-// members. Who was called dead is told so with each ping, for ten minutes, and can refute.
+// Heartbeats carry no gossip, which would spend an update's retransmit count on three members. For
+// ten minutes after a death, each ping includes the dead message so that the member can refute.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -23,30 +21,31 @@
 
 namespace starling {
 
-// Each member has so many watchers, see rounds/successors.h.
+// See rounds/successors.h for how observers are assigned.
 inline constexpr std::uint32_t observers_per_member = 3;
 
-// The list of followers was read anew: times may have changed, and some are new.
+// Applies a rebuilt successor list: reloads detection times and schedules heartbeats to new
+// members.
 void observe_successors(ShardState& shard, Instant now);
-// The same for one living member, between two readings.
+// Schedules heartbeats to one live member that was added between two rebuilds.
 void observe_new_member(ShardState& shard, Instant now, HeartbeatTarget& row);
-// The member is no longer followed.
+// Cancels the timer of a member that is no longer a successor.
 void stop_heartbeats(ShardState& shard, const HeartbeatTarget& row);
-// Something says that the member may be gone: it is asked at once.
+// Schedules an immediate heartbeat, because there is a sign that the member may be down.
 void look_now(ShardState& shard, Instant now, Slot slot);
-// The last ping once more: the silence is counted as before.
+// Resends the last ping without counting another missed heartbeat.
 void repeat_ping(ShardState& shard, const HeartbeatTarget& row);
-// Its machine says that its process has ended: it has failed, without a jury.
+// Declares the member dead without a quorum probe, because its process has exited.
 void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row);
 
-// The timer of a row.
+// Timer handler for the heartbeat table row at `index`.
 void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place);
-// An ack with a sequence number of the watch list's.
+// Handles an ack to a heartbeat.
 void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence);
-// What a jury found out about a member that did not answer.
+// Handles the result of a quorum probe that missed heartbeats started.
 void silence_judged(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
                     const QuorumTally& seen);
-// The jury was dismissed, because we were late or the member answered.
+// Handles the cancellation of that quorum probe, because the shard stalled or the member responded.
 void silence_unjudged(ShardState& shard, Instant now, Slot slot);
 
 }  // namespace starling

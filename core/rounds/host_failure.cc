@@ -15,39 +15,39 @@ namespace {
 
 using Phase = HostFailure::Phase;
 
-// Rows looked at in one turn, and members declared dead in it: some tens of microseconds.
+// Limits on the rows scanned and the deaths declared in one poll: tens of microseconds of work.
 constexpr std::uint32_t rows_per_poll = 8'192;
 constexpr std::uint32_t deaths_per_poll = 128;
 constexpr std::uint8_t quorum_steps = 5;
 constexpr std::uint32_t host_quorum_probes_max = 4;
 constexpr Duration patience_with_others = std::chrono::seconds(1);
-// Whoever may be missed later is left to SWIM.
+// Members with a longer timeout are left to SWIM.
 constexpr Duration patience_max = std::chrono::seconds(2);
 
-// How long nobody must have answered at its address before a member there has failed.
-Duration patience_with(const ShardState& shard, const HostFailure& place, Slot slot) {
+// Returns how long the address must be unresponsive before this member is declared dead.
+Duration patience_with(const ShardState& shard, const HostFailure& failure, Slot slot) {
   const DetectTime time = detect_time(shard, slot);
   if (time.dry_run) return Duration::max();
-  if (place.step == Duration::zero()) return Duration::zero();
+  if (failure.step == Duration::zero()) return Duration::zero();
   return time ? time.within / 2 : patience_with_others;
 }
 
-// From the first row on, for those who are sought as well as for those who are gone.
+// Restarts the scan at the first row. One scan serves all addresses, in any phase.
 void search_again(ShardState& shard, Instant now) {
   shard.host_failures.next = Slot{0};
   shard.wheel.arm(timer(FixedTimer::host_failures), now);
 }
 
-void call_witness(ShardState& shard, Instant now, HostFailure& place) {
-  // The last question comes when the silence has lasted long enough.
-  const Duration left = place.since + place.patience - now;
+void call_witness(ShardState& shard, Instant now, HostFailure& failure) {
+  // Stretch the steps so that the quorum probe lasts until the timeout.
+  const Duration left = failure.since + failure.patience - now;
   const bool called =
       start_quorum_probe(shard, now,
-                         {.accused = place.witness,
-                          .charge = QuorumReason::place,
-                          .step_length = std::max(place.step, left / quorum_steps + Duration(1)),
+                         {.accused = failure.witness,
+                          .reason = QuorumReason::host_failure,
+                          .step_length = std::max(failure.step, left / quorum_steps + Duration(1)),
                           .steps = quorum_steps});
-  place.phase = called ? Phase::asked : Phase::none;
+  failure.phase = called ? Phase::asked : Phase::none;
 }
 
 void declare_host_failure(ShardState& shard, Instant now, Slot slot) {
@@ -61,17 +61,17 @@ void declare_host_failure(ShardState& shard, Instant now, Slot slot) {
              0);
 }
 
-// The whole table has been looked through.
+// Called when the scan has covered the whole table.
 void search_ended(ShardState& shard, Instant now) {
   bool again = false;
-  for (HostFailure& place : shard.host_failures.places) {
-    if (place.phase == Phase::sought) {
-      place.witness != no_slot ? call_witness(shard, now, place) : void(place = {});
-    } else if (place.phase == Phase::gone) {
-      // There may be others who are to be missed later.
-      const bool all = place.step == Duration::zero();
-      place.phase = all ? Phase::none : Phase::sought;
-      place.witness = no_slot;
+  for (HostFailure& failure : shard.host_failures.entries) {
+    if (failure.phase == Phase::sought) {
+      failure.witness != no_slot ? call_witness(shard, now, failure) : void(failure = {});
+    } else if (failure.phase == Phase::gone) {
+      // Members with longer timeouts may remain.
+      const bool all = failure.step == Duration::zero();
+      failure.phase = all ? Phase::none : Phase::sought;
+      failure.witness = no_slot;
       again |= !all;
     }
   }
@@ -81,36 +81,36 @@ void search_ended(ShardState& shard, Instant now) {
 }  // namespace
 
 void look_for_others_at(ShardState& shard, Instant now, const shard_messages::HostSuspected& fell) {
-  auto& places = shard.host_failures.places;
-  const auto known = std::ranges::find_if(places, [&](const HostFailure& place) {
-    return place.phase != Phase::none && place.at == fell.at;
+  auto& places = shard.host_failures.entries;
+  const auto known = std::ranges::find_if(places, [&](const HostFailure& failure) {
+    return failure.phase != Phase::none && failure.at == fell.at;
   });
   const bool gone = fell.step == Duration::zero();
   if (known != places.end() && !gone) return;
-  const auto place =
+  const auto failure =
       known != places.end() ? known : std::ranges::find(places, Phase::none, &HostFailure::phase);
-  if (place == places.end()) return;
-  *place = {.phase = gone ? Phase::gone : Phase::sought,
-            .at = fell.at,
-            .since = fell.since,
-            .step = fell.step,
-            .witness = no_slot};
+  if (failure == places.end()) return;
+  *failure = {.phase = gone ? Phase::gone : Phase::sought,
+              .at = fell.at,
+              .since = fell.since,
+              .step = fell.step,
+              .witness = no_slot};
   search_again(shard, now);
 }
 
 void bring_back_others_at(ShardState& shard, Instant now, Slot returned) {
-  if (!speaks_extensions(shard.members.versions(returned))) return;  // only our kind has guests
+  if (!speaks_extensions(shard.members.versions(returned))) return;  // Serf has no gateways
   HostFailures& host_failures = shard.host_failures;
   const Endpoint at = shard.members.endpoint(returned);
-  if (at == host_failures.dialled && now - host_failures.dialled_at < patience_with_others) return;
-  host_failures.dialled = at;
+  if (at == host_failures.redialed && now - host_failures.dialled_at < patience_with_others) return;
+  host_failures.redialed = at;
   host_failures.dialled_at = now;
   dial_again(shard, now, at);
 }
 
 void host_failure_due(ShardState& shard, Instant now) {
   const Instant soon = now + std::chrono::milliseconds(1);
-  // No faster than others can be told.
+  // Do not declare deaths faster than urgent updates can be sent.
   if (shard.urgency.count > 0) return shard.wheel.arm(timer(FixedTimer::host_failures), soon);
   HostFailures& host_failures = shard.host_failures;
   const std::uint32_t end = to_number(shard.members.slots_end());
@@ -121,15 +121,16 @@ void host_failure_due(ShardState& shard, Instant now) {
     const Slot slot{row};
     if (!shard.members.occupied(slot) || !is_exposed(shard.members.state(slot))) continue;
     const Endpoint& at = shard.members.endpoint(slot);
-    for (HostFailure& place : host_failures.places) {
-      if (place.phase == Phase::none || !(place.at == at) || shard.is_self(slot)) continue;
-      const Duration patience = patience_with(shard, place, slot);
+    for (HostFailure& failure : host_failures.entries) {
+      if (failure.phase == Phase::none || !(failure.at == at) || shard.is_self(slot)) continue;
+      const Duration patience = patience_with(shard, failure, slot);
       if (patience > patience_max) continue;
-      if (place.phase == Phase::sought && (place.witness == no_slot || patience < place.patience)) {
-        place.witness = slot;
-        place.patience = patience;
+      if (failure.phase == Phase::sought &&
+          (failure.witness == no_slot || patience < failure.patience)) {
+        failure.witness = slot;
+        failure.patience = patience;
       }
-      if (place.phase != Phase::gone || patience > place.patience) continue;
+      if (failure.phase != Phase::gone || patience > failure.patience) continue;
       ++deaths;
       declare_host_failure(shard, now, slot);
       break;
@@ -141,20 +142,20 @@ void host_failure_due(ShardState& shard, Instant now) {
 }
 
 void place_judged(ShardState& shard, Instant now, Slot witness, QuorumResult finding) {
-  for (HostFailure& place : shard.host_failures.places) {
-    if (place.phase != Phase::asked || place.witness != witness) continue;
-    // Somebody else was sooner with the witness: then there may be another one.
+  for (HostFailure& failure : shard.host_failures.entries) {
+    if (failure.phase != Phase::asked || failure.witness != witness) continue;
+    // If the witness has been declared dead in the meantime, look for another one.
     const bool lives = shard.members.occupied(witness) && is_exposed(shard.members.state(witness));
-    // Jurors may have been busy: the next ones get more time.
+    // The voters may have been busy. Retry with longer steps.
     const bool again =
-        lives && finding == QuorumResult::unclear && ++place.unclear < host_quorum_probes_max;
-    if (again) place.step *= 2;
-    place.patience = now - place.since;  // so long a silence is proved, however late the search is
-    place.phase = finding == QuorumResult::gone ? Phase::gone
-                  : lives && !again             ? Phase::none
-                                                : Phase::sought;
-    place.witness = no_slot;
-    if (place.phase != Phase::none) search_again(shard, now);
+        lives && finding == QuorumResult::unclear && ++failure.unclear < host_quorum_probes_max;
+    if (again) failure.step *= 2;
+    failure.patience = now - failure.since;  // the proven duration of the outage
+    failure.phase = finding == QuorumResult::gone ? Phase::gone
+                    : lives && !again             ? Phase::none
+                                                  : Phase::sought;
+    failure.witness = no_slot;
+    if (failure.phase != Phase::none) search_again(shard, now);
   }
 }
 

@@ -1,12 +1,13 @@
-// Fallen hosts: when somebody has failed, those who live at the same address may have failed, too.
+// Host failure: when a member fails, checks whether the other members at its address have failed
+// too.
 //
-// A gateway hosts thousands of members, and watchers ping only those that have a detection time. So
-// when one of them is found gone the table is searched for others at its address. If there are any,
-// a jury asks whether anybody answers there, by pings without a name. Nobody fails sooner than he
-// wants to be missed: the silence must have lasted for half of his own time, and for a second where
-// he has none. So the jury is about the one who is missed soonest, then about the next. The search
-// takes the rows in portions, a million in some hundred turns. Of more places than there is room
-// for, and of those on trial, SWIM finds out as ever. Each shard does this for its own members.
+// A gateway can host thousands of members, but only those with a detection time receive heartbeats.
+// When one of those fails, each shard scans its rows for others at the same address. A quorum probe
+// then sends pings without a name to that address. A member is declared dead only once the address
+// has been unresponsive for half of the member's detection time, or for one second if it has none.
+// The member with the shortest timeout (the witness) is probed first. The scan runs in batches: a
+// million rows take about a hundred polls. Members in dry-run mode, and addresses that do not fit
+// in HostFailures, are left to SWIM.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -15,11 +16,11 @@
 namespace starling {
 
 void look_for_others_at(ShardState& shard, Instant now, const shard_messages::HostSuspected& fell);
-// The timer: the next portion of the table.
+// Timer handler. Scans the next batch of rows.
 void host_failure_due(ShardState& shard, Instant now);
 void place_judged(ShardState& shard, Instant now, Slot witness, QuorumResult finding);
-// A member that we have declared dead is back. Nobody tells those that fell with it, so we exchange
-// tables with its host: then they refute.
+// Starts a push/pull with the node of a member that has refuted its death. The other members that
+// were declared dead with it learn of that through the push/pull, and refute.
 void bring_back_others_at(ShardState& shard, Instant now, Slot returned);
 
 }  // namespace starling

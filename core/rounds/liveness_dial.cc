@@ -19,27 +19,26 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 using Stage = OutboundLiveness::Stage;
 
-// A cluster that starts must not dial all at once.
+// Jitter for the first connection attempt, so that a starting cluster does not connect all at once.
 constexpr Duration first_dial_within = seconds(1);
 constexpr Duration dial_patience = seconds(3);
-// One that lasted for so long was no process on its way out.
+// A connection that lasted this long was not accepted by an exiting process.
 constexpr Duration stays_after = milliseconds(50);
 constexpr std::array<Duration, 4> again_after{Duration::zero(), milliseconds(1), milliseconds(4),
                                               milliseconds(16)};
-// Then, or after a refusal:
+// Delays after the quick retries are used up, or after a refusal.
 constexpr Duration after_restart = seconds(1);
 constexpr Duration after_silence = minutes(1);
 constexpr Duration after_refusal = minutes(10);
 
-// Who is refused a stream asks so often, so far apart, before it judges.
+// The number and minimum spacing of the pings between a refusal and the decision.
 constexpr std::uint8_t pings_before_verdict = 2;
 constexpr Duration between_pings = milliseconds(2);
 constexpr Duration overslept_after = milliseconds(20);
 
-// ---- the shard that watches
-// ----------------------------------------------------------------------
+// ---- Observing shard ----
 
-// One for all that live at an address.
+// One connection covers all members at an address.
 bool needs_liveness(const ShardState& shard, const HeartbeatTarget& row) {
   return row.used && row.speaks && row.time && !row.time.dry_run &&
          shard.members.occupied(row.slot) && shard.members.hash(row.slot) == row.hash &&
@@ -47,8 +46,7 @@ bool needs_liveness(const ShardState& shard, const HeartbeatTarget& row) {
          speaks_extensions(shard.members.versions(row.slot));
 }
 
-// Must be quick however long the list is: a shard that is late because of it begins its verdict
-// again.
+// Must not scan the list: a shard that falls behind restarts its pings.
 HeartbeatTarget* watched_member(ShardState& shard, NameHash member) {
   const std::optional<Slot> slot = shard.members.find(member);
   HeartbeatTarget* const row = slot ? shard.heartbeats.find(*slot) : nullptr;
@@ -58,12 +56,12 @@ HeartbeatTarget* watched_member(ShardState& shard, NameHash member) {
 void look_into(ShardState& shard, Instant now, Refusal& refusal) {
   HeartbeatTarget* const row = watched_member(shard, refusal.member);
   const bool answered = row != nullptr && row->heard > refusal.since;
-  // Of one that never answered a ping silence says nothing.
+  // Missing acks prove nothing about a member that has never acked.
   if (row == nullptr || answered || row->heard == Instant{} || !needs_liveness(shard, *row)) {
     refusal = {};
     return;
   }
-  // Whoever oversleeps begins again.
+  // Restart the pings after a local stall.
   if (now - refusal.due > overslept_after || !keeps_up(shard, now)) refusal.asked = 0;
   if (refusal.asked == pings_before_verdict) {
     refusal = {};
@@ -74,19 +72,20 @@ void look_into(ShardState& shard, Instant now, Refusal& refusal) {
   repeat_ping(shard, *row);
 }
 
-// ---- shard 0 -----------------------------------------------------------------------------
+// ---- Shard 0 ----
 
 void arm_liveness(ShardState& shard) {
   Instant next = Instant::max();
-  for (const OutboundLiveness& each : shard.liveness_connections.own) {
-    if (each.stage == Stage::rests || each.stage == Stage::dials) next = std::min(next, each.due);
+  for (const OutboundLiveness& each : shard.liveness_connections.outbound) {
+    if (each.stage == Stage::rests || each.stage == Stage::connecting)
+      next = std::min(next, each.due);
   }
   const TimerId id = timer(FixedTimer::liveness_connections);
   next == Instant::max() ? shard.wheel.cancel(id) : shard.wheel.arm(id, next);
 }
 
 void dial_liveness(ShardState& shard, Instant now, OutboundLiveness& liveness) {
-  liveness.stage = Stage::dials;
+  liveness.stage = Stage::connecting;
   liveness.stream = shard.sessions.next_dial_id();
   liveness.due = now + dial_patience;
   ++shard.counters.streams_dialled;
@@ -95,12 +94,12 @@ void dial_liveness(ShardState& shard, Instant now, OutboundLiveness& liveness) {
 }
 
 void hang_up(ShardState& shard, const OutboundLiveness& liveness) {
-  if (liveness.stage != Stage::dials && liveness.stage != Stage::holds) return;
+  if (liveness.stage != Stage::connecting && liveness.stage != Stage::connected) return;
   shard.out.stream(
       {.kind = StreamOp::Kind::close, .stream = liveness.stream, .to = {}, .bytes = {}});
 }
 
-// The process that is there then is another one, for all we know.
+// Pauses until `until` and forgets the history, because a different process may be listening then.
 void rest(OutboundLiveness& liveness, Instant until) {
   liveness.stage = Stage::rests;
   liveness.due = until;
@@ -121,9 +120,9 @@ void refused(ShardState& shard, Instant now, OutboundLiveness& liveness) {
   rest(liveness, now + after_restart);
 }
 
-// The stream has ended, or nobody has answered.
+// Handles a closed connection or a connect timeout.
 void over(ShardState& shard, Instant now, OutboundLiveness& liveness) {
-  const bool held = liveness.stage == Stage::holds;
+  const bool held = liveness.stage == Stage::connected;
   if (held && now - liveness.held_since >= stays_after) liveness.failed_attempts = 0;
   notify_observer(shard, now, liveness, false);
   if (liveness.failed_attempts == again_after.size()) {
@@ -136,15 +135,16 @@ void over(ShardState& shard, Instant now, OutboundLiveness& liveness) {
 }
 
 void accepted(ShardState& shard, Instant now, OutboundLiveness& liveness) {
-  liveness.stage = Stage::holds;
+  liveness.stage = Stage::connected;
   liveness.held = true;
   liveness.held_since = now;
   std::array<std::byte, 1 + liveness_hello_bytes> buffer;
   Writer out(buffer);
-  encode(LivenessHello{.meant = to_number(liveness.member),
+  encode(LivenessHello{.target = to_number(liveness.member),
                        .from = to_number(shard.hosted.at(0).hash)},
          out);
-  const auto place = static_cast<std::size_t>(&liveness - shard.liveness_connections.own.data());
+  const auto place =
+      static_cast<std::size_t>(&liveness - shard.liveness_connections.outbound.data());
   const MutableBytes greeting = shard.liveness_connections.greetings[place];
   const Nonce nonce = shard.next_nonce();
   // Too short to be compressed.
@@ -161,10 +161,10 @@ void accepted(ShardState& shard, Instant now, OutboundLiveness& liveness) {
                     .bytes = greeting.first(bytes)});
 }
 
-// The tether to this member, or a place for it; nullptr: there is none.
+// Returns the connection to this member, else a free entry, else nullptr.
 OutboundLiveness* place_for(ShardState& shard, ShardId observer, const LivenessTarget& wish) {
   OutboundLiveness* free = nullptr;
-  for (OutboundLiveness& each : shard.liveness_connections.own) {
+  for (OutboundLiveness& each : shard.liveness_connections.outbound) {
     if (each.stage == Stage::unused) {
       if (free == nullptr) free = &each;
     } else if (each.observer == observer && each.member == wish.member && each.at == wish.at) {
@@ -201,7 +201,7 @@ void liveness_closed(ShardState& shard, Instant now, const shard_messages::Liven
   const auto free = std::ranges::find(shard.liveness_connections.refusals, false, &Refusal::used);
   if (free == shard.liveness_connections.refusals.end()) return;
   *free = {.used = true, .member = mail.member, .since = now, .due = now};
-  // In this turn still, but not here: while streams are heard there are no blanks.
+  // Runs later in this poll. No tx buffers are available while stream events are processed.
   shard.wheel.arm(timer(FixedTimer::refusals), Instant{});
 }
 
@@ -215,13 +215,13 @@ void refusals_due(ShardState& shard, Instant now) {
 }
 
 void request_liveness(ShardState& shard, Instant now, ShardId observer, Bytes wishes) {
-  for (OutboundLiveness& each : shard.liveness_connections.own)
-    each.wanted = each.observer != observer;
+  for (OutboundLiveness& each : shard.liveness_connections.outbound)
+    each.requested = each.observer != observer;
   for (; wishes.size() >= sizeof(LivenessTarget); wishes = wishes.subspan(sizeof(LivenessTarget))) {
     LivenessTarget wish;
     std::memcpy(&wish, wishes.data(), sizeof wish);
     OutboundLiveness* const liveness = place_for(shard, observer, wish);
-    if (liveness == nullptr) continue;  // one of the others may have its place
+    if (liveness == nullptr) continue;  // the table is full
     if (liveness->stage == Stage::unused) {
       const auto spread = static_cast<std::uint64_t>(first_dial_within.count());
       *liveness = {.stage = Stage::rests,
@@ -230,10 +230,10 @@ void request_liveness(ShardState& shard, Instant now, ShardId observer, Bytes wi
                    .at = wish.at,
                    .due = now + Duration(static_cast<Duration::rep>(shard.rng.below(spread)))};
     }
-    liveness->wanted = true;
+    liveness->requested = true;
   }
-  for (OutboundLiveness& each : shard.liveness_connections.own) {
-    if (each.stage == Stage::unused || each.wanted) continue;
+  for (OutboundLiveness& each : shard.liveness_connections.outbound) {
+    if (each.stage == Stage::unused || each.requested) continue;
     hang_up(shard, each);
     each = {};
   }
@@ -241,11 +241,11 @@ void request_liveness(ShardState& shard, Instant now, ShardId observer, Bytes wi
 }
 
 void liveness_due(ShardState& shard, Instant now) {
-  for (OutboundLiveness& each : shard.liveness_connections.own) {
+  for (OutboundLiveness& each : shard.liveness_connections.outbound) {
     if (each.due > now) continue;
     if (each.stage == Stage::rests) {
       dial_liveness(shard, now, each);
-    } else if (each.stage == Stage::dials) {
+    } else if (each.stage == Stage::connecting) {
       hang_up(shard, each);
       over(shard, now, each);
     }
@@ -256,23 +256,23 @@ void liveness_due(ShardState& shard, Instant now) {
 bool apply_liveness_event(ShardState& shard, Instant now, const StreamEvent& event) {
   if (is_accepted(event.stream)) return false;
   const auto liveness =
-      std::ranges::find_if(shard.liveness_connections.own, [&](const OutboundLiveness& each) {
+      std::ranges::find_if(shard.liveness_connections.outbound, [&](const OutboundLiveness& each) {
         return each.stream == event.stream &&
-               (each.stage == Stage::dials || each.stage == Stage::holds);
+               (each.stage == Stage::connecting || each.stage == Stage::connected);
       });
-  if (liveness == shard.liveness_connections.own.end()) return false;
+  if (liveness == shard.liveness_connections.outbound.end()) return false;
   switch (event.kind) {
     case StreamEvent::Kind::connected:
       accepted(shard, now, *liveness);
       break;
     case StreamEvent::Kind::closed:
     case StreamEvent::Kind::failed:
-      liveness->stage == Stage::dials&& event.error_number == ECONNREFUSED
+      liveness->stage == Stage::connecting&& event.error_number == ECONNREFUSED
           ? refused(shard, now, *liveness)
           : over(shard, now, *liveness);
       break;
     case StreamEvent::Kind::accepted:
-    case StreamEvent::Kind::readable:  // why it is closed then
+    case StreamEvent::Kind::readable:  // carries only the reason for a close
     case StreamEvent::Kind::written:
       return true;
   }

@@ -1,42 +1,40 @@
-// Tethers: streams to those whom we watch, so that we learn at once when their process ends.
+// Liveness connections: idle TCP connections to observed members, which reveal a process exit
+// immediately.
 //
-// The problem: a process that has ended is silent, and so is one that stands still for a moment;
-// to tell them apart by silence takes time (rounds/heartbeat.h). The idea: the kernel of its
-// machine knows, and says it to whoever has a stream to the process, however it ended. So each
-// watcher holds one on which nobody speaks. When it ends, the watcher dials again, and pings:
+// Heartbeats (rounds/heartbeat.h) need time to distinguish an exit from a pause. The kernel,
+// however, closes the connections of a process however it exits. Each observer therefore holds an
+// idle connection. When it closes, the observer reconnects and pings:
 //
-//   refused, and no ping is answered   nobody listens there any more: the member has failed, and so
-//                                      has everybody else at its address. No jury is asked
-//   refused, but pings are answered    somebody between us lets no streams through, or the process
-//                                      was there again at once
-//   accepted, and ended at once        the process is just going: again, a few milliseconds later
-//   accepted, and it stays             a tether again
-//   no answer at all                   its silence counts from that ping on
+// - Refused, no ack: every member at the address is declared dead, without a quorum probe.
+// - Refused, but acked: a firewall blocks TCP, or the process has already restarted.
+// - Accepted, then closed at once: the process is exiting. Retry after a few milliseconds.
+// - Accepted and kept open: this is the new liveness connection.
+// - No response: that ping counts as the first missed heartbeat.
 //
-// Only who has accepted a tether is judged by a refusal: a firewall that lets no streams through
-// never let one through. Real Serf members get none, as they close a stream on which nobody speaks.
-// Members whose detection time is on trial get none either.
+// A refusal counts only if the process accepted a liveness connection earlier, which rules out a
+// firewall that always blocks TCP. Serf peers get no connection, because they close idle streams.
+// Members in dry-run mode get none either.
 //
-// shard 0 has the streams; the shard that owns a member's row says once a second whom it
-// wants them to, hears when one ends, and judges.
+// Shard 0 holds the connections. The owner of a member's row sends shard 0 its targets once a
+// second, is notified when a connection closes, and makes the decision.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// The followers were read anew: says to whom this shard wants to hold tethers.
+// Sends this shard's liveness targets to shard 0. Called after the successor list has changed.
 void choose_liveness_targets(ShardState& shard, Instant now);
-// A tether that this shard wanted has ended.
+// Handles the closing of a connection that this shard requested.
 void liveness_closed(ShardState& shard, Instant now, const shard_messages::LivenessClosed& mail);
-// The timer: asks those again whose machine has refused a stream, and judges.
+// Timer handler. Pings the members that refused a connection, and declares them dead if none acks.
 void refusals_due(ShardState& shard, Instant now);
 
-// Front shard: all that a shard wants; `wishes` are whole TetherWishes.
-void request_liveness(ShardState& shard, Instant now, ShardId observer, Bytes wishes);
-// Front shard: the timer.
+// Shard 0 only. Replaces the targets of shard `observer`. `targets` is an array of LivenessTarget.
+void request_liveness(ShardState& shard, Instant now, ShardId observer, Bytes targets);
+// Shard 0 only. Timer handler for connection attempts and their timeouts.
 void liveness_due(ShardState& shard, Instant now);
-// False: the stream is none of our tethers.
+// Returns false if the stream is not an outbound liveness connection.
 bool apply_liveness_event(ShardState& shard, Instant now, const StreamEvent& event);
 
 }  // namespace starling

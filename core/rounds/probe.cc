@@ -39,7 +39,7 @@ void send_direct(ShardState& shard, const Hosted& member) {
                  speaks_extensions(shard.members.versions(target)));
     return;
   }
-  // The accused hears of the accusation together with the ping, so that it can refute at once.
+  // Send the suspect message with the ping, so that the target can refute immediately.
   std::array<std::byte, 4096> ping_buffer;
   Writer ping_out(ping_buffer);
   encode(ping, ping_out);
@@ -83,7 +83,7 @@ void start_next(ShardState& shard, Instant now, Hosted& member) {
   if (target) start(shard, now, member, *target);
 }
 
-// Ends the probe. A tick that came meanwhile starts the next one at once.
+// Ends the probe. If a tick fired during it, starts the next probe immediately.
 void finish(ShardState& shard, Instant now, Hosted& member) {
   ++shard.counters.probes_ended;
   const auto took = static_cast<std::uint64_t>((now - member.probe.started).count());
@@ -97,7 +97,7 @@ void finish(ShardState& shard, Instant now, Hosted& member) {
   start_next(shard, now, member);
 }
 
-// The fallback over a stream, which shard 0 dials.
+// Starts the TCP fallback ping. Shard 0 opens the connection.
 void ask_over_stream(ShardState& shard, Instant now, const Hosted& member) {
   const Probe& probe = member.probe;
   std::array<std::byte, 2048> buffer;
@@ -116,7 +116,7 @@ void ask_over_stream(ShardState& shard, Instant now, const Hosted& member) {
            .probe = probe.sequence, .until = probe.deadline, .to = to, .ping = out.written()});
 }
 
-// Sends the indirect ping through this member.
+// Sends the indirect ping to `relay`.
 void send_through(ShardState& shard, Slot relay, IndirectPing& ping) {
   ping.nack = shard.members.versions(relay).protocol_max >= 4;
   ++shard.counters.indirect_pings_sent;
@@ -141,7 +141,8 @@ std::size_t ask_own_members(ShardState& shard, Probe& probe, IndirectPing& ping,
   return count;
 }
 
-// Shards get their part of the relays by the members they own, the target left out.
+// Divides the relays among the shards in proportion to their live members, excluding the target.
+// Returns the number of relays requested.
 std::size_t ask_all_shards(ShardState& shard, Probe& probe, IndirectPing& ping,
                            std::size_t wanted) {
   std::array<std::byte, 4096> buffer;
@@ -193,7 +194,8 @@ void fail(ShardState& shard, Instant now, Hosted& member) {
   }
   ++shard.counters.probes_failed;
   shard.report.trace(now, TraceKind::probe_failed, {.name = name}, shard.counters);
-  // Missing nacks say that the trouble may be ours; without relays every failure does.
+  // Lifeguard: each missing nack suggests a local problem. If no nacks were expected, the failure
+  // itself costs one point.
   int delta = 1;
   if (probe.nacks_expected > 0) {
     delta = static_cast<int>(probe.nacks_expected) -
@@ -206,20 +208,21 @@ void fail(ShardState& shard, Instant now, Hosted& member) {
   finish(shard, now, member);
 }
 
-// We are late: the answer may lie unread, and to ask others would only add to the load.
+// Abandons the probe because the shard is overloaded. The ack may be waiting unread, and indirect
+// pings would add load.
 void excuse(ShardState& shard, Instant now, Hosted& member) {
   ++shard.counters.probe_failures_ignored;
   change_health(shard, now, member, +1);
   finish(shard, now, member);
 }
 
-// The relay that waits for an ack of this number, if any.
+// Returns the relayed ping that awaits an ack with this sequence number, or nullptr.
 ProbeRelay* relay_of(ShardState& shard, SequenceNumber sequence) {
   ProbeRelay& relay = shard.probing.relays[to_number(sequence) % shard.probing.relays.size()];
   return relay.used && relay.ours == sequence ? &relay : nullptr;
 }
 
-// Whose tick comes next: each hosted member in turn.
+// Returns the hosted member that gets the next tick, in round-robin order.
 Hosted* next_prober(ShardState& shard) {
   for (std::uint32_t tried = 0; tried < shard.hosted.end(); ++tried) {
     if (shard.probing.next >= shard.hosted.end()) shard.probing.next = 0;
@@ -237,10 +240,10 @@ void probe_tick(ShardState& shard, Instant now, Hosted& member) {
   start_next(shard, now, member);
 }
 
-// What is left of a burst of ticks comes in the next turn, after the datagrams that wait.
+// Further ticks wait for the next poll, so that pending datagrams are processed first.
 constexpr std::uint32_t ticks_per_poll = 64;
-// Answers go wherever a ping says, so their length is bounded by its own. The pings of members have
-// room for a whole packet of gossip by this.
+// Anti-amplification: a ping chooses the destination of its response, so the piggybacked gossip is
+// limited by the size of the ping. A regular probe is long enough to allow a full packet.
 std::size_t gossip_along(const Question& question) {
   return 20 * question.bytes;
 }
@@ -256,17 +259,17 @@ void probe_ticks(ShardState& shard, Instant now) {
   reap_more_nodes(shard, now);
   note_delay(shard, now, shard.probing.tick_due);
   const Duration spacing = shard.probe_spacing();
-  // After a pause the ticks of one interval are made up for, not those of the whole pause.
+  // After a pause, catch up on at most one interval of ticks.
   shard.probing.tick_due =
       std::max(shard.probing.tick_due, now - shard.options.swim.probe_interval);
   const std::uint32_t ticks_max = std::clamp(shard.hosted.size(), 1u, ticks_per_poll);
   if (!shard.alone() && shard.live_others == 0 && shard.probing.tick_due <= now) {
-    // Of this shard's members nobody is to be probed: the round ends with its first tick.
+    // This shard has no member to probe, so each tick counts as a complete probe round.
     shard.probing.tick_due = now + spacing;
     if (!shard.peers.sweeping()) reap_nodes(shard, now);
   }
   for (std::uint32_t ticks = 0; ticks < ticks_max && shard.probing.tick_due <= now; ++ticks) {
-    if (shard.out.packets_left() < probe_packets_max(shard)) break;  // the rest comes next turn
+    if (shard.out.packets_left() < probe_packets_max(shard)) break;  // resumes in the next poll
     shard.probing.tick_due += spacing;
     if (Hosted* member = next_prober(shard)) probe_tick(shard, now, *member);
   }
@@ -277,8 +280,8 @@ void probe_stage_due(ShardState& shard, Instant now, Hosted& member) {
   if (!member.used || member.probe.stage == Probe::Stage::idle) return;
   if (!target_still_there(shard, member.probe)) return finish(shard, now, member);
   if (!keeps_up(shard, now)) return excuse(shard, now, member);
-  // The answer may be among what this turn could not take.
-  if (shard.pace.full_polls > 0) return shard.wheel.arm(shard.probe_timer(member), now);
+  // The last poll received a full batch, so the ack may still be in the receive queue.
+  if (shard.overload.full_polls > 0) return shard.wheel.arm(shard.probe_timer(member), now);
   if (member.probe.stage == Probe::Stage::direct) return ask_others(shard, now, member);
   fail(shard, now, member);
 }
@@ -294,7 +297,7 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question
     return;
   }
   const Endpoint to = answer_to(ping.source, question.from);
-  if (to.address.empty()) {  // neither 4 nor 16 bytes: nowhere to send to
+  if (to.address.empty()) {  // the source address is neither 4 nor 16 bytes long
     ++shard.counters.messages_dropped;
     return;
   }
@@ -302,8 +305,8 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question
   if (ping.digest_summary.size() == digest_summary_brief.size()) {
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = {}}, 0);
   }
-  // Only who shows where it stands is told where we do. Probes name an address to answer to; who
-  // does not may want to ask more.
+  // The ack carries a digest summary only if the ping did. Probes name a source address. A ping
+  // without one may precede further requests, so its ack also carries a cookie.
   DigestSummaryBuffer digest_summary;
   const Endpoint* const asker = ping.source.address.empty() ? &to : nullptr;
   const Bytes ours =
@@ -311,7 +314,8 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question
   const std::optional<DigestSummary> theirs =
       ours.empty() ? std::nullopt : read_digest_summary(ping.digest_summary);
   std::size_t gossip = gossip_along(question);
-  // News of events goes as a list. A member's ping is long enough for one.
+  // If the event checksums differ, reserve part of the allowance for a list of recent events. A
+  // regular probe is long enough to allow one.
   const bool listed = theirs && gossip >= event_list_bytes_max;
   if (listed && theirs->events != recent_events_sum(shard)) gossip -= event_list_bytes_max;
   send_message(shard, to,
@@ -337,7 +341,8 @@ void apply_indirect_ping(ShardState& shard, Instant now, const IndirectPing& pin
     ++shard.counters.messages_dropped;
     return;
   }
-  // The oldest gives way: a juror that answers for itself and asks nobody would vote without cause.
+  // Overwrite the oldest entry rather than refuse. A voter that acked for itself without relaying
+  // the ping would count as evidence against the target.
   relay = {.used = true,
            .nack = ping.nack,
            .ours = ours,
@@ -364,7 +369,7 @@ void apply_ack(ShardState& shard, Instant now, const Ack& ack) {
       if (read_digest_summary(ack.digest_summary)) {
         learn_abilities(shard, member->probe.target, ability_extensions);
       }
-      // Only a direct answer says how far the target is.
+      // Only a direct ack measures the round-trip time to the target.
       if (member->probe.stage == Probe::Stage::direct) {
         take_measurement(shard, now,
                          {.name = shard.members.name(member->probe.target),

@@ -1,20 +1,22 @@
-// Probing: one member a period for each hosted member, directly, then through others and over a
-// stream.
+// SWIM's failure detector (Das, Gupta, Motivala 2002), with the nacks and local health of Lifeguard
+// (Dadgar, Phillips, Currey 2018). See protocol/memberlist sections 6.1-6.4, 11 and 12.
 //
-// protocol/memberlist sections 6.1-6.4, 11 and 12. The probe is a small state machine: a tick
-// starts it, an ack ends it, its stage timer moves it on: direct -> indirect -> failed.
+// Each hosted member probes one member per probe interval: first with a direct ping, then with
+// indirect pings through relays and a TCP ping. A probe is a state machine. A tick starts it, an
+// ack ends it, and its stage timer advances it: direct -> indirect -> failed.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// The ticks that are due: in a probe interval every hosted member has one, evenly spread. Arms its
-// own timer again.
+// Runs the probe ticks that are due and rearms the timer. Each hosted member gets one tick per
+// probe interval; the ticks are evenly spaced.
 void probe_ticks(ShardState& shard, Instant now);
-// The stage timer: no direct ack in time, or the whole probe is over.
+// Stage timer handler: the direct ping has timed out, or the probe has reached its deadline.
 void probe_stage_due(ShardState& shard, Instant now, Hosted& member);
-// Who asked for an answer, and with how many bytes: the gossip that goes along is bounded by them.
+// The source and size of a received ping. The size limits the gossip that is piggybacked on the
+// packets sent in response (anti-amplification).
 struct Question {
   Endpoint from;
   std::size_t bytes = 0;
@@ -24,12 +26,13 @@ void apply_indirect_ping(ShardState& shard, Instant now, const IndirectPing& pin
                          const Question& question);
 void apply_ack(ShardState& shard, Instant now, const Ack& ack);
 void apply_nack(ShardState& shard, const Nack& nack);
-// Nobody answered the indirect probe that we do for somebody else.
+// Timer handler: the target of a relayed ping has not acked. Sends a nack if one was requested.
 void relay_due(ShardState& shard, std::uint32_t relay);
-// Another shard's probe needs one of our members as a relay; one of theirs was found.
+// relay_for sends another shard's indirect ping through members of this shard. relay_sent runs on
+// the probing shard, once for each relay used.
 void relay_for(ShardState& shard, ShardId asker, const shard_messages::RelayWanted& mail);
 void relay_sent(ShardState& shard, const shard_messages::RelaySent& mail);
-// The blanks that a stage may need.
+// The maximum number of tx buffers that a probe stage needs.
 inline std::size_t probe_packets_max(const ShardState& shard) {
   return shard.options.swim.indirect_checks + 1;
 }

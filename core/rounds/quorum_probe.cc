@@ -17,24 +17,25 @@ namespace starling {
 
 namespace {
 
-constexpr std::uint32_t steps_to_ask_in = 5;  // the rest is for the answers
+constexpr std::uint32_t steps_to_ask_in = 5;  // the remaining steps only wait for acks
 constexpr std::uint32_t voters_of_last_check = 4;
 
-// The suspicion that the jury was called for still runs, or the silence lasts.
+// Returns true while the reason for the quorum probe still holds.
 bool still_wanted(const ShardState& shard, const QuorumProbe& quorum_probe) {
   if (!shard.members.occupied(quorum_probe.accused) ||
       shard.members.hash(quorum_probe.accused) != quorum_probe.accused_hash) {
     return false;
   }
-  if (quorum_probe.charge == QuorumReason::ourselves) return shard.flap_damping.asks;
-  // It has spoken since. That ends a silence, but who is half there does so all the time.
+  if (quorum_probe.reason == QuorumReason::ourselves) return shard.flap_damping.checking;
+  // A new incarnation shows that the target is running. It does not clear a lossy target, which
+  // refutes regularly.
   const bool spoke = shard.members.incarnation(quorum_probe.accused) != quorum_probe.incarnation;
-  if (spoke &&
-      (quorum_probe.charge == QuorumReason::silence || quorum_probe.charge == QuorumReason::place))
+  if (spoke && (quorum_probe.reason == QuorumReason::silence ||
+                quorum_probe.reason == QuorumReason::host_failure))
     return false;
-  if (quorum_probe.charge == QuorumReason::place)
+  if (quorum_probe.reason == QuorumReason::host_failure)
     return is_exposed(shard.members.state(quorum_probe.accused));
-  if (quorum_probe.charge != QuorumReason::suspicion) {
+  if (quorum_probe.reason != QuorumReason::suspicion) {
     const HeartbeatTarget* const row = shard.heartbeats.find(quorum_probe.accused);
     return row != nullptr && row->judged && is_exposed(shard.members.state(quorum_probe.accused)) &&
            (row->weighed || row->heard <= quorum_probe.began);
@@ -44,7 +45,7 @@ bool still_wanted(const ShardState& shard, const QuorumProbe& quorum_probe) {
 }
 
 void dismiss(ShardState& shard, QuorumProbe& quorum_probe) {
-  shard.wheel.cancel(shard.quorum_probe_timer(shard.quorum_probes.place_of(quorum_probe)));
+  shard.wheel.cancel(shard.quorum_probe_timer(shard.quorum_probes.index_of(quorum_probe)));
   shard.quorum_probes.close(quorum_probe);
 }
 
@@ -55,8 +56,9 @@ void add_voter(QuorumProbe& quorum_probe, const Endpoint& at) {
     quorum_probe.voter[quorum_probe.voters++] = Voter(at);
 }
 
-// Members at different addresses, neither ours nor `accused`: those who share one may share its
-// trouble. Suspected ones may sit: where a third of all fails, many of the others are suspected.
+// Picks voters with distinct addresses, excluding local members and the target's address, because
+// members at one address can fail together. Suspected members are eligible: when a third of the
+// cluster fails, many healthy members are suspected too.
 std::size_t sample_voters(ShardState& shard, const Endpoint& accused, std::span<Endpoint> out) {
   const auto unfit = [&](Slot slot) {
     return shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
@@ -70,7 +72,7 @@ std::size_t sample_voters(ShardState& shard, const Endpoint& accused, std::span<
   std::array<Slot, PeerList::sample_max> drawn;
   for (const Slot slot : std::span(drawn).first(shard.peers.sample(shard.rng, drawn, unfit)))
     take(slot);
-  // Most members may live behind a few gateways.
+  // Most members may be behind a few gateways, so also try one member per known address.
   for (const Slot slot : shard.addresses.all()) {
     if (found == out.size()) break;
     if (shard.members.occupied(slot) && !unfit(slot)) take(slot);
@@ -93,7 +95,7 @@ void sample_quorum(ShardState& shard, QuorumProbe& quorum_probe) {
   for (std::uint32_t i = 0; i < shard.shards; ++i) {
     const ShardId shard_id{static_cast<std::uint8_t>(i)};
     if (shard_id == shard.id || share[i] == 0) continue;
-    // Who is not named, because the mail was lost, counts as a juror that does not answer.
+    // If the shard message is lost, the missing voters count as unresponsive.
     quorum_probe.missing += share[i];
     post(shard, shard_id,
          shard_messages::VotersRequest{
@@ -103,12 +105,12 @@ void sample_quorum(ShardState& shard, QuorumProbe& quorum_probe) {
   }
 }
 
-// The jury that a sequence number means; nullptr when it is over.
+// Returns the quorum probe that a sequence number refers to, or nullptr if it has ended.
 QuorumProbe* quorum_probe_of(ShardState& shard, SequenceNumber sequence) {
-  const QuorumProbes::Answer answer = QuorumProbes::answer(sequence);
-  QuorumProbe& quorum_probe = shard.quorum_probes.at(answer.place);
-  return quorum_probe.sits && quorum_probe.generation == answer.generation ? &quorum_probe
-                                                                           : nullptr;
+  const QuorumProbes::ResponseId answer = QuorumProbes::response_id(sequence);
+  QuorumProbe& quorum_probe = shard.quorum_probes.at(answer.index);
+  return quorum_probe.running && quorum_probe.generation == answer.generation ? &quorum_probe
+                                                                              : nullptr;
 }
 
 SequenceNumber number_of(const ShardState& shard, const QuorumProbe& quorum_probe,
@@ -117,8 +119,8 @@ SequenceNumber number_of(const ShardState& shard, const QuorumProbe& quorum_prob
                         shard.quorum_probes.sequence(quorum_probe, who)};
 }
 
-// Two messages as one datagram, without gossip: that is sent a fixed number of times, and would be
-// spent on those who may be dead.
+// Sends two messages in one datagram. Adds no gossip, which would spend retransmissions on members
+// that may be dead.
 template <class First, class Second>
 void send_pair(ShardState& shard, const Endpoint& to, const First& first, const Second& second) {
   std::array<std::byte, 4096> first_buffer, second_buffer;
@@ -132,7 +134,7 @@ void send_pair(ShardState& shard, const Endpoint& to, const First& first, const 
   send_datagram(shard, to, builder.finish(), false);
 }
 
-// It is told of the accusation, so that it can refute.
+// Sends a ping and a suspect message, so that the target can refute.
 void accuse(ShardState& shard, Slot accused, SequenceNumber sequence, const Source& source) {
   const std::string_view name = shard.members.name(accused);
   send_pair(shard, shard.members.endpoint(accused),
@@ -152,34 +154,34 @@ void ask_quietly(ShardState& shard, Slot accused, std::string_view name, Sequenc
   if (out.ok()) send_datagram(shard, shard.members.endpoint(accused), out.written(), false);
 }
 
-// Asks whom this step has not asked yet; false when the blanks ran out.
+// Sends the remaining requests of this step. Returns false if the tx buffers ran out.
 bool ask(ShardState& shard, QuorumProbe& quorum_probe) {
   const Hosted* const speaker = shard.hosted.speaker();
   if (speaker == nullptr) return true;
   const Source source = own_source(shard, *speaker);
   const SequenceNumber of_the_accused = number_of(shard, quorum_probe, QuorumProbes::the_accused);
   const Endpoint accused = shard.members.endpoint(quorum_probe.accused);
-  // Without a name whoever is there answers.
-  const std::string_view name = quorum_probe.charge == QuorumReason::place
+  // Any node at the address acks a ping without a name.
+  const std::string_view name = quorum_probe.reason == QuorumReason::host_failure
                                     ? std::string_view{}
                                     : shard.members.name(quorum_probe.accused);
   for (; quorum_probe.asked <= quorum_probe.voters; ++quorum_probe.asked) {
     if (shard.out.packets_left() == 0) return false;
     if (quorum_probe.asked == 0) {
-      if (quorum_probe.charge == QuorumReason::silence ||
-          quorum_probe.charge == QuorumReason::place) {
+      if (quorum_probe.reason == QuorumReason::silence ||
+          quorum_probe.reason == QuorumReason::host_failure) {
         ask_quietly(shard, quorum_probe.accused, name, of_the_accused);
       }
-      if (quorum_probe.charge == QuorumReason::suspicion)
+      if (quorum_probe.reason == QuorumReason::suspicion)
         accuse(shard, quorum_probe.accused, of_the_accused, source);
       continue;
     }
     const Voter& voter = quorum_probe.voter[quorum_probe.asked - 1];
-    // A few look once more at the end: our own way to the accused may be what is broken.
+    // A few voters retry in the last step, because the direct path to the target may be broken.
     const bool last_look =
         quorum_probe.step + 1 == std::min<std::uint32_t>(quorum_probe.steps, steps_to_ask_in) &&
         quorum_probe.asked <= voters_of_last_check;
-    if (voter.there() && !counts(quorum_probe.charge) && !last_look) continue;
+    if (voter.there() && !counts(quorum_probe.reason) && !last_look) continue;
     ++quorum_probe.questions;
     send_pair(shard, voter.at(),
               IndirectPing{.sequence = of_the_accused,
@@ -196,12 +198,12 @@ bool ask(ShardState& shard, QuorumProbe& quorum_probe) {
   return true;
 }
 
-// Whether what it heard of the accused would have reached us by now. To it, from there to the
-// accused, and back is at most twice the way to it and once our own way to the accused.
+// Returns true if an ack relayed by this voter would have arrived by now. The indirect round trip
+// takes at most two round trips to the voter plus one to the target.
 bool heard_in_time(const ShardState& shard, Instant now, const QuorumProbe& quorum_probe,
                    const Voter& voter) {
-  if (quorum_probe.charge == QuorumReason::suspicion ||
-      quorum_probe.charge == QuorumReason::ourselves)
+  if (quorum_probe.reason == QuorumReason::suspicion ||
+      quorum_probe.reason == QuorumReason::ourselves)
     return true;
   const HeartbeatTarget* const row = shard.heartbeats.find(quorum_probe.accused);
   const Duration own_way = row != nullptr ? row->round_trip : Duration::zero();
@@ -209,9 +211,10 @@ bool heard_in_time(const ShardState& shard, Instant now, const QuorumProbe& quor
 }
 
 void end(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
-  // Who is cut off gives up the others one by one. Those who are left must not become a majority.
+  // An isolated node declares its peers dead one by one. Count those as absent voters, so that the
+  // remaining peers cannot form a quorum.
   const std::uint32_t absent =
-      quorum_probe.charge == QuorumReason::ourselves ? 0 : addresses_given_up(shard, now);
+      quorum_probe.reason == QuorumReason::ourselves ? 0 : addresses_given_up(shard, now);
   QuorumTally seen{
       .voters = std::min(quorum_probe.voters + quorum_probe.missing + absent, voters_max),
       .there = 0,
@@ -223,31 +226,31 @@ void end(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
     seen.there += voter.there() && heard_in_time(shard, now, quorum_probe, voter);
   }
   const Slot accused = quorum_probe.accused;
-  const QuorumReason charge = quorum_probe.charge;
-  const QuorumResult finding = counts(charge) ? weigh(seen) : judge(seen);
+  const QuorumReason reason = quorum_probe.reason;
+  const QuorumResult finding = counts(reason) ? weigh(seen) : quorum_verdict(seen);
   dismiss(shard, quorum_probe);
-  if (charge == QuorumReason::ourselves) return flap_damping_on_result(shard, now, seen);
-  if (charge == QuorumReason::place) return place_judged(shard, now, accused, finding);
-  if (charge != QuorumReason::suspicion) return silence_judged(shard, now, accused, finding, seen);
-  shard.quorum_probes.note(finding);
+  if (reason == QuorumReason::ourselves) return flap_damping_on_result(shard, now, seen);
+  if (reason == QuorumReason::host_failure) return place_judged(shard, now, accused, finding);
+  if (reason != QuorumReason::suspicion) return silence_judged(shard, now, accused, finding, seen);
+  shard.quorum_probes.record_result(finding);
   quorum_result(shard, now, accused, finding, seen);
 }
 
-// Nobody wants to know any more.
+// Cancels a quorum probe that is no longer needed.
 void drop(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
-  const QuorumReason charge = quorum_probe.charge;
+  const QuorumReason reason = quorum_probe.reason;
   const Slot accused = quorum_probe.accused;
   dismiss(shard, quorum_probe);
-  if (charge == QuorumReason::place)
+  if (reason == QuorumReason::host_failure)
     return place_judged(shard, now, accused, QuorumResult::unclear);
-  if (charge == QuorumReason::silence || charge == QuorumReason::weakness) {
+  if (reason == QuorumReason::silence || reason == QuorumReason::weakness) {
     silence_unjudged(shard, now, accused);
   }
 }
 
-// What was not heard while we were away is no evidence.
+// Returns true if the shard stalled or is overloaded. Missing acks then prove nothing.
 bool overslept(const ShardState& shard, Instant now, const QuorumProbe& quorum_probe) {
-  if (quorum_probe.charge == QuorumReason::suspicion) return !keeps_up(shard, now);
+  if (quorum_probe.reason == QuorumReason::suspicion) return !keeps_up(shard, now);
   const Duration late = now - (quorum_probe.began + quorum_probe.step * quorum_probe.step_length);
   return shard.is_overloaded() || late > quorum_probe.step_length + std::chrono::milliseconds(1);
 }
@@ -259,21 +262,21 @@ QuorumProbeRequest quorum_probe_for_suspicion(const ShardState& shard, Slot accu
 }
 
 bool start_quorum_probe(ShardState& shard, Instant now, const QuorumProbeRequest& quorum_request) {
-  QuorumProbe* const quorum_probe = shard.quorum_probes.open(quorum_request.charge);
+  QuorumProbe* const quorum_probe = shard.quorum_probes.open(quorum_request.reason);
   if (quorum_probe == nullptr) return false;
   quorum_probe->step_length = quorum_request.step_length;
   quorum_probe->steps = quorum_request.steps;
   quorum_probe->accused = quorum_request.accused;
   quorum_probe->accused_hash = shard.members.hash(quorum_request.accused);
-  if (quorum_request.charge == QuorumReason::suspicion) {
+  if (quorum_request.reason == QuorumReason::suspicion) {
     quorum_probe->suspected = shard.suspicions.started(quorum_request.accused);
   }
   quorum_probe->incarnation = shard.members.incarnation(quorum_request.accused);
   quorum_probe->began = now;
   ++shard.counters.quorum_probes;
   sample_quorum(shard, *quorum_probe);
-  // In a turn of its own: this one may have no blanks left.
-  shard.wheel.arm(shard.quorum_probe_timer(shard.quorum_probes.place_of(*quorum_probe)), now);
+  // Send from the timer handler, because the caller may have no tx buffers left.
+  shard.wheel.arm(shard.quorum_probe_timer(shard.quorum_probes.index_of(*quorum_probe)), now);
   return true;
 }
 
@@ -283,27 +286,27 @@ void ask_the_accused(ShardState& shard, Slot accused) {
   accuse(shard, accused, shard.next_sequence(), own_source(shard, *speaker));
 }
 
-void quorum_probe_due(ShardState& shard, Instant now, std::uint32_t place) {
-  QuorumProbe& quorum_probe = shard.quorum_probes.at(place);
-  if (!quorum_probe.sits) return;
+void quorum_probe_due(ShardState& shard, Instant now, std::uint32_t index) {
+  QuorumProbe& quorum_probe = shard.quorum_probes.at(index);
+  if (!quorum_probe.running) return;
   if (!still_wanted(shard, quorum_probe)) return drop(shard, now, quorum_probe);
   if (overslept(shard, now, quorum_probe)) {
     const Slot accused = quorum_probe.accused;
-    const QuorumReason charge = quorum_probe.charge;
+    const QuorumReason reason = quorum_probe.reason;
     dismiss(shard, quorum_probe);
-    if (charge == QuorumReason::suspicion) return hear_again(shard, now, accused);
-    if (charge == QuorumReason::ourselves) return flap_damping_on_no_result(shard, now);
-    if (charge == QuorumReason::place)
+    if (reason == QuorumReason::suspicion) return hear_again(shard, now, accused);
+    if (reason == QuorumReason::ourselves) return flap_damping_on_no_result(shard, now);
+    if (reason == QuorumReason::host_failure)
       return place_judged(shard, now, accused, QuorumResult::unclear);
     return silence_unjudged(shard, now, accused);
   }
   if (quorum_probe.step == quorum_probe.steps) return end(shard, now, quorum_probe);
   if (quorum_probe.step < steps_to_ask_in && !ask(shard, quorum_probe)) {
-    return shard.wheel.arm(shard.quorum_probe_timer(place), now);
+    return shard.wheel.arm(shard.quorum_probe_timer(index), now);
   }
   ++quorum_probe.step;
   if (quorum_probe.step == steps_to_ask_in) quorum_probe.step = quorum_probe.steps;
-  shard.wheel.arm(shard.quorum_probe_timer(place),
+  shard.wheel.arm(shard.quorum_probe_timer(index),
                   quorum_probe.began + quorum_probe.step * quorum_probe.step_length);
 }
 
@@ -314,21 +317,21 @@ void apply_quorum_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
     return;
   }
   ++shard.counters.acks_received;
-  const std::uint32_t who = QuorumProbes::answer(sequence).who;
+  const std::uint32_t who = QuorumProbes::response_id(sequence).who;
   if (who < quorum_probe->voters) {
     ++quorum_probe->replies;
     return quorum_probe->voter[who].answered(now, quorum_probe->step_length / 2);
   }
   if (who != QuorumProbes::the_accused) return;
   ++quorum_probe->answers;
-  if (counts(quorum_probe->charge)) return;
+  if (counts(quorum_probe->reason)) return;
   quorum_probe->reached = true;
   if (!still_wanted(shard, *quorum_probe)) return drop(shard, now, *quorum_probe);
   end(shard, now, *quorum_probe);
 }
 
 void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& mail) {
-  shard_messages::Voters answer{.quorum_probe = mail.quorum_probe, .wanted = mail.members};
+  shard_messages::Voters answer{.quorum_probe = mail.quorum_probe, .requested = mail.members};
   const std::size_t wanted = std::min<std::size_t>(mail.members, answer.at.size());
   answer.found = static_cast<std::uint32_t>(
       sample_voters(shard, mail.accused, std::span(answer.at).first(wanted)));
@@ -338,7 +341,7 @@ void select_voters(ShardState& shard, ShardId from, const shard_messages::Voters
 void voters_named(ShardState& shard, const shard_messages::Voters& mail) {
   QuorumProbe* const quorum_probe = quorum_probe_of(shard, mail.quorum_probe);
   if (quorum_probe == nullptr) return;
-  quorum_probe->missing -= std::min(quorum_probe->missing, mail.wanted);
+  quorum_probe->missing -= std::min(quorum_probe->missing, mail.requested);
   for (const Endpoint& at : std::span(mail.at).first(mail.found)) add_voter(*quorum_probe, at);
 }
 

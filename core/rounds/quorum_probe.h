@@ -1,19 +1,17 @@
-// The jury turn: before somebody is called "failed", others are asked.
+// Quorum probe: asks other nodes to ping a member before it is declared dead.
 //
-// A suspicion that ran out says only that we heard nothing. The one who is overloaded, and hears
-// nobody, would call everybody failed. So up to sixteen random members get a datagram with two
-// ordinary messages: an indirect ping for the accused, and a ping for themselves, which shows that
-// the question arrived. The accused is asked, too, and sent the accusation, so that it can refute.
-// Every memberlist node can answer; nothing tells it that it sits on a jury. Questions go out in
-// the first half of a probe time-out, an eighth of it apart, and to those only that have not yet
-// answered twice; the finding comes at its end. What follows from it is suspicion_timeout.h's
-// business.
+// An expired suspicion only shows that this node received no refutation, so an overloaded node
+// could declare every member dead. Therefore up to 16 random voters each receive two ordinary
+// memberlist messages: an indirect ping for the target, and a ping that shows whether the voter
+// itself is reachable. Serf peers can thus act as voters. The target receives a ping and the
+// suspect message, so that it can refute. Requests are sent during the first half of a probe
+// timeout, an eighth of the timeout apart, to the voters that have not yet acked twice. The result
+// is computed when the timeout ends, and suspicion_timeout.h acts on it.
 //
-// The same for somebody whom we watch and who is silent (watch.h), with shorter steps and without
-// the accusation: there is none before the jury has found that he is gone.
+// Missed heartbeats (heartbeat.h) also start a quorum probe, with shorter steps and without a
+// suspect message.
 //
-// Of several shards the one that owns the accused holds the jury, and the others name their share
-// of the jurors.
+// The target's owner runs the quorum probe. The other shards supply their share of the voters.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -22,22 +20,22 @@ namespace starling {
 
 struct QuorumProbeRequest {
   Slot accused{};
-  QuorumReason charge = QuorumReason::suspicion;
+  QuorumReason reason = QuorumReason::suspicion;
   Duration step_length{};
   std::uint8_t steps = QuorumProbes::steps;
 };
-// Calls a jury; false when too many sit already.
+// Returns false if too many quorum probes are running.
 bool start_quorum_probe(ShardState& shard, Instant now, const QuorumProbeRequest& quorum_request);
-// The one for a suspected member.
+// Returns the parameters of a quorum probe for a suspected member.
 QuorumProbeRequest quorum_probe_for_suspicion(const ShardState& shard, Slot accused);
-// Asks the accused alone, so that it can refute.
+// Sends a ping and a suspect message to the member, so that it can refute. Involves no voters.
 void ask_the_accused(ShardState& shard, Slot accused);
-// The timer of a jury.
-void quorum_probe_due(ShardState& shard, Instant now, std::uint32_t place);
-// An ack with a sequence number of a jury's.
+// Timer handler. Runs the next step of a quorum probe.
+void quorum_probe_due(ShardState& shard, Instant now, std::uint32_t index);
+// Handles an ack that belongs to a quorum probe.
 void apply_quorum_ack(ShardState& shard, Instant now, SequenceNumber sequence);
 
-// Another shard's jury needs jurors; they were found.
+// select_voters picks voters for another shard's quorum probe. voters_named handles the response.
 void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& mail);
 void voters_named(ShardState& shard, const shard_messages::Voters& mail);
 

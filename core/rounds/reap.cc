@@ -7,19 +7,20 @@ namespace starling {
 
 namespace {
 
-// Rows looked at in one turn; more than this many wait for the next. About a microsecond for each
-// that goes, some nanoseconds for the rest.
+// The maximum number of rows examined in one poll. Removing a row takes about a microsecond, and
+// skipping one takes a few nanoseconds.
 constexpr std::uint32_t reap_budget = 4096;
-// How soon to try again when the owner has not drained its reports.
+// The retry delay when the budget ran out or the application has not drained its events.
 constexpr Duration retry_delay = std::chrono::milliseconds(100);
 
-// A leave is over after two broadcasts and a pause. Who is still there after twice that time has
-// come back, and its word of it was lost or overtaken by an older claim. Serf would show such a
-// member as leaving for ever: nothing in its protocol corrects that.
+// Returns members that are stuck in the leaving status to alive. A leave takes two broadcast
+// timeouts plus the propagation delay. A member that is still alive after twice that time has
+// rejoined, and its join intent was lost or overtaken by an older intent. Serf would show such a
+// member as leaving forever.
 void revive_stayers(ShardState& shard, Instant now) {
   const SerfOptions& serf = shard.options.serf;
   const Duration patience = 2 * (2 * serf.broadcast_timeout + serf.leave_propagate_delay);
-  // From the back: a member that stayed leaves the list, and the last one takes its place.
+  // Iterate backward, because removing an entry moves the last entry into its position.
   auto place = static_cast<std::uint32_t>(shard.serf.leaving().size());
   for (std::uint32_t looked_at = 0; place > 0 && looked_at < reap_budget; ++looked_at) {
     const Slot slot = shard.serf.leaving()[--place];
@@ -31,7 +32,8 @@ void revive_stayers(ShardState& shard, Instant now) {
   }
 }
 
-// Whether a node is gone for longer than memberlist remembers it; then it is no longer listed.
+// Unlists the node if it has been dead or left for longer than memberlist retains it. Returns true
+// if the node was unlisted.
 bool reap_node(ShardState& shard, Instant now, Slot slot) {
   const MemberState state = shard.members.state(slot);
   const bool gone = state == MemberState::dead || state == MemberState::left;
@@ -39,7 +41,7 @@ bool reap_node(ShardState& shard, Instant now, Slot slot) {
   if (now - shard.members.state_changed(slot) <= shard.options.swim.gossip_to_the_dead_time) {
     return false;
   }
-  if (!shard.report.calm()) return false;  // next round
+  if (!shard.report.calm()) return false;  // retried in the next sweep
   shard.report.trace(now, TraceKind::member_reaped, {.name = shard.members.name(slot)},
                      shard.counters);
   shard.members.listed(slot) = false;
@@ -52,7 +54,7 @@ void sweep_nodes(ShardState& shard, Instant now) {
   shard.peers.sweep(reap_budget, [&](Slot slot) { return reap_node(shard, now, slot); });
 }
 
-// Fewer than one row in eight is free.
+// Returns true if less than an eighth of the rows is free.
 bool crowded(const MemberTable& members) {
   return members.capacity() - members.size() < members.capacity() / 8;
 }
@@ -65,7 +67,8 @@ void reap_nodes(ShardState& shard, Instant now) {
 }
 
 void reap_more_nodes(ShardState& shard, Instant now) {
-  // Probe ticks come by the thousand where many members are hosted: once in an interval is enough.
+  // With many hosted members there are thousands of ticks per interval. Start at most one sweep in
+  // each.
   if (!shard.peers.sweeping() && crowded(shard.members) &&
       now - shard.reaping.crowded_sweep >= shard.options.swim.probe_interval) {
     shard.reaping.crowded_sweep = now;

@@ -1,24 +1,24 @@
-// Forgetting: nodes that memberlist no longer lists, members that Serf reaps or prunes, old
-// intents.
+// Reaping: removes dead and left nodes from memberlist's node list, and expires Serf's members and
+// intents. See protocol/memberlist section 9 and protocol/serf sections 6 and 8.
 //
-// protocol/memberlist section 9, protocol/serf sections 6 and 8. A row of the member table lives
-// while either layer knows the member.
+// A row of the member table stays allocated while either layer knows the member.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// At the end of a probe round: begins to drop long dead and left nodes from the node list. A list
-// of at most a few thousand is done at once, a longer one goes on with every probe tick.
+// Starts a sweep that removes long-dead and left nodes from the node list. Called at the end of a
+// probe round. A list of up to a few thousand nodes is swept at once; a longer sweep continues on
+// each probe tick.
 void reap_nodes(ShardState& shard, Instant now);
-// At a probe tick: goes on. While the table is short of free rows, it does not wait for the end of
-// a round, which is days away in a cluster of a million.
+// Continues the sweep on a probe tick. If the table is nearly full, starts a sweep without waiting
+// for the end of the probe round, which takes days in a cluster of a million.
 void reap_more_nodes(ShardState& shard, Instant now);
 
-// Serf's reaper; arms its own timer again.
+// Runs Serf's reaper and rearms the timer.
 void reap_tick(ShardState& shard, Instant now);
-// Warns of long queues and cuts them to their limit.
+// Warns about long Serf broadcast queues and prunes them to their limit.
 void queue_check_tick(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -18,39 +18,39 @@ namespace {
 constexpr Duration look_interval = std::chrono::seconds(1);
 constexpr std::uint32_t rows_a_second = 16'384;
 constexpr std::uint32_t rows_of_a_small_table = 96;
-// Who has failed is told of it for so long.
+// A failed member stays in the list this long, so that it is notified of its death.
 constexpr Duration told_for = std::chrono::minutes(10);
 
-// How far behind us a name comes, once round all hashes.
+// The forward distance from this node's hash on the ring, modulo 2^64.
 using Distance = std::uint64_t;
 constexpr Distance bucket_width = Distance{1} << (64 - bucket_bits);
 constexpr Distance nobody = std::numeric_limits<Distance>::max();
 
-Distance behind(NameHash us, NameHash who) {
-  return to_number(who) - to_number(us);
+Distance behind(NameHash self, NameHash who) {
+  return to_number(who) - to_number(self);
 }
 
-// Calls visit(Slot, Distance) for the rows behind us, bucket by bucket, and before each bucket
-// go_on(Distance) with the least distance in it, until that is false. Of a small table all
-// rows, in any order: nearly all of its buckets are empty.
+// Calls visit(Slot, Distance) for the rows after `self`, bucket by bucket. Before each bucket,
+// calls keep_going(Distance) with the bucket's minimum distance, and stops if it returns false. In
+// a small table, where most buckets are empty, visits all rows in slot order instead.
 template <class GoOn, class Visit>
-void walk(const ShardState& shard, NameHash us, GoOn&& go_on, Visit&& visit) {
+void walk(const ShardState& shard, NameHash self, GoOn&& go_on, Visit&& visit) {
   const std::uint32_t rows = to_number(shard.members.slots_end());
   if (rows <= std::min(rows_of_a_small_table, shard.heartbeats.capacity())) {
     for (std::uint32_t row = 0; row < rows; ++row) {
       if (shard.members.occupied(Slot{row}))
-        visit(Slot{row}, behind(us, shard.members.hash(Slot{row})));
+        visit(Slot{row}, behind(self, shard.members.hash(Slot{row})));
     }
     return;
   }
-  const std::uint32_t own = to_number(bucket_of(us));
-  // Our own bucket comes first, with what is behind us in it, and last, with the rest.
+  const std::uint32_t own = to_number(bucket_of(self));
+  // This node's bucket is visited twice: first for the hashes after its own, last for the rest.
   for (std::uint32_t step = 0; step <= bucket_count; ++step) {
     const auto number = static_cast<std::uint16_t>((own + step) % bucket_count);
-    const Distance start = step == 0 ? 0 : Distance{number} * bucket_width - to_number(us);
+    const Distance start = step == 0 ? 0 : Distance{number} * bucket_width - to_number(self);
     if (!go_on(start)) return;
     shard.members.for_each_in_buckets(Bucket{number}, 1, [&](Slot slot) {
-      const Distance distance = behind(us, shard.members.hash(slot));
+      const Distance distance = behind(self, shard.members.hash(slot));
       const bool near = distance < bucket_width;
       if ((step == 0 && !near) || (step == bucket_count && near)) return;
       visit(slot, distance);
@@ -58,7 +58,8 @@ void walk(const ShardState& shard, NameHash us, GoOn&& go_on, Visit&& visit) {
   }
 }
 
-// One more than each member has: one of them may live where the member does, and fails with it.
+// A starling peer that sends heartbeats. Nearest holds one more than observers_per_member, because
+// one of them may share the observed member's address.
 struct Observer {
   Distance distance = nobody;
   std::uint64_t at = 0;  // a hash of its address
@@ -77,7 +78,8 @@ std::uint64_t place_at(const ShardState& shard, Slot slot) {
   return hash_bytes(at.address.bytes(), at.port);
 }
 
-// Whether fewer than three others look after the member.
+// Returns true if fewer than three observers at other addresses lie between this node and the
+// member.
 bool is_ours(const ShardState& shard, const Nearest& nearest, Slot slot, Distance distance) {
   if (distance <= nearest[observers_per_member - 1].distance) return true;
   const std::uint64_t home = place_at(shard, slot);
@@ -86,14 +88,14 @@ bool is_ours(const ShardState& shard, const Nearest& nearest, Slot slot, Distanc
          }) < std::ptrdiff_t{observers_per_member};
 }
 
-// The next watchers behind us; returns where those that we look after end.
-Distance find_observers(ShardState& shard, NameHash us, Nearest& nearest) {
+// Finds the nearest observers after this node. Returns the distance at which its successors end.
+Distance find_observers(ShardState& shard, NameHash self, Nearest& nearest) {
   Distance end = nobody;
   std::uint32_t rows = 0;
   walk(
-      shard, us,
+      shard, self,
       [&](Distance start) {
-        // Few starlings among many others: nobody looks after more than there is room for.
+        // With few starling peers among many members, stop at the capacity of the heartbeat table.
         if (rows >= shard.heartbeats.capacity()) end = start;
         return rows < shard.heartbeats.capacity() && nearest.back().distance == nobody;
       },
@@ -112,7 +114,7 @@ Distance find_observers(ShardState& shard, NameHash us, Nearest& nearest) {
     for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
       const ShardId other{static_cast<std::uint8_t>(shard_id)};
       if (other == shard.id) continue;
-      // Read while it is written a pair may not belong together: in a second it does.
+      // A concurrent write can tear a pair. The next rebuild corrects that.
       const ShardView& view = shard.view->shard(other);
       for (std::size_t i = 0; i < nearest.size(); ++i) {
         insert(nearest, {view.next_observers[i].load(std::memory_order_relaxed),
@@ -131,7 +133,8 @@ bool is_followed(const ShardState& shard, Instant now, Slot slot) {
          shard.serf.status(slot) == MemberStatus::failed;
 }
 
-// The engine's first member watches for all: the others would fail with it. nullptr: nobody does.
+// Returns the hosted member that acts as this node's observer, or nullptr if there is none. Only
+// the first hosted member does, because the others would fail with it.
 const Hosted* our_observer(const ShardState& shard) {
   const Hosted& first = shard.hosted.at(0);
   const bool watches = (shard.options.versions.abilities & ability_heartbeats) != 0 && first.used &&
@@ -141,11 +144,11 @@ const Hosted* our_observer(const ShardState& shard) {
 
 void read_successors(ShardState& shard, Instant now) {
   shard.heartbeats.begin();
-  if (const Hosted* const us = our_observer(shard)) {
+  if (const Hosted* const self = our_observer(shard)) {
     Nearest nearest{};
-    const Distance end = find_observers(shard, us->hash, nearest);
+    const Distance end = find_observers(shard, self->hash, nearest);
     walk(
-        shard, us->hash, [&](Distance start) { return start <= end; },
+        shard, self->hash, [&](Distance start) { return start <= end; },
         [&](Slot slot, Distance distance) {
           if (distance > end || !is_followed(shard, now, slot) ||
               !is_ours(shard, nearest, slot, distance)) {
@@ -159,7 +162,7 @@ void read_successors(ShardState& shard, Instant now) {
   observe_successors(shard, now);
 }
 
-// We may be its fourth watcher, until the list is read again.
+// Adds a member between rebuilds. Until the next rebuild, this node may be a fourth observer.
 void meet_newcomer(ShardState& shard, Instant now, Slot slot) {
   if (our_observer(shard) == nullptr || !shard.members.occupied(slot)) return;
   if (!is_exposed(shard.members.state(slot)) || !is_followed(shard, now, slot)) return;
@@ -178,7 +181,7 @@ bool refresh_successors(ShardState& shard, Instant now) {
     for (const Slot slot : newcomers) meet_newcomer(shard, now, slot);
     return !newcomers.empty();
   }
-  // A gateway may have a hundred thousand to look after: that takes some milliseconds.
+  // A gateway may have 100,000 successors, and a rebuild then takes several milliseconds.
   following.looks_left_out = shard.heartbeats.size() / rows_a_second;
   read_successors(shard, now);
   return true;

@@ -1,24 +1,24 @@
-// Followers: the members that come after us in the order of their names' hashes, up to the third
-// starling.
+// Ring successors: the members that follow this node on the ring of name hashes, up to the third
+// starling peer.
 //
-// The problem: everybody is to be watched by a few, without anybody dealing out who. The idea: each
-// starling looks after those that follow it, up to the third starling behind it. So every member,
-// of whatever kind, has exactly three watchers, in places that chance has chosen; members at its
-// own address do not count: they would fail together. While tables differ somebody has two or four
-// of them, which does no harm. The member table lies in that order, bucket by bucket, so there is
-// nothing to maintain: once a second the rows behind our own hash are read again. A long list is
-// read more rarely; in between only those are added who have come with a detection time of their
-// own.
+// Each starling node observes its successors. Every member, Serf or starling, thus gets three
+// pseudo-random observers without coordination. Observers at the member's own address do not count,
+// because they would fail with it. While tables differ, a member may have two or four observers,
+// which is harmless.
 //
-// Of several shards each looks after the rows that it owns, and shows the others where its first
-// starlings are.
+// The member table's buckets are in hash order, so no ring is maintained: the list is rebuilt from
+// the table once a second. A long list is rebuilt less often, and in between only new members with
+// their own detection time are added.
+//
+// Each shard observes the rows that it owns, and publishes the ring positions of its nearest
+// starling peers to the other shards.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// The timer: reads who follows us. False: the list is as it was.
+// Timer handler. Rebuilds or extends the successor list. Returns false if it did neither.
 bool refresh_successors(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -13,7 +13,8 @@ namespace starling {
 
 namespace {
 
-// So many quorum_probes without a finding: then we are cut off, and to us the others are gone.
+// After this many inconclusive quorum probes, this node assumes that it is isolated and marks the
+// suspect dead locally.
 constexpr std::uint8_t inconclusive_probes_max = 2;
 
 void declare(ShardState& shard, Instant now, Slot slot, QuorumResult finding) {
@@ -34,31 +35,31 @@ void declare(ShardState& shard, Instant now, Slot slot, QuorumResult finding) {
 }  // namespace
 
 void hear_again(ShardState& shard, Instant now, Slot slot) {
-  shard.suspicions.dry_run(slot).sits = false;
+  shard.suspicions.expiry(slot).probing = false;
   shard.wheel.arm(shard.suspicion_timer(slot), now + quorum_probe_duration(shard));
 }
 
 void suspicion_due(ShardState& shard, Instant now, Slot slot) {
   if (!shard.suspicions.running(slot) || shard.members.state(slot) != MemberState::suspect) return;
-  Trial& dry_run = shard.suspicions.dry_run(slot);
-  if (dry_run.sits) return;
+  ExpiryProgress& expiry = shard.suspicions.expiry(slot);
+  if (expiry.probing) return;
   if (!keeps_up(shard, now)) return hear_again(shard, now, slot);
   const bool accused_here = std::ranges::any_of(
       shard.suspicions.accusers(slot), [&](NameHash accuser) { return shard.hosted.has(accuser); });
-  if (!accused_here && !std::exchange(dry_run.waited, true)) {
+  if (!accused_here && !std::exchange(expiry.waited, true)) {
     const Duration patience = quorum_probe_duration(shard) + shard.options.swim.probe_interval;
     return shard.wheel.arm(shard.suspicion_timer(slot), now + patience);
   }
   if (start_quorum_probe(shard, now, quorum_probe_for_suspicion(shard, slot))) {
-    dry_run.sits = true;
+    expiry.probing = true;
     return;
   }
-  // More are suspected than quorum_probes can sit. Everybody is asked once and may refute; then
-  // SWIM alone decides if all quorum_probes find that the accused are gone, as after the loss of a
-  // rack or a third of the cluster. Otherwise each waits its turn: it may well be us.
-  if (dry_run.asked && shard.quorum_probes.agree())
+  // The limit on concurrent quorum probes is reached. Notify the suspect once, so that it can
+  // refute. If all recent quorum probes found their targets gone, as after the loss of a rack, the
+  // SWIM timeout alone decides. Otherwise the fault may be local, so wait for a free quorum probe.
+  if (expiry.notified && shard.quorum_probes.agree())
     return declare(shard, now, slot, QuorumResult::gone);
-  if (!std::exchange(dry_run.asked, true)) ask_the_accused(shard, slot);
+  if (!std::exchange(expiry.notified, true)) ask_the_accused(shard, slot);
   hear_again(shard, now, slot);
 }
 
@@ -68,23 +69,23 @@ void quorum_result(ShardState& shard, Instant now, Slot slot, QuorumResult findi
       now, TraceKind::quorum_result,
       {.name = shard.members.name(slot), .number = seen.there, .text = to_text(finding)},
       shard.counters);
-  Trial& dry_run = shard.suspicions.dry_run(slot);
-  dry_run.sits = false;
+  ExpiryProgress& expiry = shard.suspicions.expiry(slot);
+  expiry.probing = false;
   if (finding == QuorumResult::alive) {
     ++shard.counters.quorum_probes_alive;
-    const bool lived_before = dry_run.lives;
+    const bool lived_before = expiry.reached;
     const NameHash accuser = shard.suspicions.accusers(slot).front();
     shard.suspicions.forget(slot);
     start_suspicion(shard, now, slot, accuser);
-    shard.suspicions.dry_run(slot).lives = true;
-    // It answers, and was told of the accusation, but does not refute: it did so long ago, and that
-    // has missed us. Its own table says so.
+    shard.suspicions.expiry(slot).reached = true;
+    // The member has acked twice and received the suspect message, but sends no refutation. It must
+    // have refuted earlier, and this node missed that. A push/pull fetches the newer incarnation.
     if (lived_before) dial_again(shard, now, shard.members.endpoint(slot));
     return;
   }
   if (finding == QuorumResult::unclear) {
     ++shard.counters.quorum_probes_inconclusive;
-    if (++dry_run.unclear < inconclusive_probes_max) return hear_again(shard, now, slot);
+    if (++expiry.unclear < inconclusive_probes_max) return hear_again(shard, now, slot);
   }
   declare(shard, now, slot, finding);
 }

@@ -1,4 +1,5 @@
-// Suspicions that run out: who is declared dead, and when. protocol/memberlist section 13.
+// Suspicion timeout: decides whether a suspected member is declared dead. This ends the suspicion
+// mechanism of SWIM (Das, Gupta, Motivala 2002); see protocol/memberlist section 13.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -6,17 +7,19 @@
 
 namespace starling {
 
-// The suspicion of this member is about to run out: a jury is called, see rounds/quorum_probe.h. It
-// sits in the last moments of a suspicion, so that this ends when memberlist's does.
+// Timer handler. Starts a quorum probe (rounds/quorum_probe.h) shortly before the suspicion
+// expires, so that the decision is made at the same time as in memberlist.
 //
-// Those who only heard of the suspicion wait a little for the word of its accusers, or a cluster of
-// a thousand would call a thousand quorum_probes for each death.
+// A node that is not among the accusers first waits briefly for their dead message. Otherwise a
+// cluster of 1,000 nodes would run 1,000 quorum probes for each death.
 void suspicion_due(ShardState& shard, Instant now, Slot slot);
-// What the jury found. Alive: the suspicion begins anew, and it is the member's turn to refute.
-// Gone: it is declared dead. Unclear twice: we hold it for dead, and keep that to ourselves.
+// Acts on the result of the quorum probe:
+// - alive: restarts the suspicion, which the member must still refute;
+// - gone: declares the member dead;
+// - inconclusive: retries once, then marks the member dead locally without a broadcast.
 void quorum_result(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
                    const QuorumTally& seen);
-// The suspicion is to be heard once more, a little later.
+// Runs suspicion_due again after the duration of one quorum probe.
 void hear_again(ShardState& shard, Instant now, Slot slot);
 
 }  // namespace starling

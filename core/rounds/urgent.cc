@@ -22,8 +22,8 @@ bool hears(const ShardState& shard, const HeartbeatTarget& follower) {
          is_exposed(shard.members.state(follower.slot));
 }
 
-// The first of the news, as many as one datagram holds, in node.packet_scratch; and how many they
-// are. What is no longer queued counts, too.
+// One datagram of the oldest urgent updates, in shard.packet_scratch. The count includes updates
+// that were skipped because they are no longer queued.
 struct Packed {
   Bytes body;
   std::uint32_t news = 0;
@@ -32,7 +32,7 @@ Packed pack(ShardState& shard) {
   const Urgency& urgency = shard.urgency;
   CompoundBuilder builder(shard.packet_scratch);
   Packed packed;
-  // Some have been told a packet already: the others are told the same.
+  // If some successors have already received this packet, pack the same updates for the rest.
   const std::uint32_t most = urgency.next > 0 ? urgency.packed : urgency.count;
   for (const Subject subject : urgency.news.first(most)) {
     const Bytes queued = shard.broadcasts.about(subject);
@@ -46,7 +46,7 @@ Packed pack(ShardState& shard) {
   return packed;
 }
 
-// Sends the body to the followers from `next` on; false when the blanks ran out.
+// Sends `body` to the successors from index `next` on. Returns false if the tx buffers ran out.
 bool notify_successors(ShardState& shard, Bytes body, std::uint32_t& next, bool lone = false) {
   const std::uint64_t bytes_before = shard.counters.bytes_out;
   for (; (next = shard.heartbeats.next_speaker(next)) < shard.heartbeats.end(); ++next) {
@@ -61,7 +61,8 @@ bool notify_successors(ShardState& shard, Bytes body, std::uint32_t& next, bool 
   return next >= shard.heartbeats.end();
 }
 
-// Each of the news to all who follow us. False: the rest waits for blanks, or for the allowance.
+// Sends every urgent update to all successors. Returns false if some must wait for tx buffers or
+// for the allowance.
 bool tell_news(ShardState& shard, Instant now) {
   Urgency& urgency = shard.urgency;
   if (shard.options.swim.gossip_bytes_per_second_max == 0) urgency.count = urgency.next = 0;
@@ -81,7 +82,7 @@ bool tell_news(ShardState& shard, Instant now) {
   return true;
 }
 
-// Whether most members, as far as we look after them or host them, share their address.
+// Returns true if most successors and hosted members share their address with other members.
 bool among_gateways(const ShardState& shard) {
   constexpr std::uint32_t members_an_address = 4, members_least = 32;
   return shard.heartbeats.living() + shard.hosted.size() >
@@ -100,7 +101,8 @@ void notify_lone_successors(ShardState& shard, Instant now) {
   if (shard.options.swim.gossip_bytes_per_second_max == 0) return;
   for (auto left = std::min(packets_max, 1 + fresh / statements_a_packet); left > 0; --left) {
     if (!may_send_more(shard, now) || shard.out.packets_left() <= gossip_packets_max(shard)) return;
-    // Each packet counts for all that it holds: the gateways must get their copies first.
+    // Run a gossip round first. The packet below counts as a transmission of every update in it,
+    // which could use up the retransmissions before the gateways receive a copy.
     gossip_round(shard, now);
     const shard_messages::Urgent mail{.lone = true, .body = gossip_body(shard, false)};
     if (mail.body.empty()) return;
@@ -118,8 +120,8 @@ void urgent_tick(ShardState& shard, Instant now) {
     return;
   }
   const TimerId again = timer(FixedTimer::urgent);
-  // First of all: a small cluster's gossip may have said it often enough after one round, and then
-  // it is no longer queued.
+  // Notify the successors first. In a small cluster, one gossip round can reach the retransmit
+  // limit and remove the update from the queue.
   const bool told = tell_news(shard, now);
   if (std::exchange(urgency.at_once, false) && !shard.wheel.armed(again)) urgent_due(shard, now);
   if (!told) shard.wheel.arm(timer(FixedTimer::urgent_more), now + std::chrono::milliseconds(1));
@@ -129,7 +131,7 @@ void urgent_due(ShardState& shard, Instant now) {
   Urgency& urgency = shard.urgency;
   if (urgency.rounds == 0 || !anything_to_gossip(shard)) return;
   --urgency.rounds;
-  // Rounds that come sooner than they would spend the allowance, if there is one.
+  // These extra rounds are subject to the allowance, if one is configured.
   const SwimOptions& swim = shard.options.swim;
   const bool counted =
       swim.gossip_bytes_per_second_max > 0 && swim.gossip_interval > Duration::zero();
@@ -139,7 +141,7 @@ void urgent_due(ShardState& shard, Instant now) {
 
 void notify_successors_for(ShardState& shard, const shard_messages::Urgent& mail) {
   std::uint32_t next = 0;
-  // Who is missed for want of blanks hears of it by gossip.
+  // Successors that are skipped for lack of tx buffers receive the update by gossip.
   notify_successors(shard, mail.body, next, mail.lone);
 }
 

@@ -1,25 +1,27 @@
-// The rounds of urgent news: who learns of a death passes it on in the same turn.
+// Urgent updates: a node that learns of a death forwards it in the same poll.
 //
-// To a few random members, and again to others every 20 ms, until each statement was sent as often
-// as memberlist sends it; that spreads it. And to those that follow us in the order of their names'
-// hashes, up to the third starling: whom chance has missed has three members before him who know.
-// So a cluster of a million hears of a death in some milliseconds, and not in two seconds. Many at
-// a time go in full packets. A shard that more arrives at than it gets through leaves it to others.
+// The update takes two paths:
+// - Gossip rounds to a few random members, every 20 ms, up to memberlist's retransmit count.
+// - A packet to each ring successor (rounds/successors.h). A member that random gossip misses still
+//   receives the update from its three predecessors.
+//
+// A death thus reaches a cluster of a million in milliseconds instead of two seconds. Simultaneous
+// updates share packets. An overloaded shard leaves urgent forwarding to other nodes.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// At the end of a turn: what has become urgent in it.
+// Called at the end of a poll. Sends the updates that became urgent during the poll.
 void urgent_tick(ShardState& shard, Instant now);
-// Its timer.
+// Timer handler. Sends the next urgent gossip round.
 void urgent_due(ShardState& shard, Instant now);
-// At the end of a turn, too. Gossip draws members, and a gateway passes news on once for all that
-// it hosts: beside a few large ones hardly any reaches a member with an address of its own. There
-// such followers are told whatever was queued in this turn.
+// Called at the end of a poll. In a cluster that consists mostly of gateways, sends newly queued
+// updates to the lone successors (HeartbeatTarget::lone). Random gossip rarely reaches those: it
+// picks members uniformly, and a gateway forwards an update only once for all its members.
 void notify_lone_successors(ShardState& shard, Instant now);
-// Another shard's, for those of our members that follow the node.
+// Sends another shard's urgent packet to the successors that this shard owns.
 void notify_successors_for(ShardState& shard, const shard_messages::Urgent& mail);
 
 }  // namespace starling

@@ -25,19 +25,19 @@ const AnswerableQuery& AnswerableQueries::add(AnswerableQuery query, std::string
   query.answered = false;
   const std::string_view kept = source.substr(0, name_bytes_max_);
   query.source_bytes = static_cast<std::uint16_t>(kept.size());
-  const std::size_t at = place(query.number);
+  const std::size_t at = index_for(query.number);
   kept.copy(names_.data() + at * name_bytes_max_, kept.size());
   queries_[at] = query;
   return queries_[at];
 }
 
 AnswerableQuery* AnswerableQueries::find(std::uint64_t number) {
-  AnswerableQuery& query = queries_[place(number)];
+  AnswerableQuery& query = queries_[index_for(number)];
   return number != 0 && query.number == number ? &query : nullptr;
 }
 
 std::string_view AnswerableQueries::source(const AnswerableQuery& query) const {
-  return {names_.data() + place(query.number) * name_bytes_max_, query.source_bytes};
+  return {names_.data() + index_for(query.number) * name_bytes_max_, query.source_bytes};
 }
 
 }  // namespace starling

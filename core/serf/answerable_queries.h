@@ -1,10 +1,10 @@
-// Queries that have reached this node and may still be answered: a ring, newest over oldest.
+// AnswerableQueries: a ring of the received queries that this node can still respond to.
 //
-// protocol/serf section 10: one response for each query, before its deadline. The deadline is the
-// asker's to choose, so room is not kept until it: a newer query takes the place of the oldest, and
-// a peer that sends many cannot hold the table. Owned by one shard, called on its shard.
+// protocol/serf section 10 allows one response per query, before its deadline. The originator
+// chooses the deadline, so entries are not reserved until then: a new query overwrites the oldest,
+// and a peer cannot fill the table by sending many. Owned by one shard and called on its thread.
 //
-// Bounds: `queries_max` entries with a name of `name_bytes_max` each, from the arena.
+// Bounds: `queries_max` entries, each with a name of up to `name_bytes_max`, from the arena.
 #pragma once
 
 #include <cstdint>
@@ -23,14 +23,14 @@ struct AnswerableQueryLimits {
 };
 
 struct AnswerableQuery {
-  std::uint64_t number = 0;  // its name towards the owner of the engine; from 1 on
+  std::uint64_t number = 0;  // identifies the query to the application; starts at 1
   LamportTime time{};
   std::uint32_t id = 0;
-  Endpoint origin;  // where answers go
+  Endpoint origin;  // destination of acks and responses
   Instant deadline{};
   std::uint8_t relay_factor = 0;
   bool answered = false;
-  bool filtered = false;  // it is not for everybody
+  bool filtered = false;  // the query has filters
   std::uint16_t source_bytes = 0;
 };
 
@@ -39,15 +39,15 @@ class AnswerableQueries {
   AnswerableQueries(Arena& arena, AnswerableQueryLimits limits);
   static std::size_t footprint(AnswerableQueryLimits limits);
 
-  // Notes a query and gives it its number. `source`, who asks, is cut to name_bytes_max: it only
-  // labels relayed answers.
+  // Stores a query and assigns its number. `source`, the originator's name, is truncated to
+  // name_bytes_max, because it only labels relayed responses.
   const AnswerableQuery& add(AnswerableQuery query, std::string_view source);
-  // nullptr: never seen, or forgotten among newer ones.
+  // Returns nullptr if the number is unknown or a newer query has overwritten the entry.
   AnswerableQuery* find(std::uint64_t number);
   std::string_view source(const AnswerableQuery& query) const;
 
  private:
-  std::size_t place(std::uint64_t number) const { return number % queries_.size(); }
+  std::size_t index_for(std::uint64_t number) const { return number % queries_.size(); }
 
   std::span<AnswerableQuery> queries_;
   std::span<char> names_;

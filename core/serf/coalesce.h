@@ -1,21 +1,21 @@
-// Event coalescing: many events in a short time become few.
+// Event coalescing: merges a burst of events into a few (protocol/serf section 13).
 //
-// protocol/serf section 13. The first event starts a quantum, every event restarts a quiescent
-// period; when either ends, what was collected is flushed. Members: the latest event of each,
-// unless it repeats what was last reported of that member. A join that an update follows is a join
-// of the member with its newest tags: Serf tells of the update only, so that whoever sets a tag
-// right after its start is never seen to join. User events: of each name those with the highest
-// Lamport time. Machines driven by the caller's time, without a clock. Owned and called by the
-// agent's control thread; they own copies of names, so unlike the rest of this directory they
-// allocate.
+// The first event starts a quantum, and every event restarts a quiescent period. The collected
+// events are flushed when either period ends.
+// - Member events: keeps the latest event of each member, unless it repeats the last one reported.
+//   A join followed by an update becomes a join with the newest tags. (Serf reports only the
+//   update, so it loses the join of a member that sets a tag right after starting.)
+// - User events: keeps, for each name, the events with the highest Lamport time.
 //
-// Some failures, and returns from them, are to be known sooner. They are held for a time of their
-// own in front of all that: a failure and a return that meet there have not happened, and what is
-// told from there takes the place of older events of that member that still wait for the periods.
+// Urgent failures, and recoveries from them, bypass the two periods and are held for their own,
+// shorter time. A failure and a recovery that are held together cancel out. A held event that is
+// reported replaces any older event of that member that is still waiting for the periods.
 //
-// Bounds: the capacities given at construction. add() refuses when full: flush first, then add.
-// The caller: if (!coalescer.add(...)) flush and add again; flush when now >= due(), and at the
-// end.
+// The caller supplies the time. Owned and called by the agent's control thread. Unlike the rest of
+// this directory, the coalescers allocate, because they own copies of names.
+//
+// Bounds: the capacities given at construction. If add() returns false, flush and add again. Also
+// flush when now >= due(), and at shutdown.
 #pragma once
 
 #include <algorithm>
@@ -40,7 +40,7 @@ struct CoalescePeriods {
   Duration quiescent = std::chrono::seconds(1);
 };
 
-// When to flush: the earlier of the end of the quantum and of the quiescent period.
+// Tracks the flush deadline: the end of the quantum or of the quiescent period, whichever is first.
 class CoalesceTimer {
  public:
   explicit CoalesceTimer(CoalescePeriods periods) : periods_(periods) {}
@@ -60,12 +60,12 @@ class CoalesceTimer {
   Instant quiescent_end_{};
 };
 
-// What was last reported of each member, so that a repeat can be left out. Bounded: beyond
-// `names_max` the names reported longest ago are forgotten, a quarter of them at a time.
+// Remembers the last event kind reported for each member, to suppress repeats. Above `names_max`
+// names, the least recently reported quarter is evicted.
 class LastReported {
  public:
   explicit LastReported(std::size_t names_max) : names_max_(names_max) {}
-  // Notes the event and says whether it is worth reporting: a repeat is not, but for an update.
+  // Records the event and returns whether to report it. Repeats are suppressed, except for updates.
   bool report(const std::string& name, MemberEventKind kind);
   std::size_t size() const { return last_.size(); }
 
@@ -81,20 +81,20 @@ class LastReported {
   std::unordered_map<std::string, Last> last_;
 };
 
-// `Member` is what handlers need to know of a member (name, address, tags): a copy. `Same` says of
-// two whether a handler would see no difference.
+// `Member` is a copy of the member data that handlers need (name, address, tags). `Same` returns
+// true if a handler would see no difference between two of them.
 template <class Member, class Same = std::equal_to<Member>>
 class MemberCoalescer {
  public:
   struct Limits {
     std::size_t members_max = 1024;      // collected between two flushes
-    std::size_t remembered_max = 65536;  // whose last report is known
+    std::size_t remembered_max = 65536;  // members whose last reported event is remembered
   };
   MemberCoalescer(CoalescePeriods periods, Limits limits)
       : timer_(periods), limits_(limits), last_(limits.remembered_max) {}
 
-  // False when full: flush first. `wait`: of a failure that is to be known soon, or of a return
-  // from failure, how long it is held at most. Zero: the periods count.
+  // Returns false when full; flush and retry. A nonzero `wait` marks an urgent failure or recovery
+  // and is the longest time it is held. With zero, the coalescing periods apply.
   bool add(MemberEventKind kind, std::string_view name, Member member, Instant now,
            Duration wait = {}) {
     const auto held = held_.find(name);
@@ -111,7 +111,7 @@ class MemberCoalescer {
     if (wait == Duration::zero()) {
       if (!gather(kind, name, std::move(member), now)) return false;
     } else if (kind == MemberEventKind::join && !Same()(held->second.member, member)) {
-      // Nobody will hear that it was gone, but its tags are news.
+      // The failure and the recovery cancel out, but the changed tags must be reported.
       if (!gather(MemberEventKind::update, name, std::move(member), now)) return false;
     }
     held_.erase(held);
@@ -124,18 +124,18 @@ class MemberCoalescer {
     return std::min(held_due_, gathered.value_or(Instant::max()));
   }
 
-  // Calls on_event(MemberEventKind, std::vector<Member>&&) for what is due: once for each kind that
-  // has members, kinds in the order of the enum, members by name; first for those that were held.
+  // Calls on_event(MemberEventKind, std::vector<Member>&&) once per kind that has due events. Held
+  // (urgent) events come first. Kinds are in enum order and members in name order.
   template <class OnEvent>
   void flush_due(Instant now, OnEvent&& on_event) {
-    tell_held(now, on_event);
-    if (const auto at = timer_.due(); at && *at <= now) tell_gathered(on_event);
+    flush_held(now, on_event);
+    if (const auto at = timer_.due(); at && *at <= now) flush_gathered(on_event);
   }
-  // The same for everything that waits.
+  // Like flush_due(), but reports all pending events, due or not.
   template <class OnEvent>
   void flush(OnEvent&& on_event) {
-    tell_held(Instant::max(), on_event);
-    tell_gathered(on_event);
+    flush_held(Instant::max(), on_event);
+    flush_gathered(on_event);
   }
 
  private:
@@ -148,15 +148,15 @@ class MemberCoalescer {
   struct Latest {
     MemberEventKind kind;
     Member member;
-    bool updated = false;  // a join with an update behind it
+    bool updated = false;  // a join that was followed by an update
   };
-  struct Told {
+  struct Batch {
     std::array<std::vector<Member>, member_event_kinds> by_kind;
     void add(MemberEventKind kind, Member&& member) {
       by_kind[static_cast<std::size_t>(kind)].push_back(std::move(member));
     }
     template <class OnEvent>
-    void tell(OnEvent&& on_event) {
+    void emit(OnEvent&& on_event) {
       for (std::size_t kind = 0; kind < by_kind.size(); ++kind) {
         if (by_kind[kind].empty()) continue;
         on_event(static_cast<MemberEventKind>(kind), std::move(by_kind[kind]));
@@ -187,16 +187,16 @@ class MemberCoalescer {
     return true;
   }
 
-  // With those that are due go all others that would not wait for longer than they did.
+  // Reports the held events that are due, together with all others whose wait is no longer.
   template <class OnEvent>
-  void tell_held(Instant now, OnEvent&& on_event) {
+  void flush_held(Instant now, OnEvent&& on_event) {
     if (held_.empty() || held_due_ > now) return;
     Duration longest{};
     for (const auto& [name, held] : held_) {
       if (held.due <= now) longest = std::max(longest, held.wait);
     }
     held_due_ = Instant::max();
-    Told told;
+    Batch batch;
     for (auto at = held_.begin(); at != held_.end();) {
       Held& held = at->second;
       if (held.wait > longest) {
@@ -204,28 +204,28 @@ class MemberCoalescer {
         ++at;
         continue;
       }
-      latest_.erase(at->first);  // it is older
-      if (last_.report(at->first, held.kind)) told.add(held.kind, std::move(held.member));
+      latest_.erase(at->first);  // superseded by the held event
+      if (last_.report(at->first, held.kind)) batch.add(held.kind, std::move(held.member));
       at = held_.erase(at);
     }
-    told.tell(on_event);
+    batch.emit(on_event);
   }
 
   template <class OnEvent>
-  void tell_gathered(OnEvent&& on_event) {
+  void flush_gathered(OnEvent&& on_event) {
     timer_.stop();
-    Told told;
+    Batch batch;
     for (auto& [name, latest] : latest_) {
       if (!last_.report(name, latest.kind)) {
-        // Nobody has heard that it was gone, but its tags are news.
+        // The join is suppressed as a repeat, but the changed tags must be reported.
         if (!latest.updated) continue;
         latest.kind = MemberEventKind::update;
         last_.report(name, latest.kind);
       }
-      told.add(latest.kind, std::move(latest.member));
+      batch.add(latest.kind, std::move(latest.member));
     }
     latest_.clear();
-    told.tell(on_event);
+    batch.emit(on_event);
   }
 
   CoalesceTimer timer_;
@@ -233,17 +233,17 @@ class MemberCoalescer {
   LastReported last_;
   std::map<std::string, Latest, std::less<>> latest_;
   std::map<std::string, Held, std::less<>> held_;
-  Instant held_due_{};  // of the first of them, or earlier
+  Instant held_due_{};  // at or before the earliest deadline in held_
 };
 
-// `Event` is the whole event: a copy. Only events that may coalesce belong here; the others pass.
+// `Event` is a copy of the whole event. The caller adds only events that allow coalescing.
 template <class Event>
 class UserCoalescer {
  public:
   UserCoalescer(CoalescePeriods periods, std::size_t events_max)
       : timer_(periods), events_max_(events_max) {}
 
-  // False when full: flush first.
+  // Returns false when full; flush and retry.
   bool add(LamportTime time, std::string_view name, Event event, Instant now) {
     auto at = latest_.find(name);
     const bool older = at != latest_.end() && time < at->second.time;
@@ -265,12 +265,12 @@ class UserCoalescer {
 
   std::optional<Instant> due() const { return timer_.due(); }
 
-  // Calls on_event(Event&&) for each event kept: by time, those of one time by name, then in order
-  // of arrival.
+  // Calls on_event(Event&&) for each retained event, ordered by Lamport time, then name, then
+  // arrival.
   template <class OnEvent>
   void flush(OnEvent&& on_event) {
     timer_.stop();
-    std::multimap<LamportTime, Latest*> by_time;  // those of one time stay in order
+    std::multimap<LamportTime, Latest*> by_time;  // keeps insertion order for equal times
     for (auto& [name, latest] : latest_) by_time.emplace(latest.time, &latest);
     for (const auto& [time, latest] : by_time) {
       for (Event& event : latest->events) on_event(std::move(event));

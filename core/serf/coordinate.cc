@@ -12,7 +12,7 @@ constexpr double error_share = 0.25;     // Vivaldi's ce
 constexpr double movement_share = 0.25;  // Vivaldi's cc
 constexpr double height_min = 1e-5;
 constexpr double gravity_rho = 150;
-constexpr double next_to_nothing = 1e-6;
+constexpr double zero_threshold = 1e-6;
 constexpr double ns_per_second = 1e9;
 
 using Vector = std::array<double, Coordinate::dimensions>;
@@ -37,7 +37,7 @@ Vector random_direction(Rng& rng) {
   Vector vector;
   for (double& part : vector) part = rng.uniform() - 0.5;
   const double length = length_of(vector);
-  if (length > next_to_nothing) {
+  if (length > zero_threshold) {
     stretch(vector, 1.0 / length);
     return vector;
   }
@@ -46,9 +46,9 @@ Vector random_direction(Rng& rng) {
   return axis;
 }
 
-// std::max loses a NaN in its first argument; a reset depends on it.
-double at_least(double value, double least) {
-  return std::isnan(value) ? value : std::max(value, least);
+// Propagates NaN explicitly, because update() relies on it to trigger a reset.
+double at_least(double value, double minimum) {
+  return std::isnan(value) ? value : std::max(value, minimum);
 }
 
 }  // namespace
@@ -67,7 +67,7 @@ Duration distance(const Coordinate& a, const Coordinate& b) {
   const double raw = raw_distance(a, b);
   const double adjusted = raw + a.adjustment + b.adjustment;
   const double ns = (adjusted > 0 ? adjusted : raw) * ns_per_second;
-  // Beyond this no conversion is defined; the comparison is false for NaN, too.
+  // The conversion is undefined beyond this limit. The comparison also rejects NaN.
   constexpr double limit = 9.2e18;
   if (!(ns > -limit && ns < limit)) return Duration::min();
   return Duration(static_cast<std::int64_t>(ns));
@@ -90,7 +90,7 @@ double LatencyFilter::push(double seconds) {
   return count_ == 2 ? high : std::clamp(samples_[2], low, high);
 }
 
-CoordinateProblem CoordinateClient::judge(const Coordinate& peer, Duration round_trip) {
+CoordinateProblem CoordinateClient::validate(const Coordinate& peer, Duration round_trip) {
   if (!is_valid(peer)) return CoordinateProblem::invalid;
   if (round_trip < Duration::zero() || round_trip > round_trip_max) {
     return CoordinateProblem::round_trip;
@@ -100,12 +100,12 @@ CoordinateProblem CoordinateClient::judge(const Coordinate& peer, Duration round
 
 CoordinateProblem CoordinateClient::update(LatencyFilter& filter, const Coordinate& peer,
                                            Duration round_trip) {
-  const CoordinateProblem problem = judge(peer, round_trip);
-  if (problem != CoordinateProblem::none) return problem;
+  const CoordinateProblem error = validate(peer, round_trip);
+  if (error != CoordinateProblem::none) return error;
   const double seconds = filter.push(seconds_of(round_trip));
-  move(peer, seconds);
-  adjust(peer, seconds);
-  fall();
+  update_vivaldi(peer, seconds);
+  update_adjustment(peer, seconds);
+  update_gravity();
   if (!is_valid(coordinate_)) {
     coordinate_ = Coordinate{};
     ++resets_;
@@ -113,11 +113,11 @@ CoordinateProblem CoordinateClient::update(LatencyFilter& filter, const Coordina
   return CoordinateProblem::none;
 }
 
-// Moves us by `force` seconds away from `other`; a negative force draws us nearer.
-void CoordinateClient::pull(double force, const Coordinate& other) {
+// Moves the local coordinate `force` seconds away from `other`, or toward it if negative.
+void CoordinateClient::apply_force(double force, const Coordinate& other) {
   Vector direction = difference(coordinate_.vector, other.vector);
   const double length = length_of(direction);
-  const bool apart = length > next_to_nothing;
+  const bool apart = length > zero_threshold;
   if (apart) {
     stretch(direction, 1.0 / length);
   } else {
@@ -131,20 +131,20 @@ void CoordinateClient::pull(double force, const Coordinate& other) {
   coordinate_.height = at_least(height, height_min);
 }
 
-void CoordinateClient::move(const Coordinate& peer, double seconds) {
+void CoordinateClient::update_vivaldi(const Coordinate& peer, double seconds) {
   const double estimate = seconds_of(distance(coordinate_, peer));
-  const double measured = std::max(seconds, next_to_nothing);
-  const double wrongness = std::abs(estimate - measured) / measured;
-  const double errors = std::max(coordinate_.error + peer.error, next_to_nothing);
-  // A node that is sure of itself moves little towards one that is not.
+  const double measured = std::max(seconds, zero_threshold);
+  const double relative_error = std::abs(estimate - measured) / measured;
+  const double errors = std::max(coordinate_.error + peer.error, zero_threshold);
+  // A node with a low error moves little in response to a peer with a high error.
   const double weight = coordinate_.error / errors;
   const double error =
-      error_share * weight * wrongness + coordinate_.error * (1.0 - error_share * weight);
+      error_share * weight * relative_error + coordinate_.error * (1.0 - error_share * weight);
   coordinate_.error = error > error_max ? error_max : error;
-  pull(movement_share * weight * (measured - estimate), peer);
+  apply_force(movement_share * weight * (measured - estimate), peer);
 }
 
-void CoordinateClient::adjust(const Coordinate& peer, double seconds) {
+void CoordinateClient::update_adjustment(const Coordinate& peer, double seconds) {
   errors_[next_error_] = seconds - raw_distance(coordinate_, peer);
   next_error_ = (next_error_ + 1) % window;
   double sum = 0;
@@ -152,11 +152,11 @@ void CoordinateClient::adjust(const Coordinate& peer, double seconds) {
   coordinate_.adjustment = sum / (2.0 * static_cast<double>(window));
 }
 
-// Gravity keeps the cluster as a whole from drifting away.
-void CoordinateClient::fall() {
+// Gravity pulls toward the origin, so that the cluster as a whole does not drift.
+void CoordinateClient::update_gravity() {
   const Coordinate origin;
   const double far = seconds_of(distance(origin, coordinate_)) / gravity_rho;
-  pull(-(far * far), origin);
+  apply_force(-(far * far), origin);
 }
 
 }  // namespace starling

@@ -1,12 +1,14 @@
-// Network coordinates: where a member seems to stand, so that round trips can be estimated.
+// Vivaldi network coordinates (Dabek et al. 2004), which estimate the round-trip time between
+// members. See protocol/serf section 14.
 //
-// protocol/serf section 14. Every answered probe is a measurement: it moves our own coordinate as
-// if a spring as long as the round trip lay between the two members (Vivaldi). Eight dimensions, a
-// height for what every path has in common, and an adjustment for the errors of late. The same
-// arithmetic in the same order as Serf's, so that equal measurements give equal bits; that is why
-// distances inside are whole nanoseconds. Everything is in seconds but what has a Duration's type.
+// Each acked probe is a measurement. It moves the local coordinate as if a spring with the length
+// of the round trip connected the two members. A coordinate has eight dimensions, a height for the
+// latency common to all of a member's paths, and an adjustment for recent errors. The operations
+// and their order match Serf's, so equal measurements give bit-identical results; for that reason,
+// intermediate distances are truncated to nanoseconds. Values are in seconds unless they are
+// Durations.
 //
-// Values without memory of their own; one thread.
+// No allocation. Not thread-safe.
 #pragma once
 
 #include <array>
@@ -18,22 +20,22 @@
 
 namespace starling {
 
-// As Go's Duration.Seconds.
+// Converts exactly as Go's Duration.Seconds does.
 double seconds_of(Duration duration);
 
-// The estimate without adjustments, in seconds.
+// Returns the estimated round-trip time without adjustments, in seconds.
 double raw_distance(const Coordinate& a, const Coordinate& b);
-// The estimated round trip. What no number of nanoseconds can hold gives Duration::min().
+// Returns the estimated round-trip time, or Duration::min() if it is NaN or out of range.
 Duration distance(const Coordinate& a, const Coordinate& b);
 
-// No part is infinite or not a number.
+// Returns true if all components are finite.
 bool is_valid(const Coordinate& coordinate);
 
-// The last round trips to one peer: their median keeps single late packets out.
+// A median filter over the last round-trip times to one peer, which removes single outliers.
 class LatencyFilter {
  public:
   static constexpr std::size_t size = 3;
-  // Takes a sample in and gives the median; of two samples the larger.
+  // Adds a sample and returns the median. With two samples, returns the larger.
   double push(double seconds);
 
  private:
@@ -47,30 +49,30 @@ enum class CoordinateProblem : std::uint8_t {
   round_trip,  // negative or above round_trip_max
 };
 
-// Our own coordinate and what moves it.
+// Maintains the local coordinate.
 class CoordinateClient {
  public:
-  static constexpr std::size_t window = 20;  // measurements that the adjustment looks back at
+  static constexpr std::size_t window = 20;  // measurements that the adjustment averages over
   static constexpr Duration round_trip_max = std::chrono::seconds(10);
 
-  // `seed`: two members that stand at one point part in a random direction.
+  // `seed` drives the random direction in which members at the same point move apart.
   explicit CoordinateClient(std::uint64_t seed) : rng_(seed) {}
 
-  // Whether update() would take this measurement.
-  static CoordinateProblem judge(const Coordinate& peer, Duration round_trip);
-  // One measurement; `filter` is the peer's own. On a problem nothing changes.
+  // Returns the error that update() would return for this measurement.
+  static CoordinateProblem validate(const Coordinate& peer, Duration round_trip);
+  // Applies one measurement. `filter` belongs to the peer. Changes nothing on error.
   CoordinateProblem update(LatencyFilter& filter, const Coordinate& peer, Duration round_trip);
 
   const Coordinate& coordinate() const { return coordinate_; }
   void set_coordinate(const Coordinate& coordinate) { coordinate_ = coordinate; }
-  // How often the result was not finite, so that the coordinate began afresh.
+  // Returns how often the coordinate was reset because an update made it non-finite.
   std::uint64_t resets() const { return resets_; }
 
  private:
-  void pull(double force, const Coordinate& other);
-  void move(const Coordinate& peer, double seconds);
-  void adjust(const Coordinate& peer, double seconds);
-  void fall();
+  void apply_force(double force, const Coordinate& other);
+  void update_vivaldi(const Coordinate& peer, double seconds);
+  void update_adjustment(const Coordinate& peer, double seconds);
+  void update_gravity();
 
   Coordinate coordinate_;
   std::array<double, window> errors_{};  // a ring; survives a reset

@@ -16,9 +16,8 @@ std::size_t index_entries(EventBufferLimits limits) {
   return std::bit_ceil(std::size_t{limits.events_max}) * 2;
 }
 
-// Equal events of one time have equal hashes. The time is spread over all bits first: XXH3 combines
-// a name of up to three bytes with its seed so simply that "e1" at time 1 and "e2" at time 2 would
-// meet.
+// Hashes an event's content. The time is spread over all bits first, because XXH3 mixes a name of
+// up to three bytes with its seed so weakly that "e1" at time 1 would collide with "e2" at time 2.
 std::uint64_t hash_event(LamportTime time, std::string_view name, Bytes payload) {
   const std::uint64_t spread = to_number(time) * 0x9e37'79b9'7f4a'7c15;
   return hash_bytes(payload, hash_bytes(as_bytes(name), spread ^ spread >> 32));
@@ -40,7 +39,7 @@ EventBuffer::EventBuffer(Arena& arena, EventBufferLimits limits, HashKey key)
   CHECK(limits.slots > 0 && limits.events_max > 0 && limits.events_max < (1u << 30));
   slots_ = arena.make_zeroed<RingSlot>(limits.slots);
   records_ = arena.make_zeroed<Record>(limits.events_max);
-  for (auto* const index : {&stamps_, &words_, &ids_}) {
+  for (auto* const index : {&stamps_, &contents_, &ids_}) {
     *index = arena.make<std::uint32_t>(index_entries(limits));
   }
   index_mask_ = static_cast<std::uint32_t>(ids_.size()) - 1;
@@ -49,7 +48,7 @@ EventBuffer::EventBuffer(Arena& arena, EventBufferLimits limits, HashKey key)
 
 EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name, Bytes payload,
                                          const Origin& origin) {
-  if (!clock_.believes(time)) return Verdict::not_believed;
+  if (!clock_.is_plausible(time)) return Verdict::implausible;
   clock_.witness(time);
   if (time < minimum_) return Verdict::before_minimum;
   if (time < oldest_accepted()) return Verdict::too_old;
@@ -60,43 +59,43 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   const std::uint64_t hash = to_number(id);
   Record* known = find(time, id, event, stamp);
   const bool late_stamp = known != nullptr && !stamp.empty() && known->stamped == 0;
-  const bool repeated = late_stamp && known->uncertain == 0 && known->untold == 0;
+  const bool repeated = late_stamp && known->provisional == 0 && known->undelivered == 0;
   const bool replaced =
-      late_stamp || (known != nullptr && known->uncertain != 0 && !origin.uncertain);
+      late_stamp || (known != nullptr && known->provisional != 0 && !origin.provisional);
   if (known != nullptr && !replaced) {
     count_up(known->delivery.copies);
-    count_up(known->delivery.progress.heard);
+    count_up(known->delivery.progress.duplicates);
     return Verdict::duplicate;
   }
   const Bytes parts = origin.parts.size() > event_parts_bytes_max ? Bytes{} : origin.parts;
   if (!make_space(time, name.size() + payload.size() + parts.size())) return Verdict::no_space;
   if (replaced) {
-    known = find(time, id, event, stamp);  // it may have moved
+    known = find(time, id, event, stamp);  // compaction may have moved it
     if (known != nullptr) remove(static_cast<std::uint32_t>(known - records_.data()));
   }
   Record& record = append(time, hash, event, stamp, parts);
   record.coalesce = origin.coalesce;
-  record.untold = 1;
-  record.uncertain = origin.uncertain;
+  record.undelivered = 1;
+  record.provisional = origin.provisional;
   record.repeated = repeated;
-  if (!origin.uncertain) sum_ += hash;
-  untold_from_ = untold_ == 0 ? time : std::min(untold_from_, time);
-  ++untold_;
+  if (!origin.provisional) sum_ += hash;
+  undelivered_from_ = undelivered_ == 0 ? time : std::min(undelivered_from_, time);
+  ++undelivered_;
   return Verdict::fresh;
 }
 
-void EventBuffer::make_certain() {
+void EventBuffer::confirm_provisional() {
   for (Record& record : records_.first(records_used_)) {
-    if (record.uncertain == 0 || !live(record)) continue;
-    record.uncertain = 0;
+    if (record.provisional == 0 || !live(record)) continue;
+    record.provisional = 0;
     sum_ += record.hash;
   }
 }
 
 EventId EventBuffer::id_of(LamportTime time, const Event& event, Bytes parts) {
-  const std::uint64_t words = hash_event(time, event.name, event.payload);
+  const std::uint64_t content = hash_event(time, event.name, event.payload);
   const Bytes stamp = find_event_part(parts, EventPart::stamp);
-  return EventId{stamp.empty() ? words : hash_bytes(stamp, words)};
+  return EventId{stamp.empty() ? content : hash_bytes(stamp, content)};
 }
 
 LamportTime EventBuffer::oldest_accepted() const {
@@ -129,36 +128,37 @@ DeliveryRecord* EventBuffer::delivery_record_of(EventId id) {
 }
 
 EventId EventBuffer::shortest(EventId id) {
-  const Record* const first = noted_as(short_id(id));
+  const Record* const first = indexed_as(short_id(id));
   return first != nullptr && first->hash == to_number(id) ? short_id(id) : id;
 }
 
 EventBuffer::Record* EventBuffer::record_of(EventId id) {
-  Record* record = noted_as(short_id(id));
-  if (!is_short(id) && (record == nullptr || record->hash != to_number(id))) record = noted_as(id);
-  return record != nullptr && record->uncertain == 0 ? record : nullptr;
+  Record* record = indexed_as(short_id(id));
+  if (!is_short(id) && (record == nullptr || record->hash != to_number(id)))
+    record = indexed_as(id);
+  return record != nullptr && record->provisional == 0 ? record : nullptr;
 }
 
-EventBuffer::Record* EventBuffer::noted_as(EventId id) {
-  const std::uint32_t number = *place_of_id(id);
+EventBuffer::Record* EventBuffer::indexed_as(EventId id) {
+  const std::uint32_t number = *id_entry(id);
   return number != 0 && live(records_[number - 1]) ? &records_[number - 1] : nullptr;
 }
 
-// Where the record is noted under this id, whole or short, or would be.
-std::uint32_t* EventBuffer::place_of_id(EventId id) {
-  const std::uint64_t told = is_short(id) ? UINT32_MAX : UINT64_MAX;
+// Returns the index entry for this full or short id, or the empty entry where it would be inserted.
+std::uint32_t* EventBuffer::id_entry(EventId id) {
+  const std::uint64_t mask = is_short(id) ? UINT32_MAX : UINT64_MAX;
   std::size_t at = key_.of(NameHash{to_number(id)}) & index_mask_;
-  while (ids_[at] != 0 && (records_[ids_[at] - 1].hash & told) != to_number(id)) {
+  while (ids_[at] != 0 && (records_[ids_[at] - 1].hash & mask) != to_number(id)) {
     at = (at + 1) & index_mask_;
   }
   return &ids_[at];
 }
 
 bool EventBuffer::displaces(LamportTime time, std::size_t bytes) const {
-  if (untold_ == 0) return false;
-  const bool next_round =
-      untold_from_ < time && to_number(time) - to_number(untold_from_) >= slots_.size();
-  return next_round || !fits(bytes);
+  if (undelivered_ == 0) return false;
+  const bool next_lap =
+      undelivered_from_ < time && to_number(time) - to_number(undelivered_from_) >= slots_.size();
+  return next_lap || !fits(bytes);
 }
 
 std::optional<LamportTime> EventBuffer::first_missing(LamportTime from, LamportTime to) const {
@@ -172,7 +172,7 @@ std::optional<LamportTime> EventBuffer::first_missing(LamportTime from, LamportT
 }
 
 void EventBuffer::raise_minimum(LamportTime minimum) {
-  if (minimum_ < minimum && clock_.believes(minimum)) minimum_ = minimum;
+  if (minimum_ < minimum && clock_.is_plausible(minimum)) minimum_ = minimum;
 }
 
 EventBuffer::RingSlot& EventBuffer::slot_of(LamportTime time) {
@@ -182,7 +182,7 @@ const EventBuffer::RingSlot& EventBuffer::slot_of(LamportTime time) const {
   return slots_[to_number(time) % slots_.size()];
 }
 
-// A time never comes back to its slot once another took it over, so the time tells.
+// A time never returns to its slot once it has been replaced, so comparing the times is enough.
 bool EventBuffer::live(const Record& record) const {
   const RingSlot& slot = slot_of(record.time);
   return record.gone == 0 && slot.count > 0 && slot.time == record.time;
@@ -193,56 +193,56 @@ EventBuffer::Event EventBuffer::view(const Record& record) const {
   return {as_text(bytes.first(record.name_bytes)), bytes.subspan(record.name_bytes)};
 }
 
-std::uint32_t EventBuffer::place_of_stamp(std::uint32_t place_of_words, Bytes stamp) const {
-  return place_of_words + static_cast<std::uint32_t>(key_.of(as_text(stamp)));
+std::uint32_t EventBuffer::hash_stamp(std::uint32_t content_hash, Bytes stamp) const {
+  return content_hash + static_cast<std::uint32_t>(key_.of(as_text(stamp)));
 }
 
-// By its time, too: the same words may be sent again and again.
-std::uint32_t EventBuffer::place_of(LamportTime time, const Event& event) const {
+// Includes the time, because the same name and payload may be sent many times.
+std::uint32_t EventBuffer::hash_content(LamportTime time, const Event& event) const {
   return static_cast<std::uint32_t>(key_.of(NameHash{to_number(time)}) + key_.of(event.name) +
                                     key_.of(as_text(event.payload)));
 }
 
-// Where the event with these words is noted, or would be.
-std::uint32_t* EventBuffer::place_of_words(std::uint32_t place, LamportTime time,
-                                           const Event& event) {
-  std::size_t at = place & index_mask_;
-  for (; words_[at] != 0; at = (at + 1) & index_mask_) {
-    const Record& record = records_[words_[at] - 1];
-    if (record.place != place || record.time != time) continue;
+// Returns the index entry for this content, or the empty entry where it would be inserted.
+std::uint32_t* EventBuffer::content_entry(std::uint32_t content_hash, LamportTime time,
+                                          const Event& event) {
+  std::size_t at = content_hash & index_mask_;
+  for (; contents_[at] != 0; at = (at + 1) & index_mask_) {
+    const Record& record = records_[contents_[at] - 1];
+    if (record.content_hash != content_hash || record.time != time) continue;
     const Event known = view(record);
     if (known.name == event.name && equal(known.payload, event.payload)) break;
   }
-  return &words_[at];
+  return &contents_[at];
 }
 
 EventBuffer::Record* EventBuffer::find(LamportTime time, EventId id, const Event& event,
                                        Bytes stamp) {
-  const std::uint32_t place = place_of(time, event);
-  const std::uint32_t stamp_place = stamp.empty() ? 0 : place_of_stamp(place, stamp);
-  for (std::uint32_t at = stamp_place & index_mask_; !stamp.empty() && stamps_[at] != 0;
+  const std::uint32_t content_hash = hash_content(time, event);
+  const std::uint32_t stamp_hash = stamp.empty() ? 0 : hash_stamp(content_hash, stamp);
+  for (std::uint32_t at = stamp_hash & index_mask_; !stamp.empty() && stamps_[at] != 0;
        at = (at + 1) & index_mask_) {
     Record& record = records_[stamps_[at] - 1];
-    if (record.stamp_place != stamp_place || record.hash != to_number(id)) continue;
+    if (record.stamp_hash != stamp_hash || record.hash != to_number(id)) continue;
     if (record.time == time && live(record)) return &record;
   }
-  const std::uint32_t same = *place_of_words(place, time, event);
+  const std::uint32_t same = *content_entry(content_hash, time, event);
   if (same == 0 || !live(records_[same - 1])) return nullptr;
-  // A copy without a stamp has lost it, so it is taken for any event with its words.
+  // A copy without a stamp may have lost it, so it matches any event with the same content.
   Record& record = records_[same - 1];
   return stamp.empty() || record.stamped == 0 ? &record : nullptr;
 }
 
 std::uint32_t EventBuffer::events_read(LamportTime time, const Event& event, Bytes stamp) const {
   std::uint32_t read = 0;
-  const auto walk = [&](std::span<const std::uint32_t> index, std::uint32_t place) {
-    for (std::uint32_t at = place & index_mask_; index[at] != 0; at = (at + 1) & index_mask_) {
+  const auto walk = [&](std::span<const std::uint32_t> index, std::uint32_t hash) {
+    for (std::uint32_t at = hash & index_mask_; index[at] != 0; at = (at + 1) & index_mask_) {
       ++read;
     }
   };
-  const std::uint32_t place = place_of(time, event);
-  walk(words_, place);
-  if (!stamp.empty()) walk(stamps_, place_of_stamp(place, stamp));
+  const std::uint32_t content_hash = hash_content(time, event);
+  walk(contents_, content_hash);
+  if (!stamp.empty()) walk(stamps_, hash_stamp(content_hash, stamp));
   return read;
 }
 
@@ -250,8 +250,8 @@ bool EventBuffer::fits(std::size_t bytes) const {
   return records_used_ < records_.size() && bytes <= storage_.size() - storage_used_;
 }
 
-// More than seven eighths in use: squeezing now would have to be repeated too soon.
-bool EventBuffer::crowded(std::size_t bytes) const {
+// Returns true above 7/8 full, where a compaction would have to be repeated too soon.
+bool EventBuffer::nearly_full(std::size_t bytes) const {
   return bytes_live_ + bytes > storage_.size() - storage_.size() / 8 ||
          events_ >= records_.size() - records_.size() / 8;
 }
@@ -259,19 +259,19 @@ bool EventBuffer::crowded(std::size_t bytes) const {
 bool EventBuffer::make_space(LamportTime time, std::size_t bytes) {
   if (fits(bytes)) return true;
   if (bytes > storage_.size()) return false;
-  while (crowded(bytes)) {
+  while (nearly_full(bytes)) {
     RingSlot* lowest = lowest_before(time);
     if (lowest == nullptr) break;
     kept_from_ = LamportTime{to_number(lowest->time) + 1};
     drop_slot(*lowest);
     ++evicted_slots_;
   }
-  // Little to squeeze out: it would have to be done again for each event.
+  // Too little to reclaim: compaction would be repeated for every event.
   if (records_used_ - events_ < records_.size() / 8 &&
       storage_used_ - bytes_live_ < storage_.size() / 8) {
     return false;
   }
-  squeeze();
+  compact();
   return fits(bytes);
 }
 
@@ -286,15 +286,15 @@ EventBuffer::RingSlot* EventBuffer::lowest_before(LamportTime time) {
 
 void EventBuffer::drop_slot(RingSlot& slot) {
   for (std::uint32_t at = slot.first; at != nothing; at = records_[at].next) {
-    untold_ -= records_[at].untold;
-    if (records_[at].uncertain == 0) sum_ -= records_[at].hash;
+    undelivered_ -= records_[at].undelivered;
+    if (records_[at].provisional == 0) sum_ -= records_[at].hash;
   }
   events_ -= slot.count;
   bytes_live_ -= slot.bytes;
   slot = {};
 }
 
-// Its bytes stay until the next squeeze.
+// The record's bytes stay in storage until the next compaction.
 void EventBuffer::remove(std::uint32_t number) {
   Record& record = records_[number];
   RingSlot& slot = slot_of(record.time);
@@ -308,15 +308,15 @@ void EventBuffer::remove(std::uint32_t number) {
   slot.bytes -= bytes;
   --events_;
   bytes_live_ -= bytes;
-  untold_ -= record.untold;
-  if (record.uncertain == 0) sum_ -= record.hash;
+  undelivered_ -= record.undelivered;
+  if (record.provisional == 0) sum_ -= record.hash;
   record.gone = 1;
   if (slot.count == 0) slot = {};
 }
 
-void EventBuffer::squeeze() {
-  ++squeezes_;
-  for (const auto index : {stamps_, words_, ids_}) std::ranges::fill(index, 0u);
+void EventBuffer::compact() {
+  ++compactions_;
+  for (const auto index : {stamps_, contents_, ids_}) std::ranges::fill(index, 0u);
   for (RingSlot& slot : slots_) slot.linked = 0;
   std::uint32_t kept = 0, used = 0;
   for (std::uint32_t number = 0; number < records_used_; ++number) {
@@ -333,7 +333,7 @@ void EventBuffer::squeeze() {
   storage_used_ = used;
 }
 
-// Appends a record to the list of its slot, and notes it in each index.
+// Appends a record to its slot's list and adds it to each index.
 void EventBuffer::link(std::uint32_t number) {
   Record& record = records_[number];
   RingSlot& slot = slot_of(record.time);
@@ -343,15 +343,15 @@ void EventBuffer::link(std::uint32_t number) {
   ++slot.linked;
 
   if (record.stamped != 0) {
-    std::uint32_t at = record.stamp_place & index_mask_;
+    std::uint32_t at = record.stamp_hash & index_mask_;
     while (stamps_[at] != 0) at = (at + 1) & index_mask_;
     stamps_[at] = number + 1;
   }
   const EventId whole{record.hash};
-  const EventId id = noted_as(short_id(whole)) == nullptr ? short_id(whole) : whole;
-  for (std::uint32_t* const noted :
-       {place_of_words(record.place, record.time, view(record)), place_of_id(id)}) {
-    if (*noted == 0 || !live(records_[*noted - 1])) *noted = number + 1;
+  const EventId id = indexed_as(short_id(whole)) == nullptr ? short_id(whole) : whole;
+  for (std::uint32_t* const entry :
+       {content_entry(record.content_hash, record.time, view(record)), id_entry(id)}) {
+    if (*entry == 0 || !live(records_[*entry - 1])) *entry = number + 1;
   }
 }
 
@@ -369,17 +369,17 @@ EventBuffer::Record& EventBuffer::append(LamportTime time, std::uint64_t hash, c
   put(as_bytes(event.name));
   put(event.payload);
   put(parts);
-  const std::uint32_t place = place_of(time, event);
+  const std::uint32_t content_hash = hash_content(time, event);
   records_[records_used_] = {.time = time,
                              .hash = hash,
-                             .place = place,
-                             .stamp_place = stamp.empty() ? 0 : place_of_stamp(place, stamp),
+                             .content_hash = content_hash,
+                             .stamp_hash = stamp.empty() ? 0 : hash_stamp(content_hash, stamp),
                              .at = storage_used_,
                              .payload_bytes = payload_bytes,
                              .name_bytes = name_bytes & name_bytes_mask,
                              .coalesce = 0,
-                             .untold = 0,
-                             .uncertain = 0,
+                             .undelivered = 0,
+                             .provisional = 0,
                              .gone = 0,
                              .stamped = !stamp.empty(),
                              .repeated = 0,

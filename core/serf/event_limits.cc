@@ -49,7 +49,7 @@ LimitText to_text(UserEventSizeError error, std::size_t limit_configured) {
       return {"encoded user event exceeds configured limit of ", limit_configured,
               " bytes after encoding"};
     case UserEventSizeError::sane_after_encoding:
-      // Serf 0.9.4 says "before" here as well; clients may look for its words.
+      // Serf 0.9.4 also writes "before" here, and clients may match on its exact text.
       return {"encoded user event exceeds sane limit of ", user_event_bytes_sane,
               " bytes before encoding"};
   }

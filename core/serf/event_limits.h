@@ -1,7 +1,7 @@
-// How large a user event may be, checked before it is sent.
+// Size limits of user events, checked before sending.
 //
-// protocol/serf section 9. Pure functions; any thread. The encoded size is computed, not measured,
-// so that an event can be refused before any buffer is touched.
+// protocol/serf section 9. Pure functions; any thread. The encoded size is computed without
+// encoding, so an event can be rejected before any buffer is touched.
 #pragma once
 
 #include <cstddef>
@@ -12,17 +12,17 @@
 
 namespace starling {
 
-// No configuration may go beyond this.
+// Upper bound for the configured limit. Serf calls it the "sane limit".
 inline constexpr std::size_t user_event_bytes_sane = 9216;
 inline constexpr std::size_t user_event_bytes_default = 512;
 
 struct UserEventSize {
   std::size_t name_bytes = 0;
   std::size_t payload_bytes = 0;
-  LamportTime time{};  // of the event clock; the encoding grows with it
+  LamportTime time{};  // the event's Lamport time; larger values take more bytes
 };
 
-// In the order in which they are checked.
+// Listed in the order in which they are checked.
 enum class UserEventSizeError : std::uint8_t {
   configured_before_encoding,
   sane_before_encoding,
@@ -30,13 +30,13 @@ enum class UserEventSizeError : std::uint8_t {
   sane_after_encoding,
 };
 
-// The encoded message with its type byte, exactly.
+// Returns the exact size of the encoded message, including its type byte.
 std::size_t encoded_bytes(UserEventSize size);
 
-// The first limit that the event breaks, if any. `limit` is the configured one.
+// Returns the first limit that the event exceeds, if any. `limit` is the configured limit.
 std::optional<UserEventSizeError> check_size(UserEventSize size, std::size_t limit);
 
-// The message for the user is `before`, then the number `limit`, then `after`.
+// An error message in three parts: `before`, the number `limit`, and `after`.
 struct LimitText {
   std::string_view before;
   std::size_t limit = 0;
@@ -44,7 +44,7 @@ struct LimitText {
 };
 LimitText to_text(UserEventSizeError error, std::size_t limit_configured);
 
-// A configured limit beyond the sane one refuses to start with this text.
+// The startup error for a configured limit above user_event_bytes_sane.
 inline constexpr std::string_view user_event_limit_error =
     "user event size limit exceeds limit of 9216 bytes";
 

@@ -26,8 +26,9 @@ RecentIntents::RecentIntents(Arena& arena, std::uint32_t intents_max, HashKey ke
   entries_ = arena.make_zeroed<Entry>(intents_max);
   index_ = arena.make<std::uint32_t>(index_entries(intents_max));
   mask_ = static_cast<std::uint32_t>(index_.size()) - 1;
-  // A free entry has in `newer` how far behind the one after it the next free one is, modulo 2^32:
-  // memory that was never touched is a list of all. The number of entries ends it.
+  // In a free entry, `newer` is the offset from the following entry to the next free one, modulo
+  // 2^32. Untouched, zeroed memory is therefore already a free list of all entries. The index
+  // entries_.size() ends the list.
   free_ = 0;
 }
 
@@ -49,7 +50,7 @@ bool RecentIntents::upsert(NameHash name, IntentKind kind, LamportTime time, Ins
     if (time <= entry.time) return false;
     entry.kind = kind;
     entry.time = time;
-    entry.heard = now;
+    entry.updated_at = now;
     unlink(known);
     link_newest(known);
     return true;
@@ -65,7 +66,7 @@ bool RecentIntents::upsert(NameHash name, IntentKind kind, LamportTime time, Ins
   entry.name = name;
   entry.kind = kind;
   entry.time = time;
-  entry.heard = now;
+  entry.updated_at = now;
   index_[at] = fresh + 1;
   ++size_;
   link_newest(fresh);
@@ -73,7 +74,7 @@ bool RecentIntents::upsert(NameHash name, IntentKind kind, LamportTime time, Ins
 }
 
 std::optional<RecentIntent> RecentIntents::find(NameHash name) const {
-  if (size_ == 0) return std::nullopt;  // as while a large state is merged: saves a cache miss each
+  if (size_ == 0) return std::nullopt;  // saves a cache miss per member in large merges
   const std::uint32_t at = position_of(name);
   if (index_[at] == 0) return std::nullopt;
   const Entry& entry = entries_[index_[at] - 1];
@@ -88,7 +89,7 @@ std::optional<LamportTime> RecentIntents::find(NameHash name, IntentKind kind) c
 
 std::uint32_t RecentIntents::expire(Instant now, Duration age) {
   std::uint32_t expired = 0;
-  while (oldest_ != nothing && now - entries_[oldest_].heard > age) {
+  while (oldest_ != nothing && now - entries_[oldest_].updated_at > age) {
     remove(oldest_);
     ++expired;
   }
@@ -110,7 +111,7 @@ void RecentIntents::link_newest(std::uint32_t number) {
 
 void RecentIntents::remove(std::uint32_t number) {
   unlink(number);
-  // Close the gap: an entry further on moves back if its probe sequence passes the hole.
+  // Backward-shift deletion: a later entry moves into the hole if its probe sequence passes it.
   std::uint32_t hole = position_of(entries_[number].name);
   for (std::uint32_t at = (hole + 1) & mask_; index_[at] != 0; at = (at + 1) & mask_) {
     const std::uint32_t from_home = (at - home(entries_[index_[at] - 1].name)) & mask_;

@@ -1,11 +1,12 @@
-// Join and leave intents heard about names that are not members yet.
+// RecentIntents: join and leave intents received for names that are not members yet.
 //
-// protocol/serf section 6 (recent_intents). Gossip does not keep order: an intent may overtake the
-// alive message of its member. One entry per name, the newest by Lamport time; using an entry does
-// not remove it, it expires. Owned by the shard that owns the name's bucket, called on its shard.
+// protocol/serf section 6 (recent_intents). Gossip is unordered, so an intent can arrive before its
+// member's alive message. The table keeps one entry per name, the newest by Lamport time. Using an
+// entry does not remove it; entries expire. Owned by the shard that owns the name's bucket, and
+// called on its thread.
 //
-// Bound: `intents_max` entries, from options; when full, the entry heard longest ago goes
-// (counted). Cost: O(1) per call, `expire` per expired entry.
+// Bounds: `intents_max` entries, from the options. When the table is full, the least recently
+// updated entry is evicted and counted. Each call is O(1); expire() is O(1) per expired entry.
 #pragma once
 
 #include <optional>
@@ -27,19 +28,19 @@ struct RecentIntent {
 
 class RecentIntents {
  public:
-  // `key`: where names go; nobody who sends intents can tell.
+  // `key` makes hash table positions unpredictable to senders.
   RecentIntents(Arena& arena, std::uint32_t intents_max, HashKey key);
   static std::size_t footprint(std::uint32_t intents_max);
 
-  // True iff it was stored: nothing was known of the name, or only something older. `now` must not
-  // go back between calls.
+  // Stores the intent and returns true, unless the name's entry is at least as new. `now` must not
+  // decrease between calls.
   bool upsert(NameHash name, IntentKind kind, LamportTime time, Instant now);
 
   std::optional<RecentIntent> find(NameHash name) const;
-  // The time of the name's entry if it is of this kind.
+  // Returns the time of the name's entry if the entry is of this kind.
   std::optional<LamportTime> find(NameHash name, IntentKind kind) const;
 
-  // Drops the entries heard more than `age` ago; how many.
+  // Drops the entries last updated more than `age` ago and returns their number.
   std::uint32_t expire(Instant now, Duration age);
 
   std::uint32_t size() const { return size_; }
@@ -50,13 +51,14 @@ class RecentIntents {
   struct Entry {
     NameHash name;
     LamportTime time;
-    Instant heard;
-    std::uint32_t newer, older;  // a list by `heard`; free entries are linked by `newer`
+    Instant updated_at;
+    std::uint32_t newer, older;  // list in update order; `newer` also links free entries
     IntentKind kind;
   };
 
   std::uint32_t home(NameHash name) const;
-  std::uint32_t position_of(NameHash name) const;  // in index_: the entry's, or the free place
+  // in index_: the entry, or the empty position for it
+  std::uint32_t position_of(NameHash name) const;
   void unlink(std::uint32_t entry);
   void link_newest(std::uint32_t entry);
   void remove(std::uint32_t entry);

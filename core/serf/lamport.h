@@ -1,13 +1,13 @@
-// Serf's logical clock: orders intents, user events and queries without a wall clock.
+// Serf's Lamport clock (Lamport 1978), which orders intents, user events and queries.
 //
-// protocol/serf section 3. A value owned by whoever stamps and receives one kind of message; one
-// thread. A node has three: member, event and query.
+// protocol/serf section 3. A node has three clocks: member, event and query. Each is a value owned
+// by the code that sends and receives that kind of message. Not thread-safe.
 //
-// A time that says it is billions of messages ahead is not believed. Otherwise one message could
-// move all clocks to the end of time, after which there is no news any more: Go's clocks start over
-// there, and what they count from zero would be too old for everybody else. A node that joins a
-// cluster takes its time over whatever it is, or those that come new to one whose clocks were
-// pushed ahead step by step would believe nobody.
+// A time more than leap_max ahead of the clock is implausible and is ignored. Otherwise a single
+// message could push all clocks to the maximum, after which no message would count as new: Serf's
+// clocks wrap around there, and other members would reject the small times as too old. A joining
+// node adopts the cluster's time without this check. Otherwise it would reject all messages in a
+// cluster whose clocks had been pushed far ahead step by step.
 #pragma once
 
 #include <algorithm>
@@ -18,9 +18,9 @@ namespace starling {
 
 class LamportClock {
  public:
-  // How far ahead of a clock a time may be. As many messages as this lead to the end of time.
+  // The largest plausible lead over the clock. Overflowing the clock takes as many such leaps.
   static constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
-  // The latest clock that a joining node takes over: far from the end.
+  // The highest clock that a joining node adopts; far below the overflow.
   static constexpr LamportTime joined_max{std::uint64_t{1} << 62};
 
   constexpr LamportClock() = default;
@@ -28,30 +28,31 @@ class LamportClock {
 
   constexpr LamportTime time() const { return now_; }
 
-  // Whether a time seen elsewhere can be true. What is stamped with one that cannot is not news.
-  constexpr bool believes(LamportTime seen) const {
+  // Returns true if a received time is at most leap_max ahead. Callers drop messages that fail.
+  constexpr bool is_plausible(LamportTime seen) const {
     return seen <= now_ || to_number(seen) - to_number(now_) <= leap_max;
   }
 
-  // One step on; the new value.
+  // Advances the clock by one and returns the new value.
   constexpr LamportTime increment() {
     now_ = LamportTime{to_number(now_) + 1};
     return now_;
   }
 
-  // A time seen elsewhere: the clock goes past it, if it can be true. An equal time counts as news.
-  // The largest time of all has nothing past it.
+  // Moves the clock past `seen` if `seen` is plausible and not behind the clock. Saturates at the
+  // maximum.
   constexpr void witness(LamportTime seen) {
-    if (seen < now_ || !believes(seen)) return;
+    if (seen < now_ || !is_plausible(seen)) return;
     now_ = to_number(seen) == UINT64_MAX ? seen : LamportTime{to_number(seen) + 1};
   }
 
-  // Push/pull carries the sender's clock, which is one past what it has seen. Zero says nothing.
+  // Witnesses a peer's clock from a push/pull, which is one past the peer's last seen time. Ignores
+  // zero.
   constexpr void witness_clock(LamportTime remote) {
     if (to_number(remote) > 0) witness(LamportTime{to_number(remote) - 1});
   }
 
-  // The clock of a cluster that we join, or of another shard of this node.
+  // Adopts the clock of the cluster being joined, or of another shard of this node.
   constexpr void join_clock(LamportTime remote) {
     if (remote <= joined_max) now_ = std::max(now_, remote);
   }

@@ -1,4 +1,4 @@
-// Where a graceful leave of our own stands.
+// The stages of this node's graceful leave.
 #pragma once
 
 #include <cstdint>
@@ -8,9 +8,9 @@ namespace starling {
 // protocol/serf section 8.
 enum class LeaveStage : std::uint8_t {
   none,
-  intent,     // the leave intent is being sent round
-  dead,       // then memberlist's dead message about ourselves
-  propagate,  // then a pause, for others to pass it on
+  intent,     // broadcasting the leave intent
+  dead,       // broadcasting memberlist's dead message about the local member
+  propagate,  // waiting for peers to forward the messages
   left,
 };
 

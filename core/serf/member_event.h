@@ -1,6 +1,6 @@
-// The kinds of member events that Serf reports, and their names on the wire and in scripts.
+// The kinds of member events that Serf reports, and their names on the wire and in handler scripts.
 //
-// protocol/serf sections 6, 16.4 and 17. A value; any thread.
+// protocol/serf sections 6, 16.4 and 17. Plain values; any thread.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace starling {
 
-// Only append: traces and counters use the numbers.
+// Append only: traces and counters use the numbers.
 enum class MemberEventKind : std::uint8_t { join = 0, leave = 1, failed = 2, update = 3, reap = 4 };
 
 inline constexpr std::size_t member_event_kinds = 5;

@@ -8,9 +8,9 @@ namespace starling {
 
 namespace {
 
-// Spreads place and kind over the hash, so that one member's answers lie in different buckets.
+// Mixes the query and the kind into the hash, so that one member's replies use different buckets.
 std::uint64_t key_of(const OpenQuery& query, AnswerKind kind, NameHash from) {
-  const std::uint64_t salt = std::uint64_t{query.place} * 2 + static_cast<std::uint64_t>(kind) + 1;
+  const std::uint64_t salt = std::uint64_t{query.index} * 2 + static_cast<std::uint64_t>(kind) + 1;
   return static_cast<std::uint64_t>(from) ^ (salt * 0x9e37'79b9'7f4a'7c15);
 }
 
@@ -37,15 +37,15 @@ OpenQueries::OpenQueries(Arena& arena, OpenQueryLimits limits, HashKey key) : ke
 
 OpenQuery* OpenQueries::open(const OpenQuery& query) {
   if (size_ == queries_.size()) close_ended();
-  for (std::uint32_t place = 0; place < queries_.size(); ++place) {
-    OpenQuery& free = queries_[place];
+  for (std::uint32_t index = 0; index < queries_.size(); ++index) {
+    OpenQuery& free = queries_[index];
     if (free.used) continue;
     free = query;
     free.used = true;
-    free.place = place;
+    free.index = index;
     free.answers = 0;
     ++size_;
-    end_ = std::max(end_, place + 1);
+    end_ = std::max(end_, index + 1);
     return &free;
   }
   return nullptr;
@@ -58,7 +58,7 @@ OpenQuery* OpenQueries::find(LamportTime time) {
   return nullptr;
 }
 
-OpenQuery* OpenQueries::asked_by(std::uint64_t request_id) {
+OpenQuery* OpenQueries::find_by_request_id(std::uint64_t request_id) {
   for (OpenQuery& query : queries_.first(end_)) {
     if (query.used && query.request_id == request_id) return &query;
   }
@@ -74,12 +74,12 @@ bool OpenQueries::close_ended() {
   return false;
 }
 
-OpenQueries::Verdict OpenQueries::note(OpenQuery& query, AnswerKind kind, NameHash from) {
+OpenQueries::Verdict OpenQueries::add_reply(OpenQuery& query, AnswerKind kind, NameHash from) {
   const std::uint64_t key = key_of(query, kind, from);
   std::uint32_t& first = buckets_[bucket(key)];
   for (std::uint32_t at = first; at != 0; at = answers_[at - 1].next) {
     const Answer& answer = answers_[at - 1];
-    if (answer.key == key && answer.place == query.place) return Verdict::duplicate;
+    if (answer.key == key && answer.index == query.index) return Verdict::duplicate;
   }
   while (free_ == 0 && fresh_ == answers_.size()) {
     if (query.ended || !close_ended()) return Verdict::no_space;
@@ -87,7 +87,7 @@ OpenQueries::Verdict OpenQueries::note(OpenQuery& query, AnswerKind kind, NameHa
   const std::uint32_t entry = free_ != 0 ? free_ : ++fresh_;
   Answer& answer = answers_[entry - 1];
   if (free_ != 0) free_ = answer.next;
-  answer = {.key = key, .next = first, .next_of_query = query.answers, .place = query.place};
+  answer = {.key = key, .next = first, .next_of_query = query.answers, .index = query.index};
   first = entry;
   query.answers = entry;
   return Verdict::fresh;

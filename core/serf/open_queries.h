@@ -1,12 +1,12 @@
-// Queries asked here whose deadline has not passed, and who has answered each.
+// OpenQueries: this node's outstanding queries, and the members that have replied to each.
 //
-// protocol/serf section 10: acks and responses are each taken once from a member. Serf keeps two
-// maps for each query; here all answers share one table of chained entries, keyed by query, kind
-// and name, so that memory is bounded however the answers spread. Two names of one hash, one in
-// 2^64, count as one member. Owned by one shard, called on its shard.
+// protocol/serf section 10: a query accepts one ack and one response per member. Serf keeps two
+// maps per query. Here all replies share one chained hash table, keyed by query, kind and name, so
+// memory is bounded however the replies are distributed. Two names with the same 64-bit hash count
+// as one member. Owned by one shard and called on its thread.
 //
-// Bounds: `queries_max` queries, `answers_max` answers to all of them. Cost: find() looks at the
-// open queries, note() is O(1), close() is O(answers of the query).
+// Bounds: `queries_max` queries and `answers_max` replies in total. find() is O(open queries),
+// add_reply() is O(1), and close() is O(replies to the query).
 #pragma once
 
 #include <cstdint>
@@ -27,12 +27,13 @@ struct OpenQueryLimits {
 struct OpenQuery {
   bool used = false;
   bool want_acks = false;
-  bool ended = false;  // nobody waits any more; it stays to know late answers, while there is room
+  // no caller is waiting; kept to recognize late replies until the space is needed
+  bool ended = false;
   std::uint32_t id = 0;
-  std::uint32_t place = 0;    // in the table; names its timer
-  std::uint32_t answers = 0;  // first of its entries + 1
+  std::uint32_t index = 0;    // index in the table; also identifies its timer
+  std::uint32_t answers = 0;  // its first reply entry + 1
   LamportTime time{};
-  std::uint64_t request_id = 0;  // the command that asked
+  std::uint64_t request_id = 0;  // of the command that started the query
   Instant deadline{};
 };
 
@@ -40,30 +41,30 @@ enum class AnswerKind : std::uint8_t { ack, response };
 
 class OpenQueries {
  public:
-  // `key`: where answers go; nobody who answers can tell.
+  // `key` makes hash table positions unpredictable to responders.
   OpenQueries(Arena& arena, OpenQueryLimits limits, HashKey key);
   static std::size_t footprint(OpenQueryLimits limits);
 
-  // `used`, `place` and `answers` are filled in. nullptr: as many are open as may be. One that has
-  // ended gives its place away.
+  // Stores a copy of `query` and initializes its bookkeeping fields. If the table is full, closes
+  // an ended query to make space, or returns nullptr if there is none.
   OpenQuery* open(const OpenQuery& query);
-  // The open query of this time; a node asks at most one at a time of its clock.
+  // Returns the query with this Lamport time, or nullptr. A node sends at most one query per time.
   OpenQuery* find(LamportTime time);
-  OpenQuery* asked_by(std::uint64_t request_id);
-  OpenQuery& at(std::uint32_t place) { return queries_[place]; }
+  OpenQuery* find_by_request_id(std::uint64_t request_id);
+  OpenQuery& at(std::uint32_t index) { return queries_[index]; }
   void close(OpenQuery& query);
   std::uint32_t size() const { return size_; }
   std::uint32_t capacity() const { return static_cast<std::uint32_t>(queries_.size()); }
 
   enum class Verdict : std::uint8_t { fresh, duplicate, no_space };
-  Verdict note(OpenQuery& query, AnswerKind kind, NameHash from);
+  Verdict add_reply(OpenQuery& query, AnswerKind kind, NameHash from);
 
  private:
   struct Answer {
     std::uint64_t key;
-    std::uint32_t next;           // in its bucket, or among the free ones; entry + 1
-    std::uint32_t next_of_query;  // entry + 1
-    std::uint32_t place;          // whose it is
+    std::uint32_t next;           // next entry + 1, in the bucket or the free list
+    std::uint32_t next_of_query;  // next entry + 1 of the same query
+    std::uint32_t index;          // index of its query
   };
   std::size_t bucket(std::uint64_t key) const {
     return static_cast<std::size_t>(key_.of(NameHash{key})) & (buckets_.size() - 1);
@@ -75,10 +76,10 @@ class OpenQueries {
   std::span<OpenQuery> queries_;
   std::span<Answer> answers_;
   std::span<std::uint32_t> buckets_;  // first entry + 1
-  std::uint32_t free_ = 0;            // entry + 1: given back
+  std::uint32_t free_ = 0;            // head of the free list, as entry + 1
   std::uint32_t fresh_ = 0;           // entries from here on were never used
   std::uint32_t size_ = 0;
-  std::uint32_t end_ = 0;  // one past the highest place in use
+  std::uint32_t end_ = 0;  // one past the highest query index in use
 };
 
 }  // namespace starling

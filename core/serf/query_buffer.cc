@@ -21,7 +21,7 @@ QueryBuffer::QueryBuffer(Arena& arena, QueryBufferLimits limits)
 }
 
 QueryBuffer::Verdict QueryBuffer::accept(LamportTime time, std::uint32_t id) {
-  if (!clock_.believes(time)) return Verdict::not_believed;
+  if (!clock_.is_plausible(time)) return Verdict::implausible;
   clock_.witness(time);
   if (time < minimum_) return Verdict::before_minimum;
   const std::uint64_t now = to_number(clock_.time());
@@ -41,7 +41,7 @@ QueryBuffer::Verdict QueryBuffer::accept(LamportTime time, std::uint32_t id) {
 }
 
 void QueryBuffer::raise_minimum(LamportTime minimum) {
-  if (minimum_ < minimum && clock_.believes(minimum)) minimum_ = minimum;
+  if (minimum_ < minimum && clock_.is_plausible(minimum)) minimum_ = minimum;
 }
 
 }  // namespace starling

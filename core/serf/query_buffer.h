@@ -1,11 +1,11 @@
-// The ring of recent queries: refuses duplicates by Lamport time and id.
+// QueryBuffer: the ring of recent queries, which rejects duplicates by Lamport time and id.
 //
-// protocol/serf section 10. A slot holds the ids of one time; a newer time that maps to the slot
-// replaces it. Owned by one shard, called on its shard.
+// protocol/serf section 10. A slot holds the ids of one time, and a newer time that maps to the
+// slot replaces them. Owned by one shard and called on its thread.
 //
-// Bounds: `slots` times `ids_per_slot_max` numbers from the arena. A time with more different ids
-// than that has its further queries refused (`full`): a query lost, never a query repeated without
-// end. Cost: O(ids of one time).
+// Bounds: `slots` times `ids_per_slot_max` ids from the arena. Further queries of a time whose slot
+// is full are rejected (`full`), so a query can be lost but never circulates forever. accept() is
+// O(ids of one time).
 #pragma once
 
 #include <span>
@@ -24,31 +24,30 @@ struct QueryBufferLimits {
 class QueryBuffer {
  public:
   enum class Verdict : std::uint8_t {
-    fresh,           // re-broadcast unless the query forbids it; then filters, ack, delivery
+    fresh,           // rebroadcast unless the query forbids it; then filter, ack and deliver
     duplicate,       // seen before
-    too_old,         // behind the ring
+    too_old,         // older than the ring
     before_minimum,  // older than the snapshot
     full,            // too many ids at one time
-    not_believed,    // its time cannot be true, see lamport.h
+    implausible,     // its time is implausibly far ahead; see lamport.h
   };
 
-  // The clock starts at 1, as Serf's does.
+  // The clock starts at 1, as in Serf.
   QueryBuffer(Arena& arena, QueryBufferLimits limits);
   static std::size_t footprint(QueryBufferLimits limits);
 
-  // A query received or sent: witnesses its time, then judges and stores its id.
+  // Witnesses the time of a received or sent query, then checks and stores its id.
   Verdict accept(LamportTime time, std::uint32_t id);
 
   LamportTime time() const { return clock_.time(); }
-  // A sender's clock from push/pull.
+  // Witnesses a peer's clock from a push/pull.
   void witness_clock(LamportTime remote) { clock_.witness_clock(remote); }
-  // The clock of a cluster that we join.
+  // Adopts the clock of the cluster being joined.
   void join_clock(LamportTime remote) { clock_.join_clock(remote); }
-  // A time from the snapshot.
+  // Witnesses a time from the snapshot.
   void witness(LamportTime seen) { clock_.witness(seen); }
   LamportTime minimum() const { return minimum_; }
-  // Queries before this are dropped; never lowers it. One that the clock does not believe says
-  // nothing.
+  // Rejects queries before `minimum` from now on. Ignores a lower or implausible value.
   void raise_minimum(LamportTime minimum);
 
  private:

@@ -1,8 +1,8 @@
-// Which nodes a query is for.
+// Query filters, which select the members that a query is delivered to.
 //
-// protocol/serf section 4. A query that a filter keeps from this node is still re-broadcast.
-// Filters by name are judged here; those by tags hold regular expressions, which the owner of the
-// engine judges (the agent, with RE2). Pure functions; any thread.
+// protocol/serf section 4. A query that is filtered out on this node is still rebroadcast. Name
+// filters are evaluated here. Tag filters hold regular expressions, which the application evaluates
+// (the agent uses RE2). Pure functions; any thread.
 #pragma once
 
 #include <optional>
@@ -12,22 +12,22 @@
 
 namespace starling {
 
-// The first byte of an element of Query::filters. Only append: the numbers are the protocol.
+// The first byte of an element of Query::filters. Append only: the numbers are on the wire.
 enum class FilterKind : std::uint8_t { node = 0, tag = 1 };
 
 enum class FilterMatch : std::uint8_t {
   no,
   yes,
-  by_tags,  // nothing but filters by tags may keep the query from the member
+  by_tags,  // the name filters match; the application must evaluate the tag filters
 };
 
-// True if the node may handle the query: its own name is in the list.
+// Returns true if `self` is in the filter's list of names.
 bool node_filter_matches(const NodeFilter& filter, std::string_view self);
 
-// All filters of a query for the member `self`. What cannot be decoded matches nobody.
+// Evaluates all filters of a query for the member `self`. A malformed filter matches no member.
 FilterMatch judge_filters(const BytesList& filters, std::string_view self);
 
-// Calls on_tag(const TagFilter&) for each filter by tags; false when one cannot be decoded.
+// Calls on_tag(const TagFilter&) for each tag filter. Returns false if one cannot be decoded.
 template <class OnTag>
 bool for_each_tag_filter(const BytesList& filters, OnTag&& on_tag) {
   bool decoded = true;
@@ -44,8 +44,8 @@ bool for_each_tag_filter(const BytesList& filters, OnTag&& on_tag) {
 }
 
 // Writes the elements of Query::filters as Serf does: one for all names, if there are any, then one
-// for each tag. Returns how many; nullopt when `out` or `scratch`, which takes one element, is too
-// small.
+// per tag. `scratch` must hold one element. Returns the number of elements, or nullopt if `out` or
+// `scratch` is too small.
 std::optional<std::uint32_t> write_filters(std::span<const std::string_view> names,
                                            std::span<const TagFilter> tags, Writer& out,
                                            MutableBytes scratch);

@@ -40,12 +40,12 @@ Outcome SerfMembers::leave_intent(Slot slot, LamportTime time, LeaveOptions opti
   if (options.is_self && options.self_alive) return {.event = std::nullopt, .refute = true};
 
   status_time_[index_of(slot)] = time;
-  // `gone_since` needs no instant here: a failed member that turns out to have left keeps its own.
+  // A failed member that turns out to have left keeps its `gone_since`, so no new time is needed.
   Outcome outcome = follow(slot, on_leave_intent(status(slot)), gone_since(slot));
   outcome.rebroadcast = true;
   if (options.prune) {
-    // A leaving member gets the time to leave memberlist too, or its next message would bring it
-    // back.
+    // Give a leaving member time to leave memberlist too. Otherwise its next message would add it
+    // again.
     const bool delayed = status(slot) == MemberStatus::leaving;
     outcome.erase = !delayed;
     outcome.erase_after_delay = delayed;

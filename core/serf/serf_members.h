@@ -1,13 +1,15 @@
-// Serf's view of the members: status, status time and how long gone, by slot of the member table.
+// SerfMembers: Serf's per-member state (status, status time, time of departure), indexed by the
+// slot in the member table.
 //
-// protocol/serf sections 6 and 8. memberlist's table says who can be reached; this says what Serf
-// reports: alive, leaving, left or failed. Decisions are in status_rules.h; here they meet the
-// columns, the lists of failed and left members, and the counters. Every call returns an Outcome
-// that the shard acts on. Owned by the shard that owns the slots, called on its shard.
+// protocol/serf sections 6 and 8. memberlist's table tracks reachability; this class tracks the
+// status that Serf reports: alive, leaving, left or failed. It applies the transitions of
+// status_rules.h to the columns, the lists of failed and left members, and the counts. Each input
+// returns an Outcome for the shard to act on. Owned by the shard that owns the slots, and called on
+// its thread.
 //
-// Bound: `members_max` rows, taken from the arena at construction. Every call is O(1); `reap` is
-// O(budget). The name, address, tags and versions stay in the member table. A member that is alive
-// costs 9 bytes: the other columns are written only for who leaves, has left or has failed.
+// Bounds: `members_max` rows, taken from the arena at construction. Every call is O(1), except that
+// reap() is O(budget). Name, address, tags and versions stay in the member table. An alive member
+// costs 9 bytes, because the other columns are written only for leaving, left and failed members.
 #pragma once
 
 #include <array>
@@ -26,14 +28,14 @@
 
 namespace starling {
 
-// What the shard has to do after a call. A word, so that it is handed on in one piece.
+// The actions that the shard must take after a call. Aligned so that it is passed as one word.
 struct alignas(8) Outcome {
-  std::optional<MemberEventKind> event;  // report it
+  std::optional<MemberEventKind> event;  // the event to report
   bool rebroadcast = false;              // queue the received bytes unchanged
   bool refute = false;                   // broadcast a join intent stamped with the member clock
   bool erase = false;                    // report member-reap, then call erase()
-  bool erase_after_delay = false;        // arm a timer of 6 s, then act if prune_due()
-  bool flap = false;                     // count: back within the flap timeout
+  bool erase_after_delay = false;        // arm a 6 s timer, then erase if prune_due()
+  bool flap = false;  // count a flap: the member rejoined within the flap timeout
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 
@@ -44,45 +46,48 @@ class SerfMembers {
               Duration flap_timeout = std::chrono::seconds(60));
   static std::size_t footprint(std::uint32_t members_max);
 
-  // memberlist reports the member alive. `recent` is RecentIntents::find() of its name; it matters
-  // only if the slot holds no Serf member yet.
+  // Call when memberlist reports the member alive. `recent` is RecentIntents::find() of its name,
+  // and is used only if the slot holds no Serf member yet.
   Outcome joined(Slot slot, Instant now, std::optional<RecentIntent> recent = std::nullopt);
 
-  // memberlist reports the member dead or left.
+  // Call when memberlist reports the member dead or left.
   Outcome gone(Slot slot, Instant now);
 
-  // memberlist reports changed metadata: an event, if the slot holds a member.
+  // Call when memberlist reports changed metadata. Yields an event if the slot holds a member.
   Outcome updated(Slot slot) const;
 
   struct LeaveOptions {
     bool is_self = false;
-    bool self_alive = false;  // we are neither leaving nor left: statements that we are get refuted
+    // the local member is not leaving or left, so it refutes leave intents
+    bool self_alive = false;
     bool prune = false;
   };
   // The slot must hold a member; for unknown names use RecentIntents.
   Outcome leave_intent(Slot slot, LamportTime time, LeaveOptions options);
   Outcome join_intent(Slot slot, LamportTime time);
 
-  // For the timer of erase_after_delay: true if the member is still leaving or has left, so the
-  // shard reports member-reap and calls erase(). It is false when the member came back.
+  // Call when the timer of erase_after_delay fires. If true, the shard reports member-reap and
+  // calls erase(). Returns false if the member has rejoined.
   bool prune_due(Slot slot) const;
 
-  // Forgets the member: status none, off the lists.
+  // Sets the member's status to none and removes it from the lists.
   void erase(Slot slot);
 
-  // Goes on with a sweep over the failed and left lists and erases members gone for longer than
-  // their timeout. Looks at no more than `budget` members. For each: on_reap(Slot) while the row is
-  // still there, then erase(). True when the sweep has reached the end; the next call starts anew.
+  // reap() continues a sweep over the failed and left lists, and erases members that have been gone
+  // longer than their timeout. It examines at most `budget` members. For each expired member it
+  // calls on_reap(Slot) while the row still exists, and then erase(). Returns true when the sweep
+  // is complete; the next call starts a new sweep.
   struct ReapTimeouts {
     Duration reconnect;  // failed members
     Duration tombstone;  // left members
-    // Of both those that were to be forgotten soon, see prune_due().
+    // Upper bound for failed or left members with a pending prune; see prune_due().
     Duration prune = Duration::max();
   };
   template <std::invocable<Slot> OnReap>
   bool reap(Instant now, ReapTimeouts timeouts, std::uint32_t budget, OnReap&& on_reap);
 
-  // One failed member to try again, with probability min(1, failed / max(1, others)); section 8.
+  // Picks a failed member to reconnect to, with probability min(1, failed / max(1, others)). See
+  // protocol/serf section 8.
   std::optional<Slot> reconnect_candidate(Rng& rng) const;
 
   bool contains(Slot slot) const { return status(slot) != MemberStatus::none; }
@@ -90,13 +95,13 @@ class SerfMembers {
     return static_cast<MemberStatus>(status_[index_of(slot)] & status_bits);
   }
   LamportTime status_time(Slot slot) const { return status_time_[index_of(slot)]; }
-  // A member says since now that it leaves; kept where gone_since goes once it has.
+  // Records when the member began leaving. Shares the column of gone_since().
   void set_leaving_since(Slot slot, Instant now) { gone_since_.set(index_of(slot), now); }
-  // A member that wanted to leave did not: alive again, without an event.
+  // Returns a leaving member that never left to alive, without an event.
   void stayed(Slot slot);
 
-  // Since when a failed or left member is gone, or a leaving one leaves, rounded as InstantColumn
-  // says; meaningless for others.
+  // Returns when the member failed, left or began leaving, rounded by InstantColumn. Meaningless
+  // for other statuses.
   Instant gone_since(Slot slot) const { return gone_since_.at(index_of(slot)); }
 
   // In no particular order; valid until the next change.
@@ -113,7 +118,7 @@ class SerfMembers {
   };
   Counts counts() const;
 
-  // What one member that is alive has touched of the columns.
+  // Bytes of the columns that one alive member touches.
   static constexpr std::size_t alive_row_bytes = sizeof(std::uint8_t) + sizeof(LamportTime);
 
  private:
@@ -121,7 +126,7 @@ class SerfMembers {
   struct List {
     std::span<Slot> slots;
     std::uint32_t size = 0;
-    std::uint32_t swept = 0;  // how far the current reap sweep got
+    std::uint32_t swept = 0;  // position of the current reap sweep
   };
 
   std::span<const Slot> list(std::size_t which) const {
@@ -133,20 +138,20 @@ class SerfMembers {
   void set_prune_pending(Slot slot, bool pending);
   void list_add(std::size_t which, Slot slot);
   void list_remove(std::size_t which, Slot slot);
-  // The list in which members of this status are.
+  // Returns the list that holds members of this status, if any.
   static std::optional<std::size_t> list_of(MemberStatus status);
 
   static constexpr std::uint8_t status_bits = 0x7f, prune_bit = 0x80;
-  std::span<std::uint8_t> status_;  // MemberStatus, and prune_bit while a prune waits
+  std::span<std::uint8_t> status_;  // MemberStatus, plus prune_bit while a prune is pending
   std::span<LamportTime> status_time_;
   InstantColumn gone_since_;
-  std::span<std::uint32_t> position_;  // in its list, for members in one
+  std::span<std::uint32_t> position_;  // index in the member's list, if it is in one
   std::array<List, 3> lists_;
   Duration flap_timeout_;
   std::uint32_t total_ = 0;
 };
 
-// Here, where callers see them: every member that joins goes through these.
+// Defined inline because every join goes through these functions.
 
 inline std::optional<std::size_t> SerfMembers::list_of(MemberStatus status) {
   switch (status) {
@@ -168,8 +173,8 @@ inline void SerfMembers::set_prune_pending(Slot slot, bool pending) {
   row = static_cast<std::uint8_t>((row & status_bits) | (pending ? prune_bit : 0));
 }
 
-// The lists follow the status, as Transition::move says: who is failed, left or leaving is in that
-// list and in no other.
+// Also updates the lists, as Transition::move describes: a failed, left or leaving member is in the
+// list of its status and in no other.
 inline void SerfMembers::set_status(Slot slot, MemberStatus status) {
   const MemberStatus known = this->status(slot);
   if (known == status) return;
@@ -215,7 +220,7 @@ bool SerfMembers::reap(Instant now, ReapTimeouts timeouts, std::uint32_t budget,
         continue;
       }
       on_reap(slot);
-      // Another member takes the erased one's place in the list, so `swept` stays.
+      // Another member moves into the erased position, so `swept` does not advance.
       if (contains(slot)) erase(slot);
     }
   }

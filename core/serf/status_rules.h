@@ -1,8 +1,8 @@
-// Serf's member status: what each input makes of it, as pure functions.
+// Serf's member status transitions, as pure functions.
 //
-// protocol/serf section 6. Serf does not look at memberlist's own left/dead distinction: a member
-// that memberlist reports gone has left only if a leave intent said so, before or after. No table,
-// no clock, no output: small enough to test every combination.
+// protocol/serf section 6. Serf ignores memberlist's own distinction between left and dead. A
+// member that memberlist reports gone counts as left only if a leave intent arrives, before or
+// after. The functions use no table, clock or output, so tests can cover every combination.
 #pragma once
 
 #include <optional>
@@ -12,13 +12,13 @@
 
 namespace starling {
 
-// Join and leave intents; also what is remembered for names that are not members yet.
+// The kind of an intent. Also stored for names that are not members yet.
 enum class IntentKind : std::uint8_t { join, leave };
 
-// What a transition does to the lists of failed and left members.
+// The effect of a transition on the lists of failed and left members.
 enum class ListMove : std::uint8_t { none, to_failed, to_left, out };
 
-// What a transition does to the instant since which a member has been gone.
+// The effect of a transition on the member's gone_since time.
 enum class LeftTerm : std::uint8_t { keep, set, clear };
 
 struct Transition {
@@ -26,7 +26,7 @@ struct Transition {
   std::optional<MemberEventKind> event;
   ListMove move = ListMove::none;
   LeftTerm gone = LeftTerm::keep;
-  bool applies = true;  // false: an input that makes no sense in this status, to be ignored
+  bool applies = true;  // false if the input is invalid in this status and must be ignored
 
   friend constexpr bool operator==(const Transition&, const Transition&) = default;
 };
@@ -36,8 +36,8 @@ constexpr bool is_new(LamportTime intent, LamportTime status_time) {
   return status_time < intent;
 }
 
-// memberlist reports the member alive. `recent` is what was heard of a name that was not a member;
-// it does not touch members already known.
+// The transition when memberlist reports the member alive. `recent` is an intent received before
+// the name was a member. It does not affect known members.
 constexpr Transition on_joined(MemberStatus status, std::optional<IntentKind> recent) {
   if (status == MemberStatus::none && recent == IntentKind::leave) {
     return {
@@ -52,7 +52,7 @@ constexpr Transition on_joined(MemberStatus status, std::optional<IntentKind> re
   return {.status = MemberStatus::alive, .event = MemberEventKind::join, .gone = LeftTerm::clear};
 }
 
-// memberlist reports the member dead or left; Serf treats both alike.
+// The transition when memberlist reports the member dead or left. Serf treats both alike.
 constexpr Transition on_gone(MemberStatus status) {
   if (status == MemberStatus::leaving) {
     return {.status = MemberStatus::left,
@@ -69,7 +69,7 @@ constexpr Transition on_gone(MemberStatus status) {
   return {.status = status, .event = std::nullopt, .applies = false};
 }
 
-// A leave intent newer than the status time, for a member that may not refute it.
+// The transition for a leave intent that is newer than the status time and is not refuted.
 constexpr Transition on_leave_intent(MemberStatus status) {
   if (status == MemberStatus::alive) {
     return {.status = MemberStatus::leaving, .event = std::nullopt};
@@ -81,7 +81,8 @@ constexpr Transition on_leave_intent(MemberStatus status) {
   return {.status = status, .event = std::nullopt, .applies = status != MemberStatus::none};
 }
 
-// A join intent newer than the status time. It never brings back a left or failed member.
+// The transition for a join intent that is newer than the status time. It never revives a left or
+// failed member.
 constexpr Transition on_join_intent(MemberStatus status) {
   if (status == MemberStatus::leaving) {
     return {.status = MemberStatus::alive, .event = std::nullopt};

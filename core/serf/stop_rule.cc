@@ -11,11 +11,11 @@ namespace starling {
 
 namespace {
 
-constexpr std::uint32_t usual_fanout = 3;
-constexpr std::uint32_t usual_limit = 3;
-constexpr std::uint32_t usual_chance = 90;
-constexpr std::uint32_t chance_max = 93;     // above it an event would outlast stop_rounds_max
-constexpr double duplicate_chance = 0.01;    // a chance that small ends `decay`
+constexpr std::uint32_t default_stop_fanout = 3;
+constexpr std::uint32_t default_stop_limit = 3;
+constexpr std::uint32_t default_decay_percent = 90;
+constexpr std::uint32_t chance_max = 93;     // higher values would outlast stop_rounds_max
+constexpr double decay_cutoff = 0.01;        // `decay` ends below this probability
 constexpr std::uint32_t count_multiple = 4;  // memberlist's RetransmitMult
 
 struct Form {
@@ -35,7 +35,7 @@ double natural_log(std::uint32_t members) {
 }
 
 std::uint32_t rounded_up(double number) {
-  // A logarithm that is whole comes out a hair above it or below it.
+  // A logarithm that should be an integer can come out slightly above it.
   return static_cast<std::uint32_t>(std::ceil(number - 1e-9));
 }
 
@@ -49,7 +49,7 @@ double chance_after(std::uint32_t hundredths, std::uint32_t rounds) {
   return chance;
 }
 
-// Whatever a stranger asks for, four times what memberlist sends is the end.
+// Caps the messages at four times memberlist's limit, whatever rule an untrusted sender selects.
 std::uint32_t messages_max(std::uint32_t members) {
   return std::clamp(4 * retransmit_limit(count_multiple, members), 64u, stop_messages_max);
 }
@@ -66,7 +66,7 @@ std::optional<std::uint8_t> read_number(std::string_view text, std::uint32_t max
   return static_cast<std::uint8_t>(number);
 }
 
-// "0.9" as 90.
+// Parses a probability into percent: "0.9" gives 90.
 std::optional<std::uint8_t> read_chance(std::string_view text) {
   if (text.starts_with("0."))
     text.remove_prefix(2);
@@ -98,61 +98,61 @@ std::uint32_t event_fanout(std::uint32_t members) {
 }
 
 std::uint32_t stop_rounds(std::uint32_t fanout, std::uint32_t members) {
-  const double told = std::max(fanout, 1u);
+  const double peers = std::max(fanout, 1u);
   const double log = natural_log(members);
-  const std::uint32_t spread = rounded_up(log / std::log(told + 1) + log / told);
+  const std::uint32_t spread = rounded_up(log / std::log(peers + 1) + log / peers);
   return std::clamp(3 * spread, 1u, stop_rounds_max);
 }
 
 StopRule completed(StopRule rule, std::uint32_t members) {
   rule = clamped(rule);
   const bool once = rule.kind == StopKind::automatic || rule.kind == StopKind::hops;
-  if (rule.fanout == 0) rule.fanout = small(once ? event_fanout(members) : usual_fanout);
+  if (rule.fanout == 0) rule.fanout = small(once ? event_fanout(members) : default_stop_fanout);
   if (rule.limit != 0) return rule;
   if (rule.kind == StopKind::hops) {
     const double fanout = std::max<std::uint32_t>(rule.fanout, 2);
     rule.limit =
         small(std::min(rounded_up(natural_log(members) / std::log(fanout)) + 4, stop_rounds_max));
   } else {
-    rule.limit = rule.kind == StopKind::decay ? usual_chance : usual_limit;
+    rule.limit = rule.kind == StopKind::decay ? default_decay_percent : default_stop_limit;
   }
   return rule;
 }
 
 Step next_step(StopRule rule, const GossipProgress& progress, std::uint32_t members,
-               std::uint32_t draw) {
-  constexpr Step ended{.over = true};
+               std::uint32_t random) {
+  constexpr Step ended{.done = true};
   rule = completed(rule, members);
-  const auto say = [&](GossipAction what) { return Step{.say = what, .peers = rule.fanout}; };
+  const auto send = [&](GossipAction what) { return Step{.action = what, .peers = rule.fanout}; };
   if (progress.rounds >= stop_rounds_max || progress.sent >= messages_max(members)) return ended;
   const bool too_long = progress.rounds >= stop_rounds(rule.fanout, members);
   switch (rule.kind) {
     case StopKind::automatic:
       if (progress.rounds >= 1) return ended;
-      return say(progress.hop == 0 ? GossipAction::event : GossipAction::id);
+      return send(progress.hop == 0 ? GossipAction::event : GossipAction::id);
     case StopKind::count: {
       const std::uint32_t limit = retransmit_limit(count_multiple, members);
       if (progress.sent >= limit) return ended;
-      return {.say = GossipAction::event,
-              .peers = small(std::min(usual_fanout, limit - progress.sent))};
+      return {.action = GossipAction::event,
+              .peers = small(std::min(default_stop_fanout, limit - progress.sent))};
     }
     case StopKind::saturate:
-      if (progress.heard >= rule.limit || too_long) return ended;
-      return say(GossipAction::event);
+      if (progress.duplicates >= rule.limit || too_long) return ended;
+      return send(GossipAction::event);
     case StopKind::hops:
       if (progress.hop >= rule.limit || progress.rounds >= 1) return ended;
-      return say(GossipAction::event);
+      return send(GossipAction::event);
     case StopKind::decay: {
       const double chance = chance_after(rule.limit, progress.rounds);
-      if (chance < duplicate_chance) return ended;
-      return draw / 4294967296.0 < chance ? say(GossipAction::event) : Step{};
+      if (chance < decay_cutoff) return ended;
+      return random / 4294967296.0 < chance ? send(GossipAction::event) : Step{};
     }
     case StopKind::compare:
       if (progress.idle >= rule.limit || too_long) return ended;
-      return say(GossipAction::id);
+      return send(GossipAction::id);
     case StopKind::digest:
       if (progress.idle >= rule.limit || too_long) return ended;
-      return say(GossipAction::checksum);
+      return send(GossipAction::checksum);
   }
   return ended;
 }

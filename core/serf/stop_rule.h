@@ -1,15 +1,18 @@
-// Stop rules: when a member stops talking about an event, and what it says until then.
+// Stop rules for rumor mongering (Demers et al. 1987): what a member sends about an event in each
+// round, and when it stops. StopKind lists the five classic rules (saturation, TTL, anti-entropy,
+// probabilistic decay and push-pull digests), the default, and memberlist's retransmit limit. See
+// docs/concepts/gossip.md.
 //
-// A rule decides how fast an event is and what it costs, never who gets it: what a rule misses is
-// found by the probes that run anyway. The sender chooses the rule, and it travels in the event, so
-// all members follow the same one. `next_step` is asked at the beginning of each round of events,
-// by members that run (core/rounds/event_gossip.h) and by the model of the laboratory alike.
+// A rule determines an event's latency and cost, but not which members receive it: the checksums in
+// regular probes repair what gossip misses. The sender selects the rule, and the rule travels in
+// the event, so all members follow the same one. Both the engine (core/rounds/event_gossip.h) and
+// the lab model call next_step() at the start of each event round.
 //
-// Whatever the rule, the share of members that gossip misses is e^(-m(1-p)), where m is how many
-// messages about the event each member sends and p is the loss (Demers and others, 1987). What can
-// be saved is the size of the messages, by sending ids, and the last ones, by repairing afterwards.
-// `automatic` does both: whoever learns of an event tells its id to ln n + 3 others, once, which
-// reaches everybody in 95 of 100 cases (Kermarrec, Massoulie and Ganesh, 2003).
+// Under any rule, gossip misses a fraction e^(-m(1-p)) of the members, where m is the number of
+// messages that each member sends and p is the loss rate (Demers et al.). A rule can therefore save
+// only by sending ids instead of events, or by leaving the last members to repair. `automatic` does
+// both. Each member announces the id once to ln n + 3 peers, which reaches all members with 95%
+// probability (Kermarrec, Massoulie, Ganesh 2003).
 //
 // Pure functions on small values.
 #pragma once
@@ -21,24 +24,34 @@
 
 namespace starling {
 
-// Only append: the numbers are the protocol.
+// Append only: the numbers are on the wire.
 enum class StopKind : std::uint8_t {
-  automatic = 0,  // told once, by id
-  count = 1,      // memberlist's: sent 4 ceil(log10(n + 1)) times, with its gossip
-  saturate = 2,   // others have told it again so often
-  hops = 3,       // told once, the event itself, and not by those who are so many hops away
-  decay = 4,      // told with a chance that falls with each round
-  compare = 5,    // told by id; nobody has asked for some rounds
-  digest = 6,     // checksums compared; all peers have had the same for some rounds
+  // Default: sends the id for one round. The event's sender sends the event itself.
+  automatic = 0,
+  // Retransmit limit: sends the event 4 ceil(log10(n + 1)) times, with memberlist's gossip.
+  count = 1,
+  // Saturation: sends the event each round, until `limit` duplicates have been received.
+  saturate = 2,
+  // TTL (hop limit): sends the event for one round, unless it has traveled `limit` hops.
+  hops = 3,
+  // Probabilistic decay: sends the event with probability (limit / 100)^round, until that is
+  // below 1%.
+  decay = 4,
+  // Anti-entropy: sends the id each round, until no peer has requested the event for `limit`
+  // rounds.
+  compare = 5,
+  // Push-pull digests: sends a checksum of recent events each round, until all peers' checksums
+  // have matched for `limit` rounds.
+  digest = 6,
 };
 inline constexpr std::uint8_t stop_kinds = 7;
 
 struct StopRule {
   StopKind kind = StopKind::automatic;
-  // What ends it: times heard, hops, the chance in hundredths, rounds. 0: the default. Means
-  // nothing for `automatic` and `count`.
+  // The rule's parameter: duplicates, hops, a probability in percent, or rounds. 0 selects the
+  // default. Unused by `automatic` and `count`.
   std::uint8_t limit = 0;
-  std::uint8_t fanout = 0;  // members told in a round; 0: the default
+  std::uint8_t fanout = 0;  // peers per round; 0 selects the default
   friend bool operator==(const StopRule&, const StopRule&) = default;
 };
 
@@ -46,41 +59,42 @@ inline constexpr std::uint32_t stop_fanout_max = 32;
 inline constexpr std::uint32_t stop_rounds_max = 64;
 inline constexpr std::uint32_t stop_messages_max = 255;
 
-// What has happened to one event at this member since it learned of it. Counts stop at 255.
+// This member's gossip state for one event. Counts saturate at 255.
 struct GossipProgress {
-  std::uint8_t rounds = 0;  // in which it was told or could have been
-  std::uint8_t sent = 0;    // messages about it
-  std::uint8_t heard = 0;   // times that others told us again, by event or id
-  std::uint8_t idle = 0;    // rounds in a row without effect, as `compare` and `digest` count them
-  std::uint8_t hop = 0;     // hops that it had behind it when it came; 0: we are its sender
+  std::uint8_t rounds = 0;      // rounds elapsed, including those that sent nothing
+  std::uint8_t sent = 0;        // messages sent about the event
+  std::uint8_t duplicates = 0;  // duplicates received, as the event or as its id
+  std::uint8_t idle = 0;        // consecutive rounds without effect, for `compare` and `digest`
+  std::uint8_t hop = 0;         // hops traveled before arrival; 0 at the event's sender
 };
 
 enum class GossipAction : std::uint8_t { nothing, id, checksum, event };
 struct Step {
-  GossipAction say = GossipAction::nothing;
-  std::uint8_t peers = 0;  // to so many members
-  bool over = false;       // nothing more is ever said unasked
+  GossipAction action = GossipAction::nothing;
+  std::uint8_t peers = 0;  // number of peers to send to
+  bool done = false;       // gossip has ended; the event is sent only on request
   friend bool operator==(const Step&, const Step&) = default;
 };
 
-// Whatever came from the network, within the bounds above.
+// Limits an untrusted rule to the bounds above. An unknown kind becomes the default rule.
 StopRule clamped(StopRule rule);
-// The rule with its defaults for a cluster of `members` filled in.
+// Returns the clamped rule with the defaults for a cluster of `members` filled in.
 StopRule completed(StopRule rule, std::uint32_t members);
-// ceil(ln n) + 3, and not more than there are others.
+// Returns ceil(ln n) + 3, but at most the number of other members.
 std::uint32_t event_fanout(std::uint32_t members);
-// After so many rounds every rule has ended: the last member that talks is told nothing any more.
+// Returns the round limit for rules that depend on feedback from peers. The last member that still
+// gossips receives no more duplicates, so it needs this limit to stop.
 std::uint32_t stop_rounds(std::uint32_t fanout, std::uint32_t members);
 
-// What to do in the round that begins. `draw`: uniform, for `decay`.
+// Returns the action for the round that is starting. `random` is uniform and is used by `decay`.
 Step next_step(StopRule rule, const GossipProgress& progress, std::uint32_t members,
-               std::uint32_t draw);
+               std::uint32_t random);
 
-// "auto", "count", "saturate:3", "hops:7,10", "decay:0.9", "compare:3", "digest:3"; the numbers may
-// be left out. Of all but `auto` and `count` the second is the fanout.
+// Parses "auto", "count", "saturate:3", "hops:7,10", "decay:0.9", "compare:3" or "digest:3". The
+// numbers are optional, and the second one is the fan-out. `auto` and `count` take no numbers.
 std::optional<StopRule> parse_stop_rule(std::string_view text);
 std::string to_text(StopRule rule);
-// For help and for errors: how each rule is written.
+// Returns the syntax of all rules, for help texts and errors.
 std::string_view stop_rule_forms();
 
 }  // namespace starling

@@ -1,7 +1,7 @@
-// A member's tags and the metadata bytes that carry them.
+// Encodes a member's tags as memberlist metadata.
 //
-// protocol/serf section 2. From Serf protocol 3 on, metadata is a map of tags; protocol 2 carries
-// only the role, bare. Views and caller's memory, no state; any thread.
+// protocol/serf section 2. From Serf protocol 3 on, metadata is a map of tags. Protocol 2 carries
+// only the raw role. Stateless and uses the caller's memory; any thread.
 #pragma once
 
 #include <expected>
@@ -13,7 +13,7 @@
 namespace starling {
 
 enum class TagsError : std::uint8_t { too_long };
-// The message for the user.
+// Returns the error message for the user.
 std::string_view to_text(TagsError error);
 
 // Encodes `tags` into `out` as a node of Serf protocol `protocol` advertises them, and returns the

@@ -4,7 +4,8 @@
 
 namespace starling {
 
-// `size_` when it is not there. One says the short id, another the whole: one question will do.
+// Returns the entry's index, or `size_` if absent. A short id matches its full id, so that
+// announcements in both forms cause only one request.
 std::uint32_t WantList::find(EventId id) const {
   std::uint32_t at = 0;
   const auto same = [&](EventId other) {
@@ -20,44 +21,45 @@ void WantList::remove(std::uint32_t at) {
   entries_[at] = entries_[size_];
 }
 
-void WantList::hear(EventId id, const Announcer& announcer, Instant due, EventSource way,
-                    std::uint32_t version) {
+void WantList::add(EventId id, const Announcer& announcer, Instant due, EventSource source,
+                   std::uint32_t version) {
   const std::uint32_t at = find(id);
   if (at < size_) {
     Entry& entry = entries_[at];
-    // Who gives another cookie has not taken the one that we have shown.
+    // A different cookie from the same peer means that it rejected the cookie in the request.
     const bool corrects =
         entry.announcer.at == announcer.at && entry.announcer.cookie != announcer.cookie;
     if (corrects) entry.due = std::min(entry.due, due);
-    // The pauses have grown because the others do not answer.
-    if (entry.asks > asks_often &&
+    // Earlier announcers caused the backoff, so reset it for a new announcer or version.
+    if (entry.requests > requests_before_backoff &&
         (entry.announcer.at != announcer.at || version > entry.version)) {
-      entry.asks = asks_often;
+      entry.requests = requests_before_backoff;
       entry.due = std::min(entry.due, due);
     }
     entry.announcer = announcer;
     entry.version = std::max(entry.version, version);
-    if (way == EventSource::asked) entry.way = way;
+    if (source == EventSource::requested) entry.source = source;
     return;
   }
   if (size_ == events_max) {
-    const std::uint32_t gone = next_to_go_++ % events_max;
+    const std::uint32_t gone = next_victim_++ % events_max;
     ids_[gone] = id;
     entries_[gone] = {
-        .announcer = announcer, .due = due, .asks = 0, .version = version, .way = way};
+        .announcer = announcer, .due = due, .requests = 0, .version = version, .source = source};
     return;
   }
   ids_[size_] = id;
-  entries_[size_] = {.announcer = announcer, .due = due, .asks = 0, .version = version, .way = way};
+  entries_[size_] = {
+      .announcer = announcer, .due = due, .requests = 0, .version = version, .source = source};
   ++size_;
 }
 
 std::optional<EventSource> WantList::forget(EventId id, std::uint32_t version) {
   const std::uint32_t at = find(id);
   if (at == size_ || version < entries_[at].version) return std::nullopt;
-  const EventSource way = entries_[at].way;
+  const EventSource source = entries_[at].source;
   remove(at);
-  return way;
+  return source;
 }
 
 std::size_t WantList::take_due(Instant now, Instant again, Announcer& announcer,
@@ -65,21 +67,23 @@ std::size_t WantList::take_due(Instant now, Instant again, Announcer& announcer,
   std::size_t count = 0;
   for (std::uint32_t at = 0; at < size_ && count < ids.size();) {
     Entry& entry = entries_[at];
-    // One whole id would make a question for short ones twice as long as what told them.
+    // Do not mix short and full ids. One full id would make the request twice as large as the
+    // announcement.
     const bool alike =
         count == 0 || (entry.announcer == announcer && is_short(ids_[at]) == is_short(ids[0]));
     if (entry.due > now || !alike) {
       ++at;
       continue;
     }
-    if (entry.asks == asks_max) {
+    if (entry.requests == requests_max) {
       remove(at);
       continue;
     }
     announcer = entry.announcer;
     ids[count++] = ids_[at];
-    ++entry.asks;
-    entry.due = now + (again - now) * (1 << (std::max(entry.asks, asks_often) - asks_often));
+    ++entry.requests;
+    entry.due = now + (again - now) * (1 << (std::max(entry.requests, requests_before_backoff) -
+                                             requests_before_backoff));
     ++at;
   }
   return count;

@@ -1,13 +1,13 @@
-// WantList: user events that others have and this node lacks, while it asks for them.
+// WantList: the user events that peers have announced and this node is still fetching.
 //
-// A node that has heard the id of an event asks the node that said it, and when no answer comes,
-// the one that has said it last. After some questions it gives up: the next one that says the id
-// begins anew, so ids that do not exist cost their sender more than us. Owned by one shard, called
-// on its shard. News about members is asked for in the same way (exchange/member_fetch.h): there an
-// id names a member, and `version` is the incarnation that others have.
+// After receiving an unknown id, a node requests the event from the announcer. If no response
+// arrives, it retries with the most recent announcer. It gives up after a few requests and starts
+// again only on the next announcement, so bogus ids cost their sender more than this node. Member
+// updates are fetched in the same way (exchange/member_fetch.h). There, an id identifies a member,
+// and `version` is the announced incarnation. Owned by one shard and called on its thread.
 //
-// Bounds: `events_max` at a time, `asks_max` questions for each; all memory from the arena. Each
-// call looks at all that are wanted.
+// Bounds: `events_max` entries and `requests_max` requests per entry, with all memory from the
+// arena. Each call is O(entries).
 #pragma once
 
 #include <cstdint>
@@ -23,8 +23,8 @@ namespace starling {
 class WantList {
  public:
   static constexpr std::uint32_t events_max = 1'024;
-  static constexpr std::uint32_t asks_max = 8;
-  static constexpr std::uint32_t asks_often = 4;
+  static constexpr std::uint32_t requests_max = 8;
+  static constexpr std::uint32_t requests_before_backoff = 4;
 
   explicit WantList(Arena& arena)
       : ids_(arena.make<EventId>(events_max)), entries_(arena.make<Entry>(events_max)) {}
@@ -35,29 +35,30 @@ class WantList {
     return need.total();
   }
 
-  // A node that has an event, and the cookie it wants to see.
+  // A peer that has an event, and the cookie that a request to it must echo.
   struct Announcer {
     Endpoint at;
     SyncCookie cookie{};
     friend bool operator==(const Announcer&, const Announcer&) = default;
   };
-  // `teller` has the event, which we lack. The first one is to be asked at `due`; later ones are
-  // asked when it has not answered, or at once when it gives another cookie. With too many, those
-  // that were wanted longest give way: they have been asked for, and come without being noted here,
-  // too. `way`: asked, or repaired if a list has shown it; that counts until somebody says the id
-  // of his own accord.
-  void hear(EventId id, const Announcer& announcer, Instant due,
-            EventSource way = EventSource::asked, std::uint32_t version = 0);
-  // The event came, or can never be taken; by which way, when it was wanted. An older `version`
-  // than the one that is wanted changes nothing.
+  // Records that `announcer` has an event that this node lacks. The first announcer is due for a
+  // request at `due`. A later announcer is used for the next retry, or at `due` if the same peer
+  // announces with a different cookie. A full list overwrites its entries round-robin; events that
+  // were already requested are accepted even without an entry. `source` is `repaired` if the id
+  // came from an event list and `asked` otherwise. `asked` overrides `repaired`.
+  void add(EventId id, const Announcer& announcer, Instant due,
+           EventSource source = EventSource::requested, std::uint32_t version = 0);
+  // Removes the entry once the event has arrived or can never be accepted. Returns its source, or
+  // nullopt if there is no entry. Does nothing if `version` is older than the announced version.
   std::optional<EventSource> forget(EventId id, std::uint32_t version = 0);
 
-  // Whom to ask now, and for which events, at most ids.size(); they count as asked and are due
-  // again at `again`, and after `asks_often` questions each time twice as long: a lost datagram is
-  // made up for soon, a member that stands still for a second is asked once it goes on. 0: nothing
-  // is due.
+  // Picks one announcer with due entries, writes up to ids.size() of their ids, and returns the
+  // count, or 0 if nothing is due. The entries count as requested and are due again at `again`.
+  // After `requests_before_backoff` requests, the interval doubles each time. A lost datagram is
+  // thus retried quickly, and a peer that pauses for a second still gets a request after it
+  // resumes.
   std::size_t take_due(Instant now, Instant again, Announcer& announcer, std::span<EventId> ids);
-  // Instant::max() when nothing is wanted.
+  // Returns Instant::max() if the list is empty.
   Instant next_due() const;
   std::uint32_t size() const { return size_; }
 
@@ -65,17 +66,17 @@ class WantList {
   struct Entry {
     Announcer announcer;
     Instant due;
-    std::uint32_t asks;
+    std::uint32_t requests;
     std::uint32_t version;
-    EventSource way;
+    EventSource source;
   };
   std::uint32_t find(EventId id) const;
   void remove(std::uint32_t at);
 
-  std::span<EventId> ids_;  // apart from the rest: they are searched most
+  std::span<EventId> ids_;  // separate from entries_ for fast scans
   std::span<Entry> entries_;
   std::uint32_t size_ = 0;
-  std::uint32_t next_to_go_ = 0;
+  std::uint32_t next_victim_ = 0;
 };
 
 }  // namespace starling

@@ -63,7 +63,7 @@ void force_leave(ShardState& shard, Instant now, std::uint64_t request_id,
   const Ticket ticket = shard.waiters.add(Waiters::Kind::force_leave, request_id);
   if (ticket == 0) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
-                             "too many commands wait for their broadcast");
+                             "too many commands are waiting for a broadcast");
   }
   std::array<std::byte, 1536> buffer;
   Writer out(buffer);
@@ -73,7 +73,7 @@ void force_leave(ShardState& shard, Instant now, std::uint64_t request_id,
   arm_wait(shard, now, ticket);
 }
 
-// Whom a command with a name is about; without a name the engine's first member.
+// Returns the hosted member `name`, or the first hosted member if `name` is empty.
 Hosted* hosted_for(ShardState& shard, std::string_view name) {
   if (!name.empty()) return shard.hosted.find(name);
   return shard.hosted.end() > 0 && shard.hosted.at(0).used ? &shard.hosted.at(0)
@@ -92,13 +92,13 @@ void set_meta(ShardState& shard, Instant now, std::uint64_t request_id,
   const Ticket ticket = wait ? shard.waiters.add(Waiters::Kind::set_meta, request_id) : 0;
   if (wait && ticket == 0) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
-                             "too many commands wait for their broadcast");
+                             "too many commands are waiting for a broadcast");
   }
   member->incarnation = raised(member->incarnation);
   VersionNumbers versions;
   Alive alive = own_alive(shard, *member, versions);
   alive.meta = command.meta;
-  // Armed first: if the broadcast cannot be queued, the ticket comes back at once.
+  // Arm the timeout first: if the broadcast cannot be queued, the ticket completes immediately.
   if (ticket != 0) arm_wait(shard, now, ticket);
   apply_alive(shard, now, alive, {.bootstrap = member, .ticket = ticket});
   if (ticket == 0) shard.report.done(now, request_id, CommandResult::ok);
@@ -157,14 +157,15 @@ void declare_failed(ShardState& shard, Instant now, std::uint64_t request_id,
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-// Ordered events that follow each other fast share a Lamport time, all but equal ones: members
-// remember the events of so many times, however many events those are.
+// Returns the Lamport time for a new event. Ordered events sent in quick succession share a time
+// unless they are identical. Peers remember a fixed number of Lamport times, regardless of how many
+// events each time has.
 LamportTime time_for(ShardState& shard, Instant now, const commands::UserEvent& command) {
   const LamportTime next = shard.events.time();
   if (command.stamp.empty()) return next;
   OrderedEvents& ordered = shard.ordered;
   const bool newest = to_number(ordered.shared) + 1 == to_number(next);
-  const bool equal = shard.events.has_words(ordered.shared, {command.name, command.payload});
+  const bool equal = shard.events.has_content(ordered.shared, {command.name, command.payload});
   if (newest && now < ordered.shared_until && !equal) return ordered.shared;
   ordered.shared = next;
   ordered.shared_until = now + shard.options.swim.gossip_interval / 2;
@@ -198,7 +199,7 @@ void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
   Writer parts(buffer);
   parts.put(gossip_part(command.gossip, gossip));
   if (!command.stamp.empty()) put_event_part(EventPart::stamp, command.stamp, parts);
-  // A push/pull through a Serf member would lose the stamp.
+  // A stamped event must fit in a datagram: a push/pull through a Serf peer would lose the stamp.
   const std::size_t bytes = command.name.size() + command.payload.size() + parts.size();
   if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(shard, bytes))) {
     return shard.report.done(now, request_id, CommandResult::too_large, tx_buffer_size(shard),
@@ -212,12 +213,12 @@ void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
   Writer out(shard.packet_scratch);
   encode(event, out);
   CHECK(out.ok());  // check_size has bounded it
-  apply_user_event(shard, now, event, EventSource::here);
+  apply_user_event(shard, now, event, EventSource::local);
   spread_event(shard, now, event, out.written(), true);
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-// One for each command.
+// Visitor that dispatches each command type.
 struct CommandIn {
   ShardState& shard;
   Instant now;

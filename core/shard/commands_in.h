@@ -1,4 +1,4 @@
-// Commands of the engine's owner. protocol/serf sections 8 and 9.
+// Executes the application's commands. See protocol/serf sections 8 and 9.
 #pragma once
 
 #include "core/api/commands.h"
@@ -7,9 +7,10 @@
 
 namespace starling {
 
+// Executes `command` on this shard and reports its completion, now or later.
 void apply_command(ShardState& shard, Instant now, const Command& command);
 
-// The answer to a command that took a member in.
+// Reports the completion of a commands::Host.
 void answer_host(ShardState& shard, Instant now, std::uint64_t request_id, HostProblem problem);
 
 }  // namespace starling

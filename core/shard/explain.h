@@ -1,6 +1,6 @@
-// Why a member is what it is: what the engine itself knows of one name. See api/explanation.h.
+// Implements commands::Explain: reports the engine's state for one name. See api/explanation.h.
 //
-// Answered by the shard that owns the name. O(1), nothing is kept.
+// Runs on the shard that owns the name. Takes O(1) time and keeps no state.
 #pragma once
 
 #include "core/api/commands.h"

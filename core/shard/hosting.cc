@@ -16,20 +16,20 @@ std::string_view to_text(HostProblem problem) {
     case HostProblem::none:
       return "";
     case HostProblem::already_hosted:
-      return "this member is hosted already";
+      return "member is already hosted";
     case HostProblem::no_place:
-      return "no room for another hosted member";
+      return "hosted member limit reached";
     case HostProblem::table_full:
       return "the member table is full";
     case HostProblem::name_taken:
-      return "another member is alive under this name";
+      return "name is in use by another live member";
   }
   return "";
 }
 
 namespace {
 
-// Whether the table can take a member in under this name.
+// Checks that the table has space for `member` and that its name is free.
 HostProblem look_at(const ShardState& shard, const HostedView& member, std::optional<Slot> row) {
   if (!row) {
     return shard.members.size() == shard.members.capacity() ? HostProblem::table_full
@@ -40,10 +40,10 @@ HostProblem look_at(const ShardState& shard, const HostedView& member, std::opti
   return alive && elsewhere ? HostProblem::name_taken : HostProblem::none;
 }
 
-// Its first alive message, above whatever the cluster remembers of an earlier life. A member that
-// has failed behind another gateway comes here as it would to an agent that has just started: this
-// node does not hold the old address against it, and the others do only until they have forgotten
-// the failure.
+// Queues the member's first alive message, with an incarnation above any known earlier one. A
+// member that failed behind another gateway is accepted as a freshly started agent would accept it:
+// this node ignores the old address. Peers reject the new address until they have forgotten the
+// failure.
 HostProblem introduce(ShardState& shard, Instant now, Hosted& hosted, const HostedView& member,
                       std::optional<Slot> row) {
   const bool known = row && shard.members.listed(*row);
@@ -64,8 +64,8 @@ HostProblem introduce(ShardState& shard, Instant now, Hosted& hosted, const Host
     shard.hosted.remove(hosted);
     return HostProblem::table_full;
   }
-  // An earlier life of it has said that it leaves. Everybody who knows of that would show it as
-  // leaving, and we for ever: nobody else can tell us that it stays.
+  // An earlier run of this member sent a leave intent. Without a join intent, peers that received
+  // it would show the member as leaving, and this node would do so forever.
   if (shard.serf.status(hosted.slot) == MemberStatus::leaving) announce_join(shard, now, hosted);
   return HostProblem::none;
 }
@@ -115,11 +115,12 @@ void abandon(ShardState& shard, Hosted& member) {
 
 void declare_dead(ShardState& shard, Instant now, Hosted& member) {
   const Slot slot = member.slot;
-  abandon(shard, member);  // while the row is ours, we would refute
+  abandon(shard, member);  // first, or this node would refute its own dead message
   if (slot == no_slot) return;
   const std::string_view name = shard.members.name(slot);
   std::string_view speaker = shard.speaker_name();
-  // Whoever says it of himself has left. When nobody else is hosted here it is said by nobody.
+  // A dead message from the member itself means a leave. With no other hosted member, leave the
+  // sender empty.
   if (speaker == name) speaker = {};
   apply_dead(shard, now,
              {.incarnation = shard.members.incarnation(slot), .node = name, .from = speaker}, 0);

@@ -1,8 +1,8 @@
-// Taking members in, and letting them go: what makes a hosted member an ordinary one.
+// Adds and removes hosted members.
 //
-// Its first alive message, its wish to leave, and its sudden end. Of that its host may say nothing:
-// from then on the member is a row that nobody answers for, and is found dead by probing. Or it
-// says so itself.
+// A hosted member starts with an alive message, like any other member. Besides a graceful leave
+// (leave.h), it can end in two ways. The node can abandon it silently, so that its pings go
+// unanswered and probes detect the failure. Or the node can declare it dead.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -12,21 +12,22 @@ namespace starling {
 enum class HostProblem : std::uint8_t {
   none,
   already_hosted,
-  no_place,    // hosted_max is reached, or the slab of names is full
-  table_full,  // no row left
-  name_taken,  // somebody else is alive under this name
+  no_place,    // hosted_max is reached, or the name slab is full
+  table_full,  // the member table has no free row
+  name_taken,  // a live member at another address has this name
 };
 std::string_view to_text(HostProblem problem);
 
-// Starts a member; its alive message is queued. The member is as `validate` wants it. On a shard
-// that is not its home only the name is noted.
+// Starts hosting `member`, which must pass validate(), and queues its alive message. A shard that
+// does not own the member only records its name.
 HostProblem host(ShardState& shard, Instant now, const HostedView& member);
-// The same for a member whose place was chosen by another shard.
+// Like host(), but with the id that another shard has assigned.
 HostProblem host_at(ShardState& shard, Instant now, HostedId id, const HostedView& member);
 
-// The member ends without a word. Called at its home, which tells the other shards.
+// Stops hosting `member` without notifying peers. Call on the owner shard, which notifies the other
+// shards.
 void abandon(ShardState& shard, Hosted& member);
-// The same, and another hosted member declares it dead.
+// Like abandon(), but also broadcasts a dead message from another hosted member.
 void declare_dead(ShardState& shard, Instant now, Hosted& member);
 
 }  // namespace starling

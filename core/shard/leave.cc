@@ -13,14 +13,14 @@ namespace starling {
 
 namespace {
 
-// Members that begin to leave in one turn: some microseconds each.
+// Leaves started per poll. Each takes a few microseconds.
 constexpr std::uint32_t leaves_per_poll = 256;
-// When an engine that leaves looks whether somebody was taken in meanwhile.
+// Interval at which a leaving engine checks for newly hosted members.
 constexpr Duration look_again = std::chrono::milliseconds(100);
-// When the end of a leave is tried again that had no room for what others must hear of it.
+// Retry interval for finishing a leave while the event ring or the shard queues are full.
 constexpr Duration end_again = std::chrono::milliseconds(10);
 
-// The other shards can read how many stay; the mail says who does not.
+// Sets the stage, publishes the count of remaining members, and notifies the other shards.
 void set_stage(ShardState& shard, Hosted& member, LeaveStage stage) {
   shard.hosted.set_leave(member, stage);
   if (shard.alone()) return;
@@ -34,14 +34,14 @@ void pause_before_left(ShardState& shard, Instant now, Hosted& member) {
   shard.wheel.arm(shard.leave_timer(member), now + shard.options.serf.leave_propagate_delay);
 }
 
-// A stage ends when its broadcast was sent out, which the ticket tells, or after the broadcast
-// time-out. When more members leave at once than there are tickets, only the time tells.
+// A stage ends when its ticket reports the broadcast as sent, or after the broadcast timeout. If
+// more members leave at once than there are tickets, only the timeout applies.
 void wait_for(ShardState& shard, Instant now, Hosted& member, Ticket ticket) {
   if (ticket != 0) return arm_wait(shard, now, ticket);
   shard.wheel.arm(shard.leave_timer(member), now + shard.options.serf.broadcast_timeout);
 }
 
-// Stamps a leave intent, believes it and sends it round, if there is anybody.
+// Creates a leave intent, applies it locally, and broadcasts it if there are peers.
 void announce_leave(ShardState& shard, Instant now, const Hosted& member, Ticket ticket) {
   const LeaveIntent intent{
       .time = shard.member_time(), .node = shard.hosted.name(member), .prune = false};
@@ -60,9 +60,9 @@ void leave_memberlist(ShardState& shard, Instant now, Hosted& member) {
   member.swim_left = true;
   const std::string_view name = shard.hosted.name(member);
   const bool heard = shard.anybody_else();
-  // Gossip misses a member of a small cluster once in a hundred times, and whom the intent missed
-  // would take us for failed. A second one, newer than the first, makes its own way together with
-  // the dead message.
+  // In a small cluster, gossip misses a peer about 1% of the time, and a peer that missed the
+  // intent would report a failure. A second, newer intent therefore spreads together with the dead
+  // message.
   announce_leave(shard, now, member, 0);
   const Ticket ticket = heard ? shard.waiters.add(Waiters::Kind::leave_dead, 0, member.id) : 0;
   apply_dead(shard, now,
@@ -72,7 +72,8 @@ void leave_memberlist(ShardState& shard, Instant now, Hosted& member) {
   wait_for(shard, now, member, ticket);
 }
 
-// The shards whose members stay. Whoever is taken in meanwhile is found when we look again.
+// Asks the shards that still have hosted members to start leaving. The next recheck finds members
+// that are added in the meantime.
 void ask_to_leave(ShardState& shard, Instant now) {
   if (shard.alone() || under_way(shard, Purpose::leave)) return;
   std::uint32_t shards = 0;
@@ -90,7 +91,7 @@ void ask_to_leave(ShardState& shard, Instant now) {
 }  // namespace
 
 void arm_wait(ShardState& shard, Instant now, Ticket ticket) {
-  shard.wheel.arm(shard.waiter_timer(Waiters::place(ticket)),
+  shard.wheel.arm(shard.waiter_timer(Waiters::index_of(ticket)),
                   now + shard.options.serf.broadcast_timeout);
 }
 
@@ -141,7 +142,7 @@ void leave_more(ShardState& shard, Instant now) {
 void member_has_left(ShardState& shard, Instant now) {
   if (!shard.leaving.all || !shard.all_left()) return;
   shard.leaving.all = false;
-  // Whoever is taken in from now on stays.
+  // Members hosted from now on do not leave.
   give_up(shard, Purpose::leave);
   shard.wheel.cancel(timer(FixedTimer::leave_more));
   shard.report.done(now, std::exchange(shard.leaving.request_id, 0), CommandResult::ok);
@@ -164,7 +165,7 @@ void end_wait(ShardState& shard, Instant now, const Waiters::Waiter& waiter, boo
     case Waiters::Kind::leave_intent:
     case Waiters::Kind::leave_dead: {
       Hosted& member = shard.hosted.at(to_number(waiter.hosted));
-      if (!member.used) return;  // abandoned meanwhile
+      if (!member.used) return;  // abandoned in the meantime
       if (member.leave == LeaveStage::intent) return leave_memberlist(shard, now, member);
       if (member.leave == LeaveStage::dead) return pause_before_left(shard, now, member);
       return;
@@ -176,8 +177,8 @@ void end_wait(ShardState& shard, Instant now, const Waiters::Waiter& waiter, boo
   }
 }
 
-void wait_due(ShardState& shard, Instant now, std::uint32_t place) {
-  const std::optional<Waiters::Waiter> waiter = shard.waiters.take_place(place);
+void wait_due(ShardState& shard, Instant now, std::uint32_t index) {
+  const std::optional<Waiters::Waiter> waiter = shard.waiters.take_place(index);
   if (waiter) end_wait(shard, now, *waiter, false);
 }
 
@@ -185,7 +186,7 @@ void finish_broadcasts(ShardState& shard, Instant now) {
   const auto finished = [&](std::uint32_t ticket) {
     const std::optional<Waiters::Waiter> waiter = shard.waiters.take(ticket);
     if (!waiter) return;
-    shard.wheel.cancel(shard.waiter_timer(waiter->place));
+    shard.wheel.cancel(shard.waiter_timer(waiter->index));
     end_wait(shard, now, *waiter, true);
   };
   shard.broadcasts.drain_finished(finished);

@@ -1,34 +1,35 @@
-// A graceful leave, and the commands that wait for a broadcast to go out.
+// Graceful leave, and the commands that wait for a broadcast to be sent.
 //
-// protocol/serf section 8: first Serf's leave intent, then memberlist's dead message about
-// ourselves (with the intent once more), then a pause so that both can spread. Each broadcast is
-// waited for at most the broadcast time-out; a time-out does not stop the leave.
+// A leave has three stages (protocol/serf section 8): Serf's leave intent; memberlist's dead
+// message about the member itself, with a second intent; and a delay for both to spread. Each
+// broadcast is awaited for at most the broadcast timeout. A timeout does not abort the leave.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// One hosted member leaves; `token` is answered when it has left.
+// Starts the leave of one hosted member. Completes `request_id` when the member has left.
 void begin_leave(ShardState& shard, Instant now, Hosted& member, std::uint64_t request_id);
-// All of them leave; `token` is answered when the last has left.
+// Starts the leave of all hosted members. Completes `request_id` when the last one has left.
 void leave_all(ShardState& shard, Instant now, std::uint64_t request_id);
-// Those that this shard is home to begin to leave, a portion in a turn; shard 0 sees to it
-// that the others do the same.
+// Starts the leave of the next batch of hosted members that this shard owns. Shard 0 also asks the
+// other shards to start theirs.
 void leave_more(ShardState& shard, Instant now);
-// The timer of a leaving member: the next stage, or, after the pause behind the broadcasts, the
-// end.
+// Timer handler of a leaving member: starts the next stage, or finishes the leave after the
+// propagation delay.
 void leave_due(ShardState& shard, Instant now, Hosted& member);
 
-// Answers the leave of all members if this was the last of them.
+// Completes a pending leave_all() if all hosted members have left.
 void member_has_left(ShardState& shard, Instant now);
-// Arms the time-out of a waiter that was just added.
+// Arms the timeout of a newly added waiter.
 void arm_wait(ShardState& shard, Instant now, Ticket ticket);
-// A waiter's broadcast went out (`finished`) or its time is over.
+// Ends a wait because its broadcast was sent (`finished`) or timed out.
 void end_wait(ShardState& shard, Instant now, const Waiters::Waiter& waiter, bool finished);
-void wait_due(ShardState& shard, Instant now, std::uint32_t place);
+// Timer handler of a waiter: its broadcast has timed out.
+void wait_due(ShardState& shard, Instant now, std::uint32_t index);
 
-// Answers the waiters of broadcasts that were sent out, replaced or dropped.
+// Ends the waits for broadcasts that were sent, replaced or dropped.
 void finish_broadcasts(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -18,22 +18,23 @@ namespace starling {
 
 namespace {
 
-// An ordinary datagram earns at most an ack and a forwarded ping.
+// A typical datagram causes at most an ack and a forwarded ping.
 constexpr std::size_t replies_usual = 2;
 
-// What one datagram may ask for. Members put one ping into it and tell of a few things; packed, a
-// hundred pings are shorter than a single ack, and may name a victim to send it to.
+// Anti-amplification limits per datagram. Real peers send one ping and a few updates. An attacker
+// can compress 100 pings into less space than one ack, and direct the acks at a victim.
 constexpr std::size_t pings_max = replies_usual;
-constexpr std::size_t pings_packed_max = 2;     // times the length of the datagram
-constexpr std::size_t exchanges_max = 8;        // messages of our kind that may earn an answer,
-constexpr std::size_t bytes_an_exchange = 256;  // and one more for so many bytes
-// Times the datagram's length, and bytes that always pass: true ids can hardly be compressed.
+constexpr std::size_t pings_packed_max = 2;  // ping size, as a multiple of the datagram size
+constexpr std::size_t exchanges_max = 8;  // sync and extension messages, which may cause replies,
+constexpr std::size_t bytes_an_exchange = 256;  // plus one for each this many datagram bytes
+// Bytes of id lists: a multiple of the datagram size, plus a fixed allowance. Real ids barely
+// compress.
 constexpr std::size_t ids_packed_max = 2, ids_short = 64;
 
-// Queries that others pass on: one for so many bytes, none that is many times as long as the
-// datagram.
+// Queries: a fixed count, plus one per `bytes_per_query` datagram bytes. Each query is limited to a
+// multiple of the datagram size.
 constexpr std::size_t queries_max = 8, bytes_a_query = 16, queries_packed_max = 8;
-// An answer to pass on comes alone.
+// Relay messages. Real peers send them one per datagram.
 constexpr std::size_t relays_at_once = 2;
 
 void report_fault(ShardState& shard, Instant now, TraceKind kind, const Endpoint& from,
@@ -52,7 +53,7 @@ void apply_decoded(ShardState& shard, Instant now, const Endpoint& from,
   report_fault(shard, now, TraceKind::message_dropped, from, message.error());
 }
 
-// Most of gossip comes through here.
+// The hot path: most gossip consists of alive messages.
 void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& routed,
                          const Endpoint& from) {
   const Bytes body = routed.message.subspan(1);
@@ -65,7 +66,8 @@ void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& ro
   if (origin.canonical) return apply_alive(shard, now, usual, origin);
   apply_decoded(shard, now, from, decode_alive(body, shard.decode_scratch),
                 [&](const Alive& alive) {
-                  // It may have named two members: the first chose the shard, and the last counts.
+                  // A message may repeat the name field. Routing used the first value and decoding
+                  // uses the last.
                   if (!shard.owns(hash_name(alive.node))) {
                     ++shard.counters.messages_dropped;
                     return;
@@ -129,7 +131,7 @@ void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
 
 namespace {
 
-// Messages whose members' rows are fetched from memory together, before the first is applied.
+// Number of messages whose member rows are prefetched together before the first is applied.
 constexpr std::size_t messages_ahead = batch_messages_max;
 
 bool is_serf(Bytes message, SerfType type) {
@@ -141,7 +143,8 @@ bool is_query(Bytes message) {
   return is_serf(message, SerfType::query);
 }
 
-// Senders put the newest first. What they asked one after another is taken in that order.
+// Senders pack the newest query first. Sorting by Lamport time restores the order in which the
+// queries were issued.
 void order_queries(ShardState& shard, std::span<RoutedMessage> routed_messages) {
   if (std::ranges::count_if(routed_messages, is_query, &RoutedMessage::message) < 2) return;
   std::array<std::pair<LamportTime, Bytes>, messages_ahead> queries;
@@ -161,7 +164,8 @@ void order_queries(ShardState& shard, std::span<RoutedMessage> routed_messages) 
 
 void fetch_rows(const ShardState& shard, std::span<const RoutedMessage> routed_messages) {
   if (routed_messages.size() < 2) return;
-  const bool shared = !shard.alone();  // what is known; alone, drop_known_alives has just read it
+  // with one shard, drop_known_alives has just read KnownAlives
+  const bool shared = !shard.alone();
   for (const RoutedMessage& routed : routed_messages) {
     if (routed.subject != NameHash{}) shard.members.prefetch(routed.subject);
   }
@@ -180,12 +184,13 @@ bool is(Bytes message, MessageType type) {
   return message.front() == std::byte{static_cast<std::uint8_t>(type)};
 }
 
-// Several messages of one datagram with the names they are about, without the alives that say
-// nothing new; how many. `news_likely`: their places in the table are fetched meanwhile.
+// Fills `routed_messages` with `messages` and their subjects, omitting alive messages that are
+// already known. Returns the number kept. If `updates_likely`, prefetches the members' table
+// entries.
 std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> messages,
                               std::span<RoutedMessage, messages_ahead> routed_messages,
                               bool news_likely) {
-  // The sender matters where there is a list of those that may send.
+  // With an allow list the sender matters, so every message must be checked.
   const bool asks = shard.view->known && shard.admission.empty();
   const KnownAlives* const known = asks ? &*shard.view->known : nullptr;
   for (std::size_t i = 0; i < messages.size(); ++i) {
@@ -204,8 +209,9 @@ std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> me
   return messages.size() - std::ranges::remove_if(all, old).size();
 }
 
-// Whoever accuses a member of ours pings it as well. The ack takes the refutation along only if the
-// member's shard answers: it may be the one way back, since who was cut off gossips to nobody.
+// A peer that accuses a hosted member pings it in the same datagram. The ack carries the refutation
+// only if the member's owner shard sends it, so both messages are routed there. That ack may be the
+// only way back, because a node that was cut off has no peers to gossip to.
 void keep_together(ShardState& shard, std::span<const RoutedMessage> messages,
                    std::span<Route> routes) {
   if (messages.size() != 2) return;
@@ -217,8 +223,8 @@ void keep_together(ShardState& shard, std::span<const RoutedMessage> messages,
   }
 }
 
-// Each message to the owner of what it is about: here, or in a bundle for another shard. In order
-// for each of them; between shards there is none.
+// Applies each message that this shard owns, and forwards the others to their owners in batches.
+// Order is preserved per shard, but not across shards.
 void deal_out(ShardState& shard, Instant now, std::span<const RoutedMessage> messages,
               const Endpoint& from) {
   std::array<Route, messages_ahead> routes;
@@ -253,13 +259,15 @@ void hand_on(ShardState& shard, Instant now, std::span<RoutedMessage> messages,
   deal_out(shard, now, messages, from);
 }
 
-// Questions in notes are filled up with zeros to the length of an answer, and may well be packed.
+// Requests in direct messages are zero-padded to the size of their response, so they legitimately
+// compress well.
 bool is_direct_message(Bytes message) {
   constexpr std::size_t kind = ExtensionBody(DirectMessageFrame{}).index();
   return message.size() > 1 && std::to_integer<std::size_t>(message[1]) == kind;
 }
 
-// The messages of a datagram of `bytes`, without what it asks for beyond that; how many.
+// Anti-amplification: drops the requests that exceed the allowance for a datagram of `bytes` bytes.
+// Compacts `messages` in place and returns the number kept.
 std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
   std::size_t pings = 0, exchanges = 0, id_bytes = 0, queries = 0, relays = 0, kept = 0;
   for (const Bytes message : messages) {
@@ -283,7 +291,8 @@ std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
   return kept;
 }
 
-// A device or another core has written it, and its messages are found by jumping through it.
+// Prefetches a datagram. A device or another core wrote it, and parsing does not read it
+// sequentially.
 void fetch_datagram(Bytes datagram) {
   constexpr std::size_t bytes_max = 2'048;
   for (std::size_t at = 0; at < std::min(datagram.size(), bytes_max); at += cache_line_bytes) {
@@ -300,7 +309,7 @@ void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool n
   if (result.faulty) {
     ++shard.counters.packets_dropped;
     shard.counters.packets_decrypt_failed += std::string_view(result.fault.layer) == "encryption";
-    // A strange label is named, so that whoever reads the log knows whose packets these are.
+    // Include the label, so that the log shows which cluster the packet came from.
     shard.report.trace(
         now, TraceKind::packet_dropped,
         {.name = label_of(packet.bytes), .endpoint = packet.from, .error = result.fault},
@@ -341,7 +350,7 @@ std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPack
   for (const RxPacket& packet : packets) {
     if (shard.out.packets_left() < shard.out.packets_reserved() + replies_usual) break;
     if (++taken < packets.size()) fetch_datagram(packets[taken].bytes);
-    // News comes in waves.
+    // Updates arrive in bursts: if the last packet had one, this packet probably does too.
     const std::uint64_t before = std::exchange(applied, shard.counters.alive_messages_applied);
     apply_packet(shard, now, packet, shard.alone() && applied > before);
     if (budget.spent()) break;

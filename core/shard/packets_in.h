@@ -1,7 +1,7 @@
-// Received datagrams: peeled into messages, then each message applied by its kind, in order; but
-// queries that came together by their Lamport times.
+// The receive path: decodes datagrams into messages and applies each message by type.
 //
-// protocol/memberlist section 4.7.
+// Messages are applied in order, except that queries from one datagram are sorted by Lamport time.
+// See protocol/memberlist section 4.7.
 #pragma once
 
 #include "core/api/budget.h"
@@ -10,16 +10,18 @@
 
 namespace starling {
 
-// One message, type byte first, that this shard owns. `from` is the datagram's source.
+// Applies one message that this shard owns. The message starts with its type byte, and `from` is
+// the datagram's source.
 void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
                    const Endpoint& from);
 
-// Messages of one datagram that another shard took in, all about what this shard owns. Queries
-// among them change places.
+// Applies the messages of one datagram that this shard owns, whichever shard received it. Reorders
+// the queries in `routed_messages`.
 void apply_routed_messages(ShardState& shard, Instant now, const Endpoint& from,
                            std::span<RoutedMessage> routed_messages);
 
-// Takes packets from the front while the outbox can hold answers and there is time; how many.
+// Processes packets from the front of `packets` while tx buffers remain for replies and `budget` is
+// not spent. Returns the number processed.
 std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPacket> packets,
                           const Budget& budget);
 

@@ -14,19 +14,19 @@ namespace starling {
 
 namespace {
 
-// A query that asks for more is kept so long; nobody waits for a year, and the sum stays in range.
+// Longer timeouts are capped, so that the deadline cannot overflow.
 constexpr Duration timeout_max = std::chrono::hours(24 * 365);
-// Members of older memberlist versions do not know relayed messages.
+// Older memberlist versions do not support relayed messages.
 constexpr std::uint8_t relay_protocol_min = 5;
 constexpr std::size_t relays_max = 255;
-// As PeerList::sample: enough draws while one member in a thousand will do.
+// As in PeerList::sample: enough attempts even if only one member in a thousand qualifies.
 constexpr std::uint64_t relay_draws_max = 16'384;
 
 Duration timeout_of(std::int64_t nanoseconds) {
   return std::clamp(Duration(nanoseconds), Duration(-1), timeout_max);
 }
 
-// "query exceeds limit of 1024 bytes" and the like, on the stack.
+// Formats a message such as "query exceeds limit of 1024 bytes" without allocating.
 class LimitSentence {
  public:
   LimitSentence(std::string_view subject, std::size_t limit) {
@@ -46,7 +46,7 @@ class LimitSentence {
   std::size_t size_ = 0;
 };
 
-// The member that answers for the engine; nullptr when none is left.
+// Returns the hosted member that responds for the engine, or nullptr if none remains.
 Hosted* first_member(ShardState& shard) {
   if (shard.hosted.end() > 0 && shard.hosted.at(0).used) return &shard.hosted.at(0);
   return shard.hosted.speaker();
@@ -63,7 +63,7 @@ void note_answered(Hosted& member, std::uint64_t query) {
 
 // ---- relays -------------------------------------------------------------------------------------
 
-// Up to `wanted` different members that may relay, drawn at random.
+// Picks up to `requested` distinct random members that can relay. Returns the number found.
 std::size_t draw_relays(ShardState& shard, std::span<Slot> chosen, std::size_t wanted) {
   const std::uint32_t peers = shard.peers.size();
   const std::uint64_t draws = std::min<std::uint64_t>(std::uint64_t{3} * peers, relay_draws_max);
@@ -104,17 +104,17 @@ void relay_over_all_shards(ShardState& shard, Bytes message, std::size_t wanted)
   }
 }
 
-// Where an answer goes and what to call its receiver.
+// The destination of a query's acks and responses.
 struct Asker {
   Endpoint endpoint;
   std::string_view name;
   std::uint8_t relay_factor = 0;
 };
 
-// False: the message around the answer is too long, so that nothing was relayed.
+// Returns false, and relays nothing, if the reply with its relay header exceeds the size limit.
 bool relay_answer(ShardState& shard, const Asker& asker, Bytes answer) {
   if (asker.relay_factor == 0) return true;
-  if (shard.serf_total() < std::uint32_t{asker.relay_factor} + 1) return true;  // not worth it
+  if (shard.serf_total() < std::uint32_t{asker.relay_factor} + 1) return true;  // too few members
   Writer out(shard.packet_scratch);
   encode_relay_header({.address = asker.endpoint.address.bytes(),
                        .port = asker.endpoint.port,
@@ -132,9 +132,10 @@ bool relay_answer(ShardState& shard, const Asker& asker, Bytes answer) {
   return true;
 }
 
-// ---- answers ------------------------------------------------------------------------------------
+// ---- acks and responses -------------------------------------------------------------------------
 
-// An answer to ourselves needs no packet. False: it is for somebody else.
+// Applies a reply to one of this node's own queries without a packet. Returns false if the query is
+// from another node.
 bool answer_at_home(ShardState& shard, Instant now, const Asker& asker,
                     const QueryResponse& answer) {
   ++shard.counters.query_answers_sent;
@@ -146,7 +147,7 @@ bool answer_at_home(ShardState& shard, Instant now, const Asker& asker,
   return true;
 }
 
-// The ack of one member, as a user message.
+// One member's ack, encoded as a user message.
 class AckMessage {
  public:
   AckMessage(LamportTime time, std::uint32_t id, std::string_view member)
@@ -163,24 +164,24 @@ class AckMessage {
   const QueryResponse response;
 
  private:
-  std::array<std::byte, 1536> room_;  // for a name of the longest permitted length
+  std::array<std::byte, 1536> room_;  // fits a name of maximum length
   std::size_t bytes_ = 0;
 };
 
-// ---- queries seen -------------------------------------------------------------------------------
+// ---- received queries ---------------------------------------------------------------------------
 
-// Whom a query is for, of the members hosted here.
+// The hosted members that a query addresses.
 struct Addressees {
-  bool first = false;    // the one who answers
-  bool by_tags = false;  // somebody, if their tags fit
+  bool first = false;    // the first hosted member, which responds
+  bool by_tags = false;  // some member, if its tags match
 };
 
 Addressees acknowledge_all(ShardState& shard, Instant now, const Query& query, const Asker& asker) {
   Addressees to;
   const Hosted* const first = first_member(shard);
   const bool acks = (query.flags & Query::flag_ack) != 0 && !asker.endpoint.address.empty();
-  // A turn has a bounded number of packets, and what does not fit is lost. So acks share them, some
-  // dozens in each, and the copies for relays come last.
+  // A poll has a limited number of tx buffers, and any excess is dropped. Acks are therefore
+  // batched, dozens per packet, and the relayed copies are sent last.
   PacketBatcher direct(shard, asker.endpoint);
   shard.hosted.for_each([&](Hosted& member) {
     const std::string_view name = shard.hosted.name(member);
@@ -230,7 +231,8 @@ bool apply_query(ShardState& shard, Instant now, const Query& query) {
                     .name = query.source_node,
                     .relay_factor = query.relay_factor};
   const Addressees to = acknowledge_all(shard, now, query, asker);
-  // With filters by tags the owner has to know even if only another hosted member may ack.
+  // The application evaluates tag filters, so it needs the query even if only another hosted member
+  // may match.
   if (to.first || to.by_tags) {
     const AnswerableQuery& noted =
         shard.answerable.add({.time = query.time,
@@ -257,10 +259,11 @@ void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
   Hosted* const self = command.name.empty() ? first_member(shard) : shard.hosted.find(command.name);
   if (query == nullptr) return refuse(CommandResult::too_late);
   if (self == nullptr) return refuse(CommandResult::not_hosted);
-  // Which of the others a filter lets through is not remembered.
+  // The engine does not record which other hosted members matched the filters.
   const bool first = self == first_member(shard);
   if (!first && query->filtered) {
-    return refuse(CommandResult::refused, "the query is not for everybody");
+    return refuse(CommandResult::refused,
+                  "only the first hosted member can respond to a filtered query");
   }
   const std::size_t limit = shard.options.serf.query_response_bytes_max;
   const LimitSentence too_long("response", limit);
@@ -270,7 +273,7 @@ void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
                                .from = shard.hosted.name(*self),
                                .flags = 0,
                                .payload = command.payload};
-  std::array<std::byte, 36'864> buffer;  // the largest limit, and a name
+  std::array<std::byte, 36'864> buffer;  // the maximum response limit plus a name
   Writer out(buffer);
   encode(response, out);
   if (!out.ok() || out.size() > limit) {
@@ -289,7 +292,7 @@ void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
                     .name = shard.answerable.source(*query),
                     .relay_factor = query->relay_factor};
   if (asker.endpoint.address.empty()) {
-    return refuse(CommandResult::refused, "the query names no address to answer to");
+    return refuse(CommandResult::refused, "query has no reply address");
   }
   if (!answer_at_home(shard, now, asker, response)) {
     send_user_message(shard, asker.endpoint, out.written());
@@ -320,7 +323,7 @@ void acknowledge_query(ShardState& shard, Instant now, std::uint64_t request_id,
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-// ---- our own queries ----------------------------------------------------------------------------
+// ---- queries started by this node ---------------------------------------------------------------
 
 Duration default_query_timeout(const ShardState& shard) {
   const std::uint32_t others = shard.alone() ? shard.live_others : shard.view->live_others();
@@ -362,9 +365,9 @@ void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
                              shard.options.capacity.open_queries_max, "too many queries are open");
   }
   ++shard.counters.queries_asked;
-  shard.wheel.arm(shard.query_timer(open->place), open->deadline);
+  shard.wheel.arm(shard.query_timer(open->index), open->deadline);
   broadcast_serf(shard, SerfQueue::queries, out.written());
-  // Before the first answer, which may be our own.
+  // Report completion before the first reply, which may come from this node.
   shard.report.done(now, request_id, CommandResult::ok);
   apply_query(shard, now, query);
 }
@@ -391,7 +394,7 @@ void apply_query_response(ShardState& shard, Instant now, const QueryResponse& r
   const bool is_ack = (response.flags & QueryResponse::flag_ack) != 0;
   if (is_ack && !query->want_acks) return;
   const AnswerKind kind = is_ack ? AnswerKind::ack : AnswerKind::response;
-  switch (shard.open_queries.note(*query, kind, hash_name(response.from))) {
+  switch (shard.open_queries.add_reply(*query, kind, hash_name(response.from))) {
     case OpenQueries::Verdict::duplicate:
       ++(is_ack ? shard.counters.query_acks_duplicate : shard.counters.query_responses_duplicate);
       return;
@@ -412,25 +415,26 @@ void apply_query_response(ShardState& shard, Instant now, const QueryResponse& r
 
 namespace {
 
-// Serf's client forgets answers that it has not shown yet when the end comes right behind them.
+// Delay before an early QueryDone. Serf's client discards responses that it has not yet printed if
+// the end follows them immediately.
 constexpr Duration last_words = std::chrono::milliseconds(200);
 
 }  // namespace
 
-void query_due(ShardState& shard, Instant now, std::uint32_t place) {
-  OpenQuery& query = shard.open_queries.at(place);
+void query_due(ShardState& shard, Instant now, std::uint32_t index) {
+  OpenQuery& query = shard.open_queries.at(index);
   if (!query.used) return;
   if (!query.ended) shard.report.answer(now, events::QueryDone{query.request_id});
   if (now >= query.deadline) return shard.open_queries.close(query);
   query.ended = true;
-  shard.wheel.arm(shard.query_timer(place), query.deadline);
+  shard.wheel.arm(shard.query_timer(index), query.deadline);
 }
 
 void end_query(ShardState& shard, Instant now, std::uint64_t request_id,
                const commands::EndQuery& command) {
-  const OpenQuery* const query = shard.open_queries.asked_by(command.asked_by);
+  const OpenQuery* const query = shard.open_queries.find_by_request_id(command.asked_by);
   if (query != nullptr && !query->ended) {
-    shard.wheel.arm(shard.query_timer(query->place), std::min(query->deadline, now + last_words));
+    shard.wheel.arm(shard.query_timer(query->index), std::min(query->deadline, now + last_words));
   }
   shard.report.done(now, request_id, CommandResult::ok);
 }

@@ -1,14 +1,15 @@
-// Queries: asked by our owner, seen from others, answered, and what comes back.
+// Serf queries: starting, receiving, responding, and collecting acks and responses.
 //
-// protocol/serf sections 10 and 11. All of it happens on shard 0, but for handing relayed
-// answers on. A query is for every member hosted here that its filters let through: each acks it,
-// and the engine's first member is the one that answers, once, when the owner says so. The owner
-// may answer for others as well, once each, when the query is for everybody: Serf's key queries
-// count an answer of each member.
+// See protocol/serf sections 10 and 11. Everything runs on shard 0, except sending to relays. A
+// query addresses every hosted member that matches its filters, and each of them acks it. The first
+// hosted member responds, once, on the application's command. If the query has no filters, the
+// application may also respond once for each other hosted member, because Serf's key queries expect
+// a response from every member.
 //
-// Acks and responses go straight to the asker as user messages, and through `relay factor` random
-// members besides. Those to ourselves do not touch the network: our own address may not lead back
-// to us. The default time-out is gossip interval * 16 * ceil(log10(N + 1)) for N living members.
+// Acks and responses go directly to the originator as user messages, and also through
+// `relay_factor` random members. Replies to this node's own queries bypass the network, because its
+// advertised address may not be reachable locally. The default timeout is gossip interval * 16 *
+// ceil(log10(N + 1)) for N live members.
 #pragma once
 
 #include "core/api/commands.h"
@@ -18,7 +19,7 @@
 
 namespace starling {
 
-// Commands of our owner; `token` as in Command.
+// Handlers for the query commands. Each reports its completion with `request_id`.
 void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
                const commands::Query& command);
 void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
@@ -28,18 +29,20 @@ void acknowledge_query(ShardState& shard, Instant now, std::uint64_t request_id,
 void end_query(ShardState& shard, Instant now, std::uint64_t request_id,
                const commands::EndQuery& command);
 
-// The time-out that a query gets which names none.
+// Returns the timeout for a query that specifies none.
 Duration default_query_timeout(const ShardState& shard);
 
-// A query that came, by gossip or from ourselves. True: news that should be broadcast on.
+// Applies a query from gossip or from this node. Returns true if the query is new and should be
+// rebroadcast.
 bool apply_query(ShardState& shard, Instant now, const Query& query);
+// Applies an ack or response to one of this node's queries.
 void apply_query_response(ShardState& shard, Instant now, const QueryResponse& response);
-// Somebody's answer to somebody else.
+// Forwards a peer's ack or response to the query's originator.
 void apply_relay(ShardState& shard, Instant now, const Relay& relay);
-// Mail: hands a relay message to random members of this shard.
+// Shard message handler: sends a relay message to random members that this shard owns.
 void relay_answer_for(ShardState& shard, const shard_messages::AnswerRelays& mail);
 
-// The deadline of an open query has come.
-void query_due(ShardState& shard, Instant now, std::uint32_t place);
+// Timer handler of an open query: its deadline or early end has been reached.
+void query_due(ShardState& shard, Instant now, std::uint32_t index);
 
 }  // namespace starling

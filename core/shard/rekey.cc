@@ -11,11 +11,11 @@ namespace starling {
 
 namespace {
 
-// Rows that a turn takes into the new digest: some hundred nanoseconds each.
+// Rows added to the new digest per poll. Each takes a few hundred nanoseconds.
 constexpr std::uint32_t rekey_rows_per_poll = 4'096;
 constexpr Duration between_portions = std::chrono::milliseconds(1);
 
-// A keyring as mail: each key after its length.
+// Size of a keyring in a shard message, where each key is prefixed by its length.
 constexpr std::size_t keyring_bytes_max = Keyring::keys_max * (1 + AesKey::bytes_max);
 
 Bytes write_keyring(const Keyring& keyring, std::span<std::byte, keyring_bytes_max> buffer) {
@@ -41,7 +41,7 @@ Keyring read_keyring(Bytes bytes) {
   return keyring;
 }
 
-// Serf's words.
+// Returns Serf's message for `error`.
 std::string_view refusal(KeyringError error) {
   switch (error) {
     case KeyringError::full:
@@ -59,7 +59,7 @@ void work_with(ShardState& shard, const Keyring& keyring) {
   shard.cipher.rekey(shard.keyring);
 }
 
-// Lets the other shards know whether this one's digest can be read.
+// Publishes to the other shards whether this shard's digest is complete.
 void note_epoch(ShardState& shard) {
   if (shard.alone()) return;
   const std::uint32_t under = static_cast<std::uint32_t>(shard.key_change.number) * 2;
@@ -80,7 +80,7 @@ void begin_new_digest(ShardState& shard, Instant now) {
   rekey_digest_more(shard, now);
 }
 
-// Whatever the keyring is by now.
+// Sends the current keyring, which on a retry may be newer than the request.
 void send_keys(ShardState& shard, ShardId shard_id, std::uint64_t request) {
   std::array<std::byte, keyring_bytes_max> buffer;
   post(shard, shard_id,
@@ -102,7 +102,7 @@ void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
   if (!key) return refuse("key size must be 16, 24 or 32 bytes");
   if (under_way(shard, Purpose::keys)) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
-                             "another key is being changed");
+                             "another key change is in progress");
   }
   Keyring keyring = shard.keyring;
   using Change = commands::ChangeKeys::Change;
@@ -121,7 +121,7 @@ void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
 }
 
 void take_keys(ShardState& shard, Instant now, ShardId from, const shard_messages::Keys& mail) {
-  // The same keyring may come twice, an older one never comes after it.
+  // A keyring may arrive twice, but an older one never follows a newer one.
   if (shard.key_change.number != mail.number) {
     shard.key_change.number = mail.number;
     const Keyring keyring = read_keyring(mail.keyring);

@@ -1,15 +1,14 @@
-// Changes of the keyring while the engine runs.
+// Keyring changes at run time.
 //
-// protocol/serf section 11, protocol/memberlist section 18. shard 0 decides and hands its
-// whole keyring on, so that a record that is lost costs nothing but another try; the command ends
-// when every shard works with the new keys. A packet is opened with the keys of the moment it is
-// taken, a stream frame with those of the moment it is complete, so a change loses neither. Key
-// schedules have their room since the start; nothing is allocated.
+// See protocol/serf section 11 and protocol/memberlist section 18. Shard 0 validates a change and
+// sends its whole keyring to the other shards, so a lost shard message only needs a retry. The
+// command completes when every shard uses the new keys. A packet is decrypted with the keys in use
+// when it is processed, and a stream frame with those in use when it is complete, so a change loses
+// neither. Key schedules are preallocated.
 //
-// Another primary key makes other digests, too (core/digest/symbol.h). They are made anew, a
-// portion of the rows at a time; until that is done the node exchanges full states, and for one
-// push/pull interval it starts no exchange by digests, because its peers change their key at about
-// the same time.
+// A new primary key also changes the digest (core/digest/symbol.h), which is rebuilt in batches of
+// rows. Until the rebuild ends, the node exchanges full states. It also starts no digest exchange
+// for one push/pull interval, because its peers change their keys at about the same time.
 #pragma once
 
 #include "core/api/commands.h"
@@ -17,17 +16,16 @@
 
 namespace starling {
 
-// Refused with Serf's words; one change at a time.
+// Executes commands::ChangeKeys on shard 0, one change at a time. Errors use Serf's messages.
 void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
                  const commands::ChangeKeys& command);
-// Another shard: takes shard 0's keyring and says so.
+// On the other shards: installs the keyring from shard 0 and acknowledges it.
 void take_keys(ShardState& shard, Instant now, ShardId from, const shard_messages::Keys& mail);
-// shard 0: `from` works with it.
+// On shard 0: records that shard `from` uses the new keyring.
 void keys_taken(ShardState& shard, Instant now, ShardId from,
                 const shard_messages::KeysTaken& mail);
 
-// Takes a portion of the rows into the digest of the new key; arms its own timer while more are
-// left.
+// Adds the next batch of rows to the digest for the new key. Rearms its timer while rows remain.
 void rekey_digest_more(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -38,21 +38,22 @@ namespace starling {
 
 namespace {
 
-// Commands taken in one turn; the rest wait for the next.
+// Commands executed per poll; the rest wait for the next poll.
 constexpr std::size_t commands_per_poll = 64;
-// Timers fired in one turn; some microseconds each, a suspicion that ends most of all.
+// Timers fired per poll. Each takes a few microseconds; an expiring suspicion takes longest.
 constexpr std::uint32_t timers_per_poll = 64;
 constexpr Duration timers_yield_for = std::chrono::milliseconds(1);
 
-// How soon to look again whether the owner has made room, or the other shards have heard all.
+// Interval for rechecking whether the application has drained events, or whether the other shards
+// have read their input after a pause.
 constexpr Duration between_looks = std::chrono::milliseconds(10);
 
-// The blanks that one timer may fill, at most.
+// Returns the maximum number of tx buffers that one timer can fill.
 std::size_t packets_of_timer(const ShardState& shard) {
   return std::max(gossip_packets_max(shard), probe_packets_max(shard));
 }
 
-// What is queued from now on is as old as this turn.
+// Sets the enqueue time for messages queued during this poll.
 void set_queue_times(ShardState& shard, Instant now) {
   for (Dissemination* queue :
        {&shard.broadcasts, &shard.intent_queue, &shard.query_queue, &shard.event_queue}) {
@@ -89,7 +90,7 @@ void ShardImpl::start(Instant now) {
   shard_.probing.tick_due = now + swim.probe_interval;
   arm(FixedTimer::probe_tick, swim.probe_interval);
   if (swim.push_pull_interval.count() > 0 && shard_.id == shard_zero) {
-    // A random start keeps nodes that came up together from exchanging states together.
+    // A random offset keeps nodes that started together from synchronizing their push/pulls.
     const auto spread = static_cast<std::uint64_t>(swim.push_pull_interval.count());
     arm(FixedTimer::push_pull,
         Duration(static_cast<std::int64_t>(shard_.rng.below(spread))) + swim.push_pull_interval);
@@ -105,7 +106,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
                            const Budget& budget) {
   note_turn(shard_, now);
   shard_.pause_guard.begin(now);
-  // Asked before mail is taken, so that all they had for this shard is among it.
+  // Check before reading shard messages, so that this poll sees everything the other shards
+  // forwarded.
   const Instant pause = shard_.pause_guard.since();
   const bool others_heard =
       pause == Instant::min() || shard_.alone() || shard_.view->heard_since(pause, shard_.id);
@@ -116,13 +118,13 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   set_queue_times(shard_, now);
 
   const Commands commands = take_commands(now, budget);
-  shard_.pace.full_polls = rx.size() >= burst_usual ? shard_.pace.full_polls + 1 : 0;
+  shard_.overload.full_polls = rx.size() >= burst_usual ? shard_.overload.full_polls + 1 : 0;
   const bool more_shard_messages = apply_shard_messages(shard_, now, budget);
   const std::size_t taken = apply_packets(shard_, now, rx, budget);
   const bool all_read = rx.empty() && !more_shard_messages;
   if (all_read && others_heard) shard_.pause_guard.caught_up();
   shard_.out.begin_timers();
-  // The answer that a timer would miss may be among what the budget has left for the next turn.
+  // The input that the budget deferred may contain the ack that a timer is waiting for.
   const bool cut_short = budget.clock != nullptr && (taken < rx.size() || more_shard_messages) &&
                          shard_.wheel.next_due() > now - timers_yield_for;
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
@@ -137,28 +139,28 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   shard_.publish();
   if (rx.empty() && !shard_.alone()) {
     // Pairs with the acquire load in NodeView::heard_since().
-    shard_.view->shard(shard_.id).heard.store(now.time_since_epoch().count(),
-                                              std::memory_order_release);
+    shard_.view->shard(shard_.id).last_drained.store(now.time_since_epoch().count(),
+                                                     std::memory_order_release);
   }
 
   PollResult result;
   result.rx_consumed = static_cast<std::uint32_t>(taken);
   result.tx_count = static_cast<std::uint32_t>(shard_.out.filled());
-  shard_.out.lend({});  // they are the caller's again: stream events have no blanks
+  shard_.out.lend({});  // return the buffers to the caller; stream events have no tx buffers
   result.shards_to_wake = shard_.queues.take_written();
   result.events_ready = shard_.report.take_sent() || commands.taken > 0;
   const bool more = more_shard_messages || !all_fired || taken < rx.size() || commands.more;
   result.next_due = more ? now : timers_wait ? now + between_looks : shard_.wheel.next_due();
-  // Nobody wakes the shard when the owner has drained its events.
+  // Nothing wakes the shard when the application drains its events, so poll again soon.
   if (commands.waiting || shard_.report.waits()) {
     result.next_due = std::min(result.next_due, now + between_looks);
   }
   shard_.pause_guard.end(result.next_due);
-  shard_.pace.turn_due = result.next_due;
+  shard_.overload.turn_due = result.next_due;
   return result;
 }
 
-// One by one: the answer to each may be what makes the next wait.
+// Takes commands one at a time, because each completion event may block the next command.
 ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) {
   Commands commands;
   const auto take = [&](Bytes record) { route_command(shard_, now, record); };
@@ -180,16 +182,16 @@ bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
   return true;
 }
 
-// A node at rest is not woken five times a second to find that it has nothing to say. One of
-// several shards is: with each tick it counts whom the others may gossip to.
+// An idle single-shard node is not woken for gossip ticks. With several shards the tick always
+// runs, because it also counts the gossip targets for the other shards.
 void ShardImpl::arm_gossip(Instant now) {
   const Duration interval = shard_.options.swim.gossip_interval;
   const TimerId tick = timer(FixedTimer::gossip);
   if (interval <= Duration::zero()) return;
-  // Whoever hears an id has to ask, which takes time at each hop. So such news gets a round of its
-  // own at once, if there was none within the last interval. The ticks stay where they are: were
-  // they to follow the news, all nodes would gossip at the same instants, and news would go one hop
-  // in an interval.
+  // A peer that receives an id must request the update, which adds latency at each hop.
+  // Announcements therefore get an immediate extra round, at most once per interval. Regular ticks
+  // keep their phase: if they followed the updates, all nodes would gossip at the same instants,
+  // and an update would advance only one hop per interval.
   const TimerId surplus = timer(FixedTimer::gossip_surplus);
   if (shard_.announcements_queued && !shard_.is_overloaded() && !shard_.wheel.armed(surplus)) {
     shard_.wheel.arm(surplus, std::max(now, gossip_news_ + interval));
@@ -280,8 +282,8 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
       return ask_for_events(shard_, now);
     case FixedTimer::member_wants:
       return ask_about_members(shard_, now);
-    case FixedTimer::uncertain_events:
-      return shard_.events.make_certain();
+    case FixedTimer::provisional_events:
+      return shard_.events.confirm_provisional();
     case FixedTimer::event_trace:
       return event_trace_due(shard_, now);
     case FixedTimer::digest_rekey:
@@ -296,7 +298,7 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
     case FixedTimer::flap_damping:
       return flap_damping_due(shard_, now);
     case FixedTimer::urgent_more:
-      return;  // the turn goes on with it by itself
+      return;  // poll() continues the work in urgent_tick()
     case FixedTimer::urgent:
       return urgent_due(shard_, now);
     case FixedTimer::liveness_connections:

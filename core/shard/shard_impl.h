@@ -1,10 +1,10 @@
-// A shard: one partition of a node, turned by its shard. The table of contents of a turn.
+// ShardImpl: the implementation behind Shard, which defines the order of work in a poll.
 //
-// Commands, then mail and datagrams, then timers that are due: a process that was stopped for a
-// while first hears all that came in meanwhile and only then decides who has failed (hearing.h).
-// Each turn takes a bounded number of everything, so that a ping never waits behind a hundred
-// thousand timers. Pure: no clock, no thread, no system call, no allocation after construction.
-// Composition only; the work is in the files beside.
+// A poll handles commands, then shard messages and datagrams, then expired timers. After a process
+// pause, the shard therefore reads all pending input before it declares any member failed (see
+// PauseGuard). Each kind of work is bounded per poll, so a ping never waits behind 100,000 timers.
+// The class uses no clock, thread or system call, and does not allocate after construction. It only
+// composes the handlers in the neighboring files.
 #pragma once
 
 #include "core/api/budget.h"
@@ -33,22 +33,22 @@ class ShardImpl {
   void start(Instant now);
   struct Commands {
     std::size_t taken = 0;
-    bool more = false;     // may be there: the turn has taken its portion
-    bool waiting = false;  // some must wait until the owner or another shard has caught up
+    bool more = false;     // the batch limit or budget was reached; more may be queued
+    bool waiting = false;  // commands are blocked until the application or a shard catches up
   };
   Commands take_commands(Instant now, const Budget& budget);
-  // Fires what is due, a portion of it in one turn; false when there is more.
+  // Fires a batch of expired timers. Returns false if more remain.
   bool fire_timers(Instant now, const Budget& budget);
-  // False: not enough blanks; the timer is armed again for the next turn.
+  // Fires one timer. If too few tx buffers remain, rearms it for the next poll and returns false.
   bool fire(Instant now, TimerId id);
   void fire_fixed(Instant now, FixedTimer id);
-  // Sees to it that the gossip tick comes when it has something to do.
+  // Arms the gossip timer if there is anything to gossip.
   void arm_gossip(Instant now);
 
   ShardState shard_;
   RingReader commands_;
-  Instant gossip_tick_{};  // the last one, or the start: the others lie whole intervals from it
-  Instant gossip_news_{};  // the last round for the sake of news by id
+  Instant gossip_tick_{};  // last tick, or the start; later ticks follow at whole intervals
+  Instant gossip_news_{};  // last extra round for announcements by id
 };
 
 }  // namespace starling

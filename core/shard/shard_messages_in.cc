@@ -39,8 +39,8 @@ namespace starling {
 
 namespace {
 
-// Records taken from each sender between two looks at the room for packets, and how often in a
-// turn: a burst of packets makes no more than that.
+// Messages taken from each sender between checks for free tx buffers, and the number of such
+// batches per poll. One burst of packets produces no more than that.
 constexpr std::size_t shard_messages_per_poll = 32;
 constexpr int helpings_per_poll = 8;
 
@@ -63,7 +63,7 @@ void apply_merged(ShardState& shard, Instant now, Bytes message) {
   }
 }
 
-// The hosted member in this place; nullptr when that has been used again since.
+// Returns the hosted member with this id, or nullptr if the id was freed or reused.
 Hosted* hosted_at(ShardState& shard, HostedId id, std::uint32_t generation) {
   const std::uint32_t place = to_number(id);
   if (place >= shard.hosted.end()) return nullptr;
@@ -71,13 +71,13 @@ Hosted* hosted_at(ShardState& shard, HostedId id, std::uint32_t generation) {
   return member.used && member.generation == generation ? &member : nullptr;
 }
 
-// One for each kind of mail.
+// Visitor that dispatches each shard message type.
 struct ShardMessageIn {
   ShardState& shard;
   Instant now;
   ShardId from;
 
-  // ---- what the network said
+  // ---- input from the network
 
   void operator()(const shard_messages::MessageBatch& mail) {
     std::array<RoutedMessage, batch_messages_max> routed_messages;
@@ -92,7 +92,7 @@ struct ShardMessageIn {
     apply_listed_status(shard, now, mail.merge, {mail.name, hash_name(mail.name), mail.time});
   }
 
-  // ---- sending through our members
+  // ---- sending to members that this shard owns
 
   void operator()(const shard_messages::Gossip& mail) { send_for_others(shard, now, from, mail); }
   void operator()(const shard_messages::HostSuspected& mail) {
@@ -168,13 +168,13 @@ struct ShardMessageIn {
     if (shard.sync && !shard.wheel.armed(timer(FixedTimer::cells))) gather_cells(shard, now);
   }
 
-  // ---- what the owner of the engine wants
+  // ---- application commands
 
   void operator()(const shard_messages::Command& mail) {
     ++shard.commands.taken;
     apply_command(shard, now, decode_command(mail.record));
   }
-  // Its home decides whether the member may come; the others take note of its name.
+  // The owner shard decides whether to host the member; the others only record its name.
   void operator()(const shard_messages::Host& mail) {
     if (mail.home) ++shard.commands.taken;
     const HostProblem problem =
@@ -193,7 +193,7 @@ struct ShardMessageIn {
     shard.hosted.remove(*member);
   }
   void operator()(const shard_messages::LeaveWanted& mail) {
-    // Once begun it goes on by itself.
+    // Once started, the leave continues on its own timer.
     if (!shard.wheel.armed(timer(FixedTimer::leave_more))) leave_more(shard, now);
     post(shard, from, shard_messages::LeaveBegun{.request = mail.request});
   }
@@ -217,7 +217,7 @@ struct ShardMessageIn {
   void operator()(const shard_messages::KeysTaken& mail) { keys_taken(shard, now, from, mail); }
 };
 
-// The shard of the hosted member that a command names, or the engine's first without a name.
+// Returns the owner of the hosted member `name`, or of the first hosted member if `name` is empty.
 ShardId home_of(ShardState& shard, std::string_view name) {
   const Hosted* member = name.empty() ? shard.hosted.speaker() : shard.hosted.find(name);
   if (name.empty() && shard.hosted.end() > 0 && shard.hosted.at(0).used)
@@ -225,7 +225,7 @@ ShardId home_of(ShardState& shard, std::string_view name) {
   return member == nullptr ? shard.id : shard.home(*member);
 }
 
-// The shard that a command belongs to: this one, unless it is about a single member.
+// Visitor that selects the shard for a command: this shard, unless the command concerns one member.
 struct CommandOwner {
   ShardState& shard;
 
@@ -243,7 +243,7 @@ struct CommandOwner {
     return shard_id == dealt.end() ? shard.id
                                    : ShardId{static_cast<std::uint8_t>(shard_id - dealt.begin())};
   }
-  ShardId operator()(const auto&) { return shard.id; }  // commands::Host asks its home itself
+  ShardId operator()(const auto&) { return shard.id; }  // commands::Host contacts the owner itself
 
   ShardId owner(std::string_view name) const { return shard.buckets.owner(hash_name(name)); }
 };
@@ -253,7 +253,7 @@ struct CommandOwner {
 bool apply_shard_messages(ShardState& shard, Instant now, const Budget& budget) {
   if (shard.alone()) return false;
   for (int helping = 0; helping < helpings_per_poll; ++helping) {
-    // Records may send packets; what finds no room for them waits in its ring.
+    // Handlers may send packets, so messages stay queued while tx buffers are short.
     if (shard.out.packets_left() <= shard.out.packets_reserved()) return true;
     const bool more =
         shard.queues.drain(shard_messages_per_poll, [&](ShardId from, const ShardMessage& mail) {
@@ -288,7 +288,7 @@ void route_command(ShardState& shard, Instant now, Bytes record) {
     return;
   }
   shard.report.done(now, command.request_id, CommandResult::no_capacity, 0,
-                    "the shard of this member is too busy");
+                    "command queue of the member's shard is full");
 }
 
 }  // namespace starling

@@ -1,4 +1,4 @@
-// What the other shards of this node have to say, and which shard a command is for.
+// Handles messages from the other shards of this node, and routes commands to shards.
 #pragma once
 
 #include "core/api/budget.h"
@@ -6,13 +6,13 @@
 
 namespace starling {
 
-// Takes mail while the outbox can hold answers. True when there may be more.
+// Applies shard messages while tx buffers remain for replies. Returns true if more may be waiting.
 bool apply_shard_messages(ShardState& shard, Instant now, const Budget& budget = {});
 
-// Whether shard 0 may take a command now: its answer can be kept, whichever shard gives it,
-// and the other shards have room for what it makes them do.
+// Returns whether shard 0 may take a command now. That requires space for the completion event on
+// any shard, and space in the other shards' queues.
 bool takes_commands(const ShardState& shard);
-// A command that arrived at shard 0: done here, or sent to the shard that owns its subject.
+// On shard 0: executes a serialized command, or forwards it to the shard that owns its subject.
 void route_command(ShardState& shard, Instant now, Bytes record);
 
 }  // namespace starling

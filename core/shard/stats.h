@@ -1,29 +1,29 @@
-// The numbers of all shards, added up for stats commands.
+// Implements commands::Stats by summing the statistics of all shards.
 //
-// shard 0 asks the others. One gathering runs at a time, for everybody who asked before it
-// began; who asks meanwhile waits for the next, so no answer is older than its question. With one
-// shard the answer is there at once.
+// Shard 0 queries the other shards. One collection runs at a time and serves the requests that
+// arrived before it began. Later requests wait for the next collection, so a response is never
+// older than its request. With one shard the response is immediate.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// The numbers of this shard.
+// Returns the statistics of this shard.
 Stats stats_of(const ShardState& shard);
 
-// Command `token` wants the numbers of the node.
+// Starts or queues a collection for the command with `request_id`.
 void want_stats(ShardState& shard, Instant now, std::uint64_t request_id);
-// Whether one more may want them now.
+// Returns whether another stats request can be queued.
 inline bool takes_stats(const ShardState& shard) {
   return shard.stats.next.count < StatsGathering::Tokens::tokens_max;
 }
-// Another shard: shard 0 wants its numbers.
+// On the other shards: sends this shard's statistics to shard 0.
 void send_stats(ShardState& shard, ShardId to, const shard_messages::StatsWanted& mail);
-// A shard has sent its numbers.
+// On shard 0: adds the statistics from shard `from`.
 void add_stats(ShardState& shard, Instant now, ShardId from, const shard_messages::StatsPart& mail);
-// Answers who waits for numbers that are there. They are long: while the owner is behind they wait
-// here, not with the reporter. In every turn of shard 0.
+// Reports a completed collection to the waiting requests; called in every poll. Stats events are
+// large, so while the application is behind they wait here rather than in the Reporter.
 void tell_stats(ShardState& shard, Instant now);
 
 }  // namespace starling

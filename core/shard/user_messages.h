@@ -1,13 +1,13 @@
-// The user messages of memberlist, which carry Serf's: read, and given to whoever acts on them.
+// Decodes and dispatches memberlist's user messages, which carry Serf's messages.
 //
-// protocol/serf sections 2 and 5. A message that is news is passed on as the bytes that arrived.
+// See protocol/serf sections 2 and 5. A new message is rebroadcast with its bytes unchanged.
 #pragma once
 
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-// Without memberlist's type byte. `from` is the datagram's source.
+// Applies `message`, which excludes memberlist's type byte. `from` is the datagram's source.
 void apply_user_message(ShardState& shard, Instant now, Bytes message, const Endpoint& from);
 
 }  // namespace starling

@@ -34,7 +34,7 @@ Decoded<StreamProgress> CompressReader::feed(Bytes chunk, MessageReader& message
   return stage_ == Stage::done ? StreamProgress::done : StreamProgress::more;
 }
 
-// False when the chunk is used up or the stage is final.
+// Returns false when the chunk is exhausted or the stage is final.
 bool CompressReader::step(Bytes& chunk, MessageReader& message, InboundSink& sink) {
   // An empty buffer is complete without a further byte.
   if (chunk.empty() && !(stage_ == Stage::buffer && buffer_left_ == 0)) return false;
@@ -130,8 +130,8 @@ bool CompressReader::read_buffer_header(Bytes& chunk) {
   } else if (lead != 0xc0) {
     return fail(lead == 0xc1 ? WireFault::malformed : WireFault::wrong_type, "Buf");
   }
-  if (!in.ok()) return true;  // the length goes on
-  // A second Buf cannot replace the first one: its message has been delivered.
+  if (!in.ok()) return true;  // the length is still incomplete
+  // A second Buf cannot replace the first, whose message has already been delivered.
   if (buffer_seen_) return fail(WireFault::malformed, "Buf");
   header_bytes_ = 0;
   buffer_seen_ = true;
@@ -156,10 +156,10 @@ bool CompressReader::read_buffer(Bytes& chunk, MessageReader& message, InboundSi
   return next_field();
 }
 
-// False when the stage became final.
+// Returns false if the stage became final.
 bool CompressReader::inflate(Bytes data, MessageReader& message, InboundSink& sink) {
   while (!inflated_all_ && (!data.empty() || decoder_.needs_space())) {
-    // At the cap there is room for the one byte that proves it is exceeded.
+    // At the limit, still decode one byte to detect that the limit is exceeded.
     const std::size_t space = inflated_bytes_max_ - inflated_;
     const auto step =
         decoder_.decode(data, window_.first(std::clamp<std::size_t>(space, 1, window_.size())));
@@ -168,7 +168,7 @@ bool CompressReader::inflate(Bytes data, MessageReader& message, InboundSink& si
     data = data.subspan(step->consumed);
     inflated_all_ = step->done;
     inflated_ += step->produced;
-    if (message_done_ || step->produced == 0) continue;  // what follows the message is ignored
+    if (message_done_ || step->produced == 0) continue;  // ignore bytes after the message
     const auto progress = message.feed(window_.first(step->produced), sink);
     if (!progress) {
       failed_in_message_ = true;

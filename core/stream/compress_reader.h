@@ -1,10 +1,11 @@
-// The compress wrapper of a stream, unwrapped as it arrives: what it inflates to is never held.
+// CompressReader: decompresses a stream's compress message incrementally, without buffering the
+// output.
 //
-// protocol/memberlist sections 4.2 and 5.3. The problem: a push/pull of 40 MiB stands inside one
-// msgpack byte string. The idea: walk the map around it by hand, and pass the string's bytes
-// through the LZW machine and a small window into the MessageReader. One level only: compress
-// inside compress is an unsupported type on streams. Owned by one InboundStream, used by its
-// shard's thread; no allocation.
+// protocol/memberlist sections 4.2 and 5.3. A push/pull of up to 40 MiB is compressed into a single
+// msgpack byte string. The reader parses the enclosing map by hand and passes the string's bytes
+// through the LZW decoder and a small window into the MessageReader. Nested compression is an
+// unsupported type on streams. Owned by one InboundStream and used on its shard's thread. Does not
+// allocate.
 #pragma once
 
 #include "core/stream/message_reader.h"
@@ -14,18 +15,19 @@ namespace starling {
 
 class CompressReader {
  public:
-  // `carry` may be the MessageReader's: only one of them holds an item at a time. `window` is where
-  // inflated bytes pass through.
+  // `carry` may be shared with the MessageReader, because only one of them holds an item at a time.
+  // `window` is the buffer for decompressed bytes.
   CompressReader(std::size_t inflated_bytes_max, MutableBytes carry, MutableBytes window);
   void reset();
 
-  // What follows type byte 9. `done` when the map, the LZW data and the message are all complete,
-  // so that a cut or forged end is an error although the message was there. An error or a refusal
-  // is final. Errors: unsupported for an algorithm other than LZW, too_large beyond the cap,
-  // malformed for a missing or empty Buf, and those of the LZW data and the message.
-  // Keys may come in any order; a byte string sent as an array of numbers is not taken.
+  // Consumes the bytes after type byte 9. Returns `done` only when the map, the LZW data and the
+  // message are all complete, so a truncated or forged ending is an error even after a complete
+  // message. An error or a refusal is final. Keys may be in any order. A byte string encoded as an
+  // array of numbers is rejected.
+  // Errors: unsupported for an algorithm other than LZW, too_large above the size limit, malformed
+  // for a missing or empty Buf, and any error of the LZW data or the message.
   Decoded<StreamProgress> feed(Bytes chunk, MessageReader& message, InboundSink& sink);
-  // The error was the message's, not the wrapper's.
+  // Returns true if the error came from the inner message rather than from the compression layer.
   bool failed_in_message() const { return failed_in_message_; }
 
  private:
@@ -49,7 +51,7 @@ class CompressReader {
   bool read_buffer(Bytes& chunk, MessageReader& message, InboundSink& sink);
   bool inflate(Bytes data, MessageReader& message, InboundSink& sink);
   bool skip_value(Bytes& chunk);
-  // One more byte of a header in header_; its end is found by trying to read it.
+  // Appends one byte to header_. The caller finds the end of the header by trying to parse it.
   Reader extend_header(Bytes& chunk);
   bool next_field();
   bool fail(WireFault fault, const char* field);
@@ -63,7 +65,7 @@ class CompressReader {
   std::array<std::byte, 5> header_{};
   std::size_t header_bytes_ = 0;
   std::uint64_t fields_left_ = 0;
-  std::uint64_t field_index_ = 0;  // of the array form
+  std::uint64_t field_index_ = 0;  // used only in the array form
   std::uint64_t buffer_left_ = 0;
   std::size_t inflated_ = 0;
   WireError error_;

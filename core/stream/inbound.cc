@@ -12,7 +12,7 @@ namespace {
 constexpr std::byte encrypt_marker{static_cast<std::uint8_t>(MessageType::encrypt)};
 constexpr std::byte compress_marker{static_cast<std::uint8_t>(MessageType::compress)};
 constexpr std::size_t frame_prefix_bytes = 1 + nonce_bytes;
-// What ordinary frames take is kept at hand.
+// take_idle_frame() keeps this much resident, which is enough for ordinary frames.
 constexpr std::size_t frame_kept_bytes = 256 << 10;
 
 }  // namespace
@@ -90,7 +90,7 @@ MutableBytes InboundStream::take_idle_frame() {
   return frame_.first(end).subspan(frame_kept_bytes);
 }
 
-// Byte by byte: it is at most 257 of them, once per connection.
+// Reads byte by byte, which is cheap: a label header has at most 257 bytes, once per connection.
 void InboundStream::read_label(Bytes& chunk) {
   label_[label_bytes_] = chunk[0];
   const auto label = inspect_stream_label(Bytes(label_).first(label_bytes_ + 1), policy_->label);
@@ -145,7 +145,7 @@ void InboundStream::read_frame(Bytes& chunk, InboundSink& sink) {
   if (!plain) return fail(plain.error(), true);
   begin_plain((*plain)[0]);
   read_plain(*plain, sink);
-  if (stage_ < Stage::done) {  // all there is has been read
+  if (stage_ < Stage::done) {  // the frame ended before the message did
     fail({"stream", "", WireFault::truncated, 0}, stage_ == Stage::compressed);
   }
 }

@@ -1,10 +1,10 @@
-// One message arriving on a stream, as an incremental machine: label, encrypted frame, compression,
-// then the message itself. protocol/memberlist sections 5, 6.10, 6.11 and 21.
+// InboundStream: incrementally decodes one message from a stream, through the label, encryption and
+// compression layers. protocol/memberlist sections 5, 6.10, 6.11 and 21.
 //
-// Pieces of any size go in, items go to a sink; nothing is held but what a piece's end has split
-// and an encrypted frame, which must be authenticated whole before a byte of it is believed. No
-// input and output of its own, no allocation. Owned by a stream's session, used by its shard's
-// thread, used again for the next stream.
+// Takes chunks of any size and delivers items to a sink. It buffers only an item that spans chunks,
+// and an encrypted frame, which must be authenticated in full before any of it is used. Performs no
+// I/O and does not allocate. Owned by a stream's session, used on its shard's thread, and reused
+// for the next stream.
 #pragma once
 
 #include "core/stream/compress_reader.h"
@@ -21,11 +21,11 @@ struct InboundLimits {
   PushPullLimits push_pull;
 };
 
-// Work memory; must outlive the stream. Never cleared, so untouched pages cost nothing.
+// Work memory, which must outlive the stream. It is never cleared, so unused pages stay untouched.
 struct InboundMemory {
   MutableBytes frame;   // InboundStream::frame_buffer_bytes(limits)
-  MutableBytes carry;   // an item that a chunk boundary splits: 64 KiB
-  MutableBytes window;  // decompressed bytes on their way: 64 KiB
+  MutableBytes carry;   // for an item that spans chunks: 64 KiB
+  MutableBytes window;  // for decompressed bytes: 64 KiB
 };
 
 class InboundStream {
@@ -35,33 +35,34 @@ class InboundStream {
   static std::size_t frame_buffer_bytes(const InboundLimits& limits) {
     return limits.frame_bytes_max;
   }
-  // `policy` and `cipher` must outlive the stream and are asked anew for each message.
+  // `policy` and `cipher` must outlive the stream. They are consulted again for each message.
   InboundStream(const InboundLimits& limits, const EnvelopePolicy& policy, Cipher& cipher,
                 const InboundMemory& memory);
-  // For a new stream. `accepted`: we are the accepting side, which expects the label header.
+  // Prepares for a new stream. `accepted` is true on the accepting side, which expects the label.
   void reset(bool accepted);
 
-  // Takes the whole chunk; bytes after the message are ignored. An error or a refusal is final.
+  // Consumes the whole chunk and ignores bytes after the message. An error or a refusal is final.
   Decoded<Progress> feed(Bytes chunk, InboundSink& sink);
-  // The peer ended its side. `done` for a stream that brought nothing at all, and for one whose
-  // message was complete; truncated for anything between.
+  // Call when the peer has closed its side. Returns `done` if the stream was empty or its message
+  // was complete, and a truncated error otherwise.
   Decoded<Progress> finish();
-  // After an error of feed(): whether section 5.4 asks for an err answer. True for what is wrong
-  // with encryption and compression, false for labels, message bodies and early ends.
+  // After an error from feed(), returns whether protocol/memberlist section 5.4 requires an err
+  // response. True for encryption and compression errors; false for errors in the label or the
+  // message body, and for an early close.
   bool answer_with_error() const { return answer_; }
-  // After an error of the label's layer: the label that came, "" for none.
+  // After a label error, returns the received label, or "" if there was none.
   std::string_view refused_label() const { return label_of(Bytes(label_).first(label_bytes_ + 1)); }
 
-  // Bytes held of an encrypted frame that is not whole yet: anybody may send them.
+  // Returns the buffered bytes of an incomplete encrypted frame. They are not yet authenticated.
   std::size_t frame_bytes_held() const { return stage_ == Stage::frame ? frame_filled_ : 0; }
-  // Memory that a large frame has touched and nothing lies in any more; empty: none. It is not
-  // given twice.
+  // Returns the part of the frame buffer that a large frame touched and that is now unused, or an
+  // empty span. Returns each such range only once.
   MutableBytes take_idle_frame();
 
  private:
   enum class Stage : std::uint8_t {
     label,
-    layer,         // the first byte behind the label decides
+    layer,         // the first byte after the label selects the layer
     frame_header,  // the length of an encrypted frame
     frame,
     compressed,

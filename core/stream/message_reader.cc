@@ -5,7 +5,7 @@
 namespace starling {
 namespace {
 
-// Gives the push/pull reader's items to the stream's sink.
+// Adapts an InboundSink to the sink interface of PushPullReader.
 struct PushPullTo {
   InboundSink& sink;
   bool on_header(const PushPullHeader& header) { return sink.on_push_pull_header(header); }

@@ -1,8 +1,9 @@
-// The message of a stream when its layers are off: type byte, then the body, in any pieces.
+// MessageReader: incrementally decodes a stream's decrypted, decompressed message, which is a type
+// byte followed by the body.
 //
-// protocol/memberlist sections 5.3, 6.10 and 6.11. A push/pull passes through item by item, a user
-// message byte by byte; ping, ack, error and tether are small and decoded whole. Owned by one
-// InboundStream, used by its shard's thread; no allocation.
+// protocol/memberlist sections 5.3, 6.10 and 6.11. A push/pull is delivered item by item, and a
+// user message as its bytes arrive. Ping, ack, error and liveness hello are small and are decoded
+// whole. Owned by one InboundStream and used on its shard's thread. Does not allocate.
 #pragma once
 
 #include <array>
@@ -13,8 +14,9 @@
 
 namespace starling {
 
-// Called for what is read, in order. False refuses the rest. Views live until the call returns.
-// What was delivered before an error stays delivered; only `done` says that all of it was there.
+// Receives the decoded items in order. Return false to refuse the rest of the message. Views are
+// valid until the call returns. An error does not retract items that were already delivered; only
+// `done` means that the message was complete.
 class InboundSink {
  public:
   virtual ~InboundSink() = default;
@@ -27,7 +29,7 @@ class InboundSink {
   virtual bool on_ack(const Ack& ack) = 0;
   virtual bool on_error_message(const ErrorMessage& message) = 0;
   virtual bool on_liveness_hello(const LivenessHello& message) = 0;
-  // Nodes that on_node will be called with next; a chance to fetch what they need from memory.
+  // Announces the nodes that on_node() will receive next, so that the sink can prefetch their rows.
   virtual void expect_nodes(std::span<const NodeState>) {}
 };
 
@@ -39,14 +41,14 @@ class MessageReader {
     PushPullLimits push_pull;
     std::int64_t user_message_bytes_max;
   };
-  // `carry` holds an item that a chunk boundary splits, and bounds one item; it must outlive this.
+  // `carry` buffers an item that spans chunks and limits the item size. It must outlive the reader.
   MessageReader(const Limits& limits, MutableBytes carry);
   void reset();
 
-  // Takes the whole chunk; bytes after the message are ignored. An error or a refusal is final.
-  // Errors: unsupported for a type that no stream starts with, and those of the bodies.
+  // Consumes the whole chunk and ignores bytes after the message. An error or a refusal is final.
+  // Errors: unsupported for a type that cannot start a stream, and any error in the body.
   Decoded<StreamProgress> feed(Bytes chunk, InboundSink& sink);
-  // The type byte has been read.
+  // Returns true once the type byte has been read.
   bool started() const { return stage_ != Stage::type; }
 
  private:
@@ -77,7 +79,7 @@ class MessageReader {
   std::optional<PushPullReader> push_pull_;
   std::uint64_t user_bytes_left_ = 0;
   std::array<std::byte, liveness_hello_bytes> liveness_{};
-  std::size_t liveness_bytes_ = 0;  // that have come
+  std::size_t liveness_bytes_ = 0;  // bytes received so far
   WireError error_;
   MessageType type_{};
   Stage stage_ = Stage::type;

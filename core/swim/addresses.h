@@ -1,9 +1,10 @@
-// Addresses: a member of each address, for who wants to ask many places and not many members.
+// Addresses: remembers one member per address, for callers that need distinct addresses.
 //
-// The problem: where one gateway hosts thousands beside a dozen ordinary members, members drawn by
-// chance are all the gateway's. The idea: whoever joins is noted under a hash of its address and
-// takes the place of who was there, so an address has one place however many live at it. A hint:
-// the reader looks at what the row holds now. Owned by one shard, used by its thread.
+// If one gateway hosts thousands of members beside a dozen ordinary nodes, a random sample contains
+// only the gateway's members. This table stores each joining member under the hash of its address,
+// replacing the previous entry, so an address has one entry however many members share it. Entries
+// are hints: the reader must check the member's current row. Owned by one shard and used on its
+// thread.
 #pragma once
 
 #include <array>
@@ -18,14 +19,14 @@ class Addresses {
  public:
   Addresses() { slots_.fill(no_slot); }
 
-  void note(const Endpoint& at, Slot slot) {
+  void record(const Endpoint& at, Slot slot) {
     slots_[hash_bytes(at.address.bytes(), at.port) % slots_.size()] = slot;
   }
-  // no_slot where nobody was noted.
+  // Unused entries are no_slot.
   std::span<const Slot> all() const { return slots_; }
 
  private:
-  std::array<Slot, 256> slots_;  // of sixteen addresses two seldom meet
+  std::array<Slot, 256> slots_;  // large enough that 16 addresses have few collisions
 };
 
 }  // namespace starling

@@ -9,7 +9,7 @@
 namespace starling {
 namespace {
 
-// The bits of byte number `index` that belong to a prefix of `bits`.
+// Returns the mask for byte `index` of a prefix that is `bits` long.
 std::byte prefix_mask(std::size_t index, std::uint32_t bits) {
   if (bits >= (index + 1) * 8) return std::byte{0xff};
   if (bits <= index * 8) return std::byte{0};
@@ -54,7 +54,7 @@ std::optional<AllowList::Network> AllowList::parse(std::string_view cidr) {
 
   for (std::size_t i = 0; i < size; ++i) raw[i] &= prefix_mask(i, bits);
   const IpAddress base(Bytes(raw).first(size));
-  // A prefix that covers the mapping itself names an IPv4 network.
+  // An IPv4-mapped prefix of at least 96 bits denotes an IPv4 network.
   if (is_mapped_ipv4(base)) {
     return Network{.base = unmapped(base), .bits = static_cast<std::uint8_t>(bits - 96)};
   }

@@ -1,7 +1,7 @@
-// AllowList: the networks that members may come from (protocol/memberlist section 19).
+// AllowList: the networks from which members are accepted (protocol/memberlist section 19).
 //
-// A value, set from the configuration at start. An empty list allows everybody. IPv4 addresses
-// mapped into IPv6 match IPv4 networks.
+// A value type, filled from the configuration at startup. An empty list allows every address.
+// IPv4-mapped IPv6 addresses match IPv4 networks.
 #pragma once
 
 #include <array>
@@ -18,7 +18,8 @@ class AllowList {
  public:
   static constexpr std::size_t networks_max = 64;
 
-  // Adds a network like "10.0.0.0/8" or "fd00::/8". False: not a network, or the list is full.
+  // Adds a network such as "10.0.0.0/8" or "fd00::/8". Returns false if `cidr` is invalid or the
+  // list is full.
   bool add(std::string_view cidr);
 
   bool allows(const IpAddress& address) const { return empty() || lists(address); }

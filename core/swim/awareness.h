@@ -1,6 +1,8 @@
-// Awareness: how unwell this node feels, the local health score of protocol/memberlist section 12.
+// Awareness: the local health score of Lifeguard (Dadgar, Phillips, Currey 2018). Zero is healthy,
+// and higher is worse.
 //
-// A value owned by whoever hosts the member. Which event has which delta is in the section's table.
+// A value type, owned by the hosting shard. The table in protocol/memberlist section 12 lists the
+// delta for each event.
 #pragma once
 
 #include <algorithm>
@@ -12,12 +14,12 @@ namespace starling {
 
 class Awareness {
  public:
-  // AwarenessMaxMultiplier: the score stays in 0 .. score_bound-1.
+  // `score_bound` is memberlist's AwarenessMaxMultiplier. The score stays in [0, score_bound).
   explicit Awareness(std::int32_t score_bound) : score_max_(score_bound - 1) {
     CHECK(score_bound >= 1);
   }
 
-  // The score after `delta`, clamped.
+  // Adds `delta`, clamps the score to its range, and returns it.
   std::int32_t apply(std::int32_t delta) {
     const std::int64_t moved = std::int64_t{score_} + delta;
     score_ = static_cast<std::int32_t>(std::clamp<std::int64_t>(moved, 0, score_max_));

@@ -1,9 +1,9 @@
-// BucketLists: the rows of a table by the bucket of their names' hashes.
+// BucketLists: indexes the rows of a member table by the bucket of their name hash.
 //
-// Tables of two nodes are compared bucket by bucket (core/digest), so the rows of one must be found
-// without a look at all. A list for each bucket, linked both ways through 8 bytes a row: a row
-// comes and goes in the same time however many share its bucket, which strangers can bring about.
-// Owned by a MemberTable, used by its shard's thread.
+// Nodes compare their tables bucket by bucket (core/digest), so a bucket's rows must be found
+// without a full scan. Each bucket has a doubly linked list, which costs 8 bytes per row. Insertion
+// and removal are O(1), even if an untrusted sender puts many names into one bucket. Owned by a
+// MemberTable and used on its shard's thread.
 #pragma once
 
 #include <concepts>
@@ -29,23 +29,24 @@ class BucketLists {
     return sum.total();
   }
 
-  // A row is in one list at most; it leaves the one that it is in.
+  // A row may be in at most one list. erase must be given the bucket that the row was inserted
+  // into.
   void insert(Bucket bucket, Slot slot);
   void erase(Bucket bucket, Slot slot);
-  // Fetches what insert changes.
+  // Prefetches the memory that insert writes.
   void prefetch(Bucket bucket) const {
     const std::uint32_t first = first_[to_number(bucket)];
     if (first != 0) prefetch_to_write(&links_[first - 1]);
   }
 
-  // Calls fn(Slot) once for each row of `count` buckets from `first` on, in an order that stays the
-  // same while the rows do. The lists must not change meanwhile.
+  // Calls fn(Slot) once for each row in the `count` buckets starting at `first`. The order is
+  // stable while the rows are unchanged. `fn` must not modify the lists.
   template <std::invocable<Slot> Fn>
   void for_each(Bucket first, std::size_t count, Fn&& fn) const {
     CHECK(to_number(first) + count <= bucket_count);
     for (const std::uint32_t head : first_.subspan(to_number(first), count)) {
       for (std::uint32_t row = head; row != 0;) {
-        const std::uint32_t next = links_[row - 1].next;  // on its way while fn works
+        const std::uint32_t next = links_[row - 1].next;  // the load overlaps with fn
         fn(Slot{row - 1});
         row = next;
       }
@@ -55,7 +56,7 @@ class BucketLists {
   static constexpr std::size_t row_bytes = 2 * sizeof(std::uint32_t);
 
  private:
-  // Rows are numbered from 1; 0 is nobody.
+  // Links hold slot + 1; 0 means none.
   struct Links {
     std::uint32_t next, previous;
   };

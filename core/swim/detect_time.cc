@@ -12,7 +12,7 @@ struct Unit {
   std::string_view name;
   double nanoseconds;
 };
-// Of two that begin alike the longer one comes first.
+// Units are matched by prefix, so "ms" must precede "m".
 constexpr Unit units[] = {{"ns", 1},   {"us", 1e3}, {"µs", 1e3},
                           {"ms", 1e6}, {"s", 1e9},  {"m", 6e10}};
 
@@ -20,10 +20,10 @@ bool is_digit(char c) {
   return c >= '0' && c <= '9';
 }
 
-// Takes a number off the text; negative when there is none.
+// Consumes a decimal number from the front of `text`. Returns a negative value if there is none.
 double take_number(std::string_view& text) {
   double number = -1;
-  double scale = 0;  // of the next digit; 0: before the point
+  double scale = 0;  // weight of the next digit; 0 before the decimal point
   while (!text.empty()) {
     const char c = text.front();
     if (c == '.' && scale == 0) {
@@ -45,10 +45,12 @@ double take_number(std::string_view& text) {
 
 std::optional<DetectTime> detect_time_from(std::string_view text) {
   DetectTime time;
-  constexpr std::string_view dry_run = ",trial";
-  if (text.ends_with(dry_run)) {
+  // ",trial" is the older spelling. It stays valid because peers may have it in their tag.
+  for (const std::string_view suffix : {",dry-run", ",trial"}) {
+    if (!text.ends_with(suffix)) continue;
     time.dry_run = true;
-    text.remove_suffix(dry_run.size());
+    text.remove_suffix(suffix.size());
+    break;
   }
   double total = 0;
   if (text.empty()) return std::nullopt;
@@ -61,9 +63,9 @@ std::optional<DetectTime> detect_time_from(std::string_view text) {
     total += number * unit->nanoseconds;
   }
   if (total <= 0) return std::nullopt;
-  const auto most = static_cast<double>(DetectTime::most.count());
-  time.within =
-      std::max(DetectTime::least, Duration(static_cast<Duration::rep>(std::min(total, most))));
+  const auto limit = static_cast<double>(DetectTime::within_max.count());
+  time.within = std::max(DetectTime::within_min,
+                         Duration(static_cast<Duration::rep>(std::min(total, limit))));
   return time;
 }
 

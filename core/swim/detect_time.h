@@ -1,8 +1,9 @@
-// DetectTime: how soon the failure of a member is to be known everywhere.
+// DetectTime: the target time for the cluster to detect a member's failure.
 //
-// A member says so itself, by its tag `detect`: "1s", "500ms", and "1s,trial" where verdicts are to
-// be counted and told of, and nothing else. Without the tag memberlist's probes alone find out, as
-// ever. Values and pure functions; what is done with them is in rounds/heartbeat.h.
+// A member sets it in its own `detect` tag, for example "1s" or "500ms". With the suffix
+// ",dry-run", heartbeat failures are only counted and logged. Without the tag, only memberlist's
+// probes detect the failure. This file has the value type and its parsers; rounds/heartbeat.h acts
+// on the value.
 #pragma once
 
 #include <optional>
@@ -16,22 +17,24 @@ namespace starling {
 inline constexpr std::string_view detect_tag = "detect";
 
 struct DetectTime {
-  // Others are taken for the nearest of these.
-  static constexpr Duration least = std::chrono::milliseconds(20);
-  static constexpr Duration most = std::chrono::minutes(1);
+  // Parsed times are clamped to this range.
+  static constexpr Duration within_min = std::chrono::milliseconds(20);
+  static constexpr Duration within_max = std::chrono::minutes(1);
 
-  Duration within{};  // zero: none
+  Duration within{};  // zero if the member has no detection time
   bool dry_run = false;
 
   explicit operator bool() const { return within > Duration::zero(); }
-  // Whether anything may follow from it.
+  // Returns true if missed heartbeats can mark the member as failed.
   bool binds() const { return within > Duration::zero() && !dry_run; }
   friend bool operator==(const DetectTime&, const DetectTime&) = default;
 };
 
-// Numbers with units from "ns" to "m", as Go writes durations. nullopt: the text means nothing.
+// Parses a Go-style duration with units from "ns" to "m", optionally followed by ",dry-run".
+// Returns nullopt if the text is invalid or the duration is zero.
 std::optional<DetectTime> detect_time_from(std::string_view text);
-// What a member's metadata says; none when it says nothing that can be understood.
+// Returns the detection time in a member's metadata, or an empty value if the tag is absent or
+// invalid.
 DetectTime detect_time_of(Bytes meta);
 
 }  // namespace starling

@@ -7,10 +7,10 @@
 namespace starling {
 namespace {
 
-// How many updates a new one may push out when the slab has no block for it. More would empty the
-// queue for a message whose size nothing that waits can make room for.
+// The maximum number of updates evicted to free a slab block for a new one. Without a limit, a
+// message that no freed block can hold would empty the queue.
 constexpr std::uint32_t slab_drops_max = 16;
-// Those that were never used are in no cache.
+// Prefetch distance. Entries that have never been used are not in the cache.
 constexpr std::uint32_t updates_ahead = 8;
 
 std::size_t words_per_tier(std::uint32_t message_bytes_max) {
@@ -168,8 +168,8 @@ void Dissemination::link(std::uint32_t update) {
   Update& added = update_at(update);
   List& list = list_of(added.transmits, added.length);
 
-  // The neighbour that is newer, nil at the front. Both ends are tried first, then the walk starts
-  // where the last update went that did not go to an end.
+  // Find the next newer update, or nil if this one goes first. Try both ends of the list, then
+  // search from the hint.
   std::uint32_t newer = nil;
   if (list.first != nil && added.id < update_at(list.first).id) {
     newer = added.id < update_at(list.last).id ? list.last

@@ -1,11 +1,13 @@
-// Dissemination: updates waiting to be gossiped, memberlist's transmit-limited queue.
+// Dissemination: the queue of updates that wait to be gossiped. It implements SWIM's
+// infection-style dissemination (Das, Gupta, Motivala 2002) in the order of memberlist's
+// TransmitLimitedQueue (protocol/memberlist section 14.4).
 //
-// protocol/memberlist section 14.4. The problem: give each packet the updates sent least often,
-// among them the longest that still fits, among those the newest. The idea: no search tree but one
-// list per (transmissions, length), newest first, and per transmission count a bitmap of the
-// lengths in use, so that "the longest that fits" is a bit scan. An update goes back into the list
-// of the next count in its place by age; updates go back next to each other, so each list remembers
-// where the last one went and the place is found at once. Owned by one shard, used by its thread.
+// A packet takes the updates with the fewest transmissions first, then the longest that still fits,
+// then the newest. Instead of a search tree, the queue keeps one list per (transmission count,
+// length), newest first. Each transmission count (a tier) has a bitmap of the lengths in use, so
+// finding the longest update that fits is a bit scan. A sent update moves to the next tier, at its
+// position by age. Consecutive moves tend to land next to each other, so each list starts the
+// search at its last insertion point. Owned by one shard and used on its thread.
 #pragma once
 
 #include <array>
@@ -22,27 +24,27 @@
 
 namespace starling {
 
-// Whom an update is about: a slot number, or a number above all slots that the owner gives another
-// meaning (a refutation is named by address, not by member). Of each subject only the newest update
-// is kept.
+// Identifies the subject of an update: a slot number, or a number above all slots with a meaning
+// that the caller defines (refutations are keyed by address, not by member). The queue keeps only
+// the newest update for each subject.
 enum class Subject : std::uint32_t {};
-constexpr Subject no_subject{0xffff'ffff};  // never replaced
+constexpr Subject no_subject{0xffff'ffff};  // updates without a subject are never replaced
 
 struct DisseminationLimits {
-  std::uint32_t updates_max = 0;   // waiting at one time
+  std::uint32_t updates_max = 0;   // maximum number of queued updates
   std::uint32_t subjects_max = 0;  // subjects are 0 .. subjects_max-1
-  std::size_t slab_bytes = 0;      // room for all messages together
-  // The longest message; a longer one could not go into any packet and is dropped, counted.
+  std::size_t slab_bytes = 0;      // total storage for messages
+  // Longer messages fit in no packet. They are dropped and counted.
   std::uint32_t message_bytes_max = 1'500;
-  // Transmissions after which an update is done whatever the limit says: 8 * ceil(log10(10^8)).
+  // A hard cap on transmissions, regardless of FetchLimits. The default is 8 * ceil(log10(10^8)).
   std::uint32_t transmits_max = 64;
-  std::uint32_t tickets_max = 1'024;  // finished tickets kept until drain_finished
+  std::uint32_t tickets_max = 1'024;  // finished tickets buffered until drain_finished
 };
 
 struct FetchLimits {
-  std::size_t overhead = 0;         // bytes that each message costs on top of its own
-  std::size_t bytes_max = 0;        // for messages and overheads together
-  std::uint32_t transmits_max = 0;  // retransmit_limit() for the cluster as it is now
+  std::size_t overhead = 0;         // framing bytes per message
+  std::size_t bytes_max = 0;        // budget for messages plus their overhead
+  std::uint32_t transmits_max = 0;  // retransmit_limit() for the current cluster size
 };
 
 class Dissemination {
@@ -50,21 +52,22 @@ class Dissemination {
   Dissemination(Arena& arena, const DisseminationLimits& limits);
   static std::size_t footprint(const DisseminationLimits& limits);
 
-  // Queues a copy, replacing an update about the same subject. When full, drops the last in order
-  // first (most transmitted, shortest, oldest). A ticket other than 0 is reported as finished once
-  // the update has been sent as often as needed, was replaced, or dropped.
+  // Queues a copy of `message`, replacing any update with the same subject. A full queue first
+  // drops its lowest-priority update (most transmitted, then shortest, then oldest). A nonzero
+  // `ticket` is reported as finished when the update reaches the retransmit limit, is replaced, or
+  // is dropped.
   void enqueue(Subject subject, Bytes message, std::uint32_t ticket);
 
-  // Calls take(Bytes) for each message that goes into a packet, in order, at most once per
-  // update; the bytes are valid during the call, which must not change the queue. It may return how
-  // many bytes of the packet the message has taken, when that is less than its length and overhead.
-  // Returns the bytes used, overheads included.
+  // Fills one packet: calls take(Bytes) for each selected message in priority order, at most once
+  // per update. The bytes are valid only during the call, and `take` must not modify the queue.
+  // `take` may return the number of packet bytes that it used, if that is less than the message
+  // length plus overhead. Returns the total bytes used, including overhead.
   template <std::invocable<Bytes> Take>
   std::size_t fetch(FetchLimits limits, Take&& take) {
     CHECK(!fetching_);
     fetching_ = true;
     std::size_t used = 0;
-    std::uint32_t taken = nil;  // linked by `next`, last one first
+    std::uint32_t taken = nil;  // stack of sent updates, linked by `next`
     const std::uint32_t tier_end = tiers_used_end_;
     for (std::uint32_t tier = 0; tier < tier_end;) {
       if (limits.bytes_max <= used + limits.overhead) break;
@@ -93,37 +96,37 @@ class Dissemination {
     return used;
   }
 
-  // The time that updates are queued at from now on.
+  // Sets the current time, which stamps new updates and is used by oldest_age.
   void set_time(Instant now) { now_ms_ = milliseconds_of(now); }
-  // For how long the oldest update has waited at the time that was set; zero when there is none.
-  // Exact to a millisecond, up to 49 days. A step for each length that is in use.
+  // Returns the age of the oldest update, or zero if the queue is empty. The resolution is 1 ms and
+  // the range is 49 days. Takes one step per non-empty list.
   Duration oldest_age() const;
 
-  // For batches: fetches what enqueue reads first.
+  // Prefetches the memory that enqueue reads first. For batch processing.
   void prefetch(Subject subject) const {
     __builtin_prefetch(&update_about_[static_cast<std::size_t>(subject)]);
   }
-  // What is queued about a subject, empty: nothing. Valid until the next change.
+  // Returns the queued message for `subject`, or an empty span. Valid until the queue changes.
   MutableBytes about(Subject subject) {
     const std::uint32_t update = update_about_[static_cast<std::size_t>(subject)];
     return update == nil ? MutableBytes{} : slab_.edit(update_at(update).message);
   }
 
-  // Drops the last in order until at most `keep` remain.
+  // Drops the lowest-priority updates until at most `keep` remain.
   void prune(std::uint32_t keep);
 
   std::uint32_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
-  // How many were ever queued.
+  // The total number of updates ever queued.
   std::uint64_t queued() const { return id_next_; }
-  // The messages waiting, together, without what they cost in a packet.
+  // The total size of the queued messages, excluding packet overhead.
   std::size_t bytes() const { return bytes_; }
-  // Updates dropped because the queue or its slab was full, or the message too long.
+  // The number of updates dropped because the queue or its slab was full, or the message too long.
   std::uint64_t dropped() const { return dropped_; }
-  // Finished tickets that nobody collected in time.
+  // The number of finished tickets discarded because drain_finished was not called in time.
   std::uint64_t tickets_lost() const { return tickets_lost_; }
 
-  // Calls fn(std::uint32_t ticket) for each finished ticket, in order, and forgets them.
+  // Calls fn(std::uint32_t ticket) for each finished ticket in order, and clears the list.
   template <std::invocable<std::uint32_t> Fn>
   void drain_finished(Fn&& fn) {
     const std::uint32_t count = finished_count_;
@@ -132,11 +135,11 @@ class Dissemination {
   }
 
  private:
-  // Numbers of updates are index + 1: zeroed memory is an empty queue.
+  // An update is identified by index + 1, so that zeroed memory is an empty queue.
   static constexpr std::uint32_t nil = 0;
 
   struct Update {
-    std::uint64_t id;  // age: higher is newer
+    std::uint64_t id;  // increasing: higher is newer
     std::uint32_t next, previous;
     SlabRef message;
     Subject subject;
@@ -145,13 +148,13 @@ class Dissemination {
     std::uint32_t transmits;
     std::uint32_t queued_ms;
   };
-  // Updates of one length and one transmission count, newest first.
+  // The updates with one length and one transmission count, newest first.
   struct List {
     std::uint32_t first, last;
-    std::uint32_t latest;  // the last one put between others; nil: unknown
+    std::uint32_t latest;  // search hint: the last update inserted mid-list, or nil
   };
 
-  // Wraps around; differences do not mind.
+  // Wraps around, which does not affect unsigned differences.
   static std::uint32_t milliseconds_of(Instant now) {
     return static_cast<std::uint32_t>(now.time_since_epoch() / std::chrono::milliseconds(1));
   }
@@ -163,14 +166,14 @@ class Dissemination {
   List& list_of(std::uint32_t tier, std::uint32_t length) {
     return lists_[list_number(tier, length)];
   }
-  // The newest of the longest updates of at most `bytes_max` bytes; nil: none.
+  // Returns the newest of the longest updates in `tier` that fit in `bytes_max`, or nil.
   std::uint32_t longest(std::uint32_t tier, std::size_t bytes_max);
-  // The last in order.
+  // Returns the lowest-priority update.
   std::uint32_t last();
   void link(std::uint32_t update);
   void unlink(std::uint32_t update);
   void put_back(std::uint32_t taken);
-  // An unlinked update becomes a new one of the same length, about the same subject.
+  // Reuses an unlinked update for a new message with the same length and subject.
   void renew(std::uint32_t update, Bytes message, std::uint32_t ticket);
   // Frees an unlinked update and reports its ticket.
   void finish(std::uint32_t update);
@@ -182,14 +185,14 @@ class Dissemination {
   Slab slab_;
   std::span<Update> updates_;
   std::span<std::uint32_t> update_about_;  // by subject
-  std::span<List> lists_;                  // by tier, then length
-  std::span<std::uint64_t> lengths_;       // by tier: a bit per length in use
+  std::span<List> lists_;                  // indexed by tier, then length
+  std::span<std::uint64_t> lengths_;       // per tier, a bitmap of the lengths in use
   std::span<std::uint32_t> tier_sizes_;
   std::span<std::uint32_t> finished_;
   std::uint32_t finished_count_ = 0;
   std::uint32_t tiers_used_end_ = 0;  // one past the highest tier in use
-  std::uint32_t free_ = nil;          // linked by `next`
-  std::uint32_t used_ = 0;            // updates ever used
+  std::uint32_t free_ = nil;          // free list, linked by `next`
+  std::uint32_t used_ = 0;            // high-water mark of updates_
   std::uint32_t size_ = 0;
   std::size_t bytes_ = 0;
   std::uint64_t id_next_ = 0;

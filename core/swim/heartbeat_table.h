@@ -1,9 +1,9 @@
-// HeartbeatTable: the members that a shard looks after, and how each has answered lately.
+// HeartbeatTable: a shard's ring successors and their recent heartbeat results.
 //
-// A row is found by the member's slot, and by the place that the sequence numbers of its pings
-// carry. Rows stay where they are while their members are followed. What is done with them is in
-// rounds/heartbeat.h; who is in the list decides rounds/successors.h. Owned by a Node; one thread.
-// Bound: as many rows as the constructor is told.
+// A row is found by the member's slot, or by the row index in a heartbeat's sequence number. A row
+// keeps its index while its member is a successor. rounds/successors.h fills the table, and
+// rounds/heartbeat.h uses it. The capacity is fixed at construction. Owned by one shard and used on
+// its thread.
 #pragma once
 
 #include <algorithm>
@@ -23,36 +23,38 @@
 
 namespace starling {
 
-// All zero: nobody.
+// An all-zero row is unused.
 struct HeartbeatTarget {
   bool used = false;
-  bool seen = false;     // when followers were looked for last
-  bool counted = false;  // among those at its address
-  bool speaks = false;   // the first at its address: what it is told all others there know as well
-  bool judged = false;   // a jury sits
-  bool weighed = false;  // ... that counts: single answers do not end it
-  bool far = false;      // its round trips are too long for its time
-  std::uint8_t beside = 0;  // of one who speaks: followers at the same address, up to `crowd`
-  bool cut = false;         // the last jury reached it, and we do not
-  std::uint8_t acks_while_dead = 0;  // that brought no refutation
+  bool seen = false;     // included in the current rebuild
+  bool counted = false;  // included in the per-address counts
+  // Represents its address: an update sent to this member reaches all members there.
+  bool speaks = false;
+  bool judged = false;   // a quorum probe is running
+  bool weighed = false;  // that quorum probe counts acks, so one ack does not end it
+  bool far = false;      // the round-trip time is too long for the detection time
+  // For a representative: the other successors at its address, capped at `crowd`.
+  std::uint8_t beside = 0;
+  bool cut = false;                  // the last quorum probe reached it, but direct pings do not
+  std::uint8_t acks_while_dead = 0;  // acks that brought no refutation
   Slot slot{};
-  NameHash hash{};    // the row may be taken by another name meanwhile
-  DetectTime time{};  // none: it is told of deaths, and not watched
-  Instant due{};      // when it was to be looked at
-  Instant asked{};    // the last ping
-  Instant unheard{};  // the first ping since the last answer
-  Instant heard{};    // the last answer
+  NameHash hash{};    // detects that the slot was reused for another name
+  DetectTime time{};  // if empty, the member gets urgent updates but no heartbeats
+  Instant due{};      // when the timer was scheduled to fire
+  Instant asked{};    // time of the last ping
+  Instant unheard{};  // time of the first ping since the last ack
+  Instant heard{};    // time of the last ack
   Duration round_trip{};
-  Duration longest{};        // silence that ended
-  std::uint32_t missed = 0;  // of the last 32 pings, the newest lowest: those without an answer
-  // Of the last pings, the newest first: drawn, so that nobody answers one that he did not get.
+  Duration longest{};        // longest heartbeat gap that ended with an ack
+  std::uint32_t missed = 0;  // one bit per unacked ping of the last 32; bit 0 is the newest
+  // Sequence numbers of the last pings, newest first. They are random, to make acks hard to forge.
   std::array<std::uint32_t, 4> numbers{};
-  std::uint8_t sent = 0;             // pings since the last answer
-  std::uint8_t failed_attempts = 0;  // quorum_probes in a row that led to nothing
-  std::uint8_t voters = 0;           // of the last jury: asked,
-  std::uint8_t there = 0;            // and of them, those that were there
-  Instant verdict{};                 // when it was found to be gone; zero: it was not
-  Instant missed_at{};               // when a jury was called on it, though it had never answered
+  std::uint8_t sent = 0;             // pings since the last ack
+  std::uint8_t failed_attempts = 0;  // consecutive quorum probes without a failure
+  std::uint8_t voters = 0;           // voters asked in the last quorum probe
+  std::uint8_t there = 0;            // voters that responded
+  Instant verdict{};                 // when the member was found to be down, or zero
+  Instant missed_at{};               // start of the last quorum probe before the first ack
 
   static constexpr std::uint8_t crowd = 8;
   bool lone() const { return speaks && beside < crowd; }
@@ -62,7 +64,7 @@ class HeartbeatTable {
  public:
   static constexpr std::uint32_t rows_max_max = 1u << 20;
 
-  // `seed`: nobody else knows it.
+  // `seed` keys the address hash and must be secret.
   HeartbeatTable(Arena& arena, std::uint32_t rows_max, std::uint32_t members_max,
                  std::uint64_t seed)
       : seed_(seed),
@@ -80,11 +82,11 @@ class HeartbeatTable {
     return sum.total();
   }
 
-  // Who follows us is told anew: first begin(), then follow() for each, then end().
+  // To rebuild the table, call begin(), then follow() for each successor, then end().
   void begin() {
     for (HeartbeatTarget& row : rows_.first(end_)) row.seen = false;
   }
-  // The member's row, with what is known of it; nullptr when the list is full.
+  // Returns the member's row, creating it if necessary, or nullptr if the table is full.
   HeartbeatTarget* follow(Slot slot, NameHash hash) {
     HeartbeatTarget* row = find(slot);
     if (row == nullptr) {
@@ -99,7 +101,7 @@ class HeartbeatTable {
     row->seen = true;
     return row;
   }
-  // Calls on_gone(Watched&) for each that was not told of, and forgets it.
+  // Removes each row not passed to follow() since begin(), after calling on_gone on it.
   template <std::invocable<HeartbeatTarget&> OnGone>
   void end(OnGone&& on_gone) {
     for (std::uint32_t place = 0; place < end_; ++place) {
@@ -114,8 +116,8 @@ class HeartbeatTable {
     while (end_ > 0 && !rows_[end_ - 1].used) --end_;
   }
 
-  // Notes who speaks for its address, of those that live: `lives(const Watched&)`.
-  // `endpoint_of(Slot)` says where, and is only asked about them.
+  // Chooses one live member to represent each address. `is_live` takes a HeartbeatTarget.
+  // `endpoint_of` takes a Slot and is called only for live members.
   template <class Lives, class EndpointOf>
   void choose_speakers(const Lives& lives, const EndpointOf& endpoint_of) {
     std::ranges::fill(speakers_, 0u);
@@ -126,17 +128,17 @@ class HeartbeatTable {
       if (row.used && lives(row)) count_at_address(row, lives, endpoint_of);
     }
   }
-  // The same for one that has come to live since. Nothing is taken off the counts below: until
-  // speakers are chosen again they may be too high.
+  // Counts a member that has become live since choose_speakers. The counts are never decremented,
+  // so they may be too high until the next choose_speakers.
   template <class Lives, class EndpointOf>
   void count_at_address(HeartbeatTarget& row, const Lives& lives, const EndpointOf& endpoint_of) {
-    // One place at least stays free, so that the search ends.
+    // Keep at least one entry free, so that linear probing terminates.
     if (row.counted || addresses_ + 1 == speakers_.size()) return;
     const std::uint32_t place = place_of(row);
     const std::size_t mask = speakers_.size() - 1;
     const Endpoint& at = endpoint_of(row.slot);
     std::size_t look = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
-    // It follows a speaker that has died since, or whose row it has taken.
+    // An entry is also free if its representative has died or this member has taken over its row.
     const auto is_free = [&] {
       return speakers_[look] == 0 || speakers_[look] == place + 1 ||
              !lives(rows_[speakers_[look] - 1]);
@@ -152,12 +154,12 @@ class HeartbeatTable {
       row.beside = 0;
       ++addresses_;
       ++lone_;
-    } else if (HeartbeatTarget& speaker = rows_[speakers_[look] - 1]; speaker.lone()) {
-      lone_ -= ++speaker.beside == HeartbeatTarget::crowd;
+    } else if (HeartbeatTarget& successor = rows_[speakers_[look] - 1]; successor.lone()) {
+      lone_ -= ++successor.beside == HeartbeatTarget::crowd;
     }
   }
-  // The first place from `place` on whose row was chosen to speak; end() if there is none. Among
-  // gateways a few of a million rows speak, and to read all takes longer than a turn may.
+  // Returns the first representative at or after `index`, or end(). A bitmap avoids scanning the
+  // rows: with gateways, only a few of a million rows are representatives.
   std::uint32_t next_speaker(std::uint32_t place) const {
     for (; place < end_; place = (place | 63) + 1) {
       const std::uint64_t ahead = speaking_[place / 64] >> place % 64;
@@ -166,7 +168,7 @@ class HeartbeatTable {
     }
     return end_;
   }
-  // As they were counted: followers that live, their addresses, and those of them with only a few.
+  // The number of live successors, of their addresses, and of addresses with only a few members.
   std::uint32_t living() const { return living_; }
   std::uint32_t addresses() const { return addresses_; }
   std::uint32_t lone() const { return lone_; }
@@ -185,17 +187,18 @@ class HeartbeatTable {
   }
   std::uint32_t size() const { return size_; }
   std::uint32_t capacity() const { return static_cast<std::uint32_t>(rows_.size()); }
-  // One past the highest place in use.
+  // One past the highest index in use.
   std::uint32_t end() const { return end_; }
 
-  // What an answer carries: whose it is, and to which ping. Other sequence numbers lack this bit.
+  // A heartbeat's sequence number is sequence_bit, the row index and a random number. Other
+  // sequence numbers do not have this bit set.
   static constexpr std::uint32_t sequence_bits = 22;
   static constexpr std::uint32_t sequence_bit = 1u << sequence_bits;
   static bool is_answer(SequenceNumber number) { return (to_number(number) & sequence_bit) != 0; }
   std::uint32_t sequence(const HeartbeatTarget& row) const {
     return sequence_bit | place_of(row) << number_bits_ | row.numbers.front();
   }
-  // Another number for the next ping, none of those that may still be answered.
+  // Picks a random number for the next ping, distinct from those that can still be acked.
   void draw_number(Rng& rng, HeartbeatTarget& row) {
     std::ranges::copy_backward(std::span(row.numbers).first(row.numbers.size() - 1),
                                row.numbers.end());
@@ -204,8 +207,9 @@ class HeartbeatTable {
       row.numbers.front() = rng.below(1u << number_bits_);
     } while (std::ranges::find(last, row.numbers.front()) != last.end());
   }
-  // The row that an answer is for, nullptr if there is none; and how many pings it was sent since.
-  HeartbeatTarget* asked_by(SequenceNumber answer, std::uint32_t& age) {
+  // Returns the row that an ack belongs to, or nullptr. Sets `age` to the number of pings sent
+  // since the acked one.
+  HeartbeatTarget* row_for_ack(SequenceNumber answer, std::uint32_t& age) {
     const std::uint32_t bits = to_number(answer) & (sequence_bit - 1);
     const std::uint32_t place = bits >> number_bits_;
     if (place >= end_ || !rows_[place].used) return nullptr;
@@ -222,15 +226,15 @@ class HeartbeatTable {
   static constexpr std::size_t speaking_words(std::uint32_t rows_max) { return rows_max / 64 + 1; }
 
   std::uint64_t seed_;
-  std::uint32_t number_bits_;  // what the place leaves
+  std::uint32_t number_bits_;  // the sequence bits not used by the row index
   std::span<HeartbeatTarget> rows_;
-  std::span<std::uint32_t> row_of_;    // place + 1, by slot; 0: none
-  std::span<std::uint32_t> speakers_;  // place + 1, open addressing by address; 0: none
-  std::span<std::uint64_t> speaking_;  // a bit for each place
+  std::span<std::uint32_t> row_of_;    // index + 1, by slot; 0 means none
+  std::span<std::uint32_t> speakers_;  // index + 1, open addressing by address; 0 means none
+  std::span<std::uint64_t> speaking_;  // one bit per row, set for representatives
   std::uint32_t size_ = 0;
   std::uint32_t end_ = 0;
   std::uint32_t living_ = 0, addresses_ = 0, lone_ = 0;
-  std::uint32_t lowest_ = 0;  // all lower places are in use
+  std::uint32_t lowest_ = 0;  // all lower indexes are in use
 };
 
 }  // namespace starling

@@ -26,11 +26,11 @@ bool KnownAlives::contains(NameHash subject, Sum message) const {
   return found;
 }
 
-void KnownAlives::note(NameHash subject, Sum message) {
+void KnownAlives::record(NameHash subject, Sum message) {
   const std::uint64_t place = key_.of(subject);
   const Print fresh = print_of(place, message);
   Line& line = line_of(place);
-  // Nobody can foretell where in the line it lies, so there is no branch to foretell.
+  // The position in the line is unpredictable, so search without branches.
   const auto last_of = [&](std::uint16_t owner, std::size_t otherwise) {
 #pragma GCC unroll 8
     for (std::size_t i = 0; i < prints_per_line; ++i) {
@@ -39,7 +39,7 @@ void KnownAlives::note(NameHash subject, Sum message) {
     }
     return otherwise;
   };
-  // The member's last one gives way, or else a free place, or else anybody's.
+  // Overwrite the member's previous fingerprint, else a free entry, else a pseudo-random one.
   std::size_t chosen = last_of(static_cast<std::uint16_t>(fresh), prints_per_line);
   if (chosen == prints_per_line) chosen = last_of(0, fresh >> 61);
   store(line.prints[chosen], fresh);

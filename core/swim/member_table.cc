@@ -5,7 +5,7 @@
 namespace starling {
 
 namespace {
-// Eight times as many as lie in a bucket of a table of a million.
+// The limit on a bucket scan: eight times the average bucket size in a table of a million.
 constexpr std::size_t bucket_rows_looked = 2'048;
 constexpr std::size_t rows_ahead = 16;
 
@@ -53,7 +53,7 @@ std::size_t MemberTable::footprint(std::uint32_t members_max, std::size_t slab_b
 Slot MemberTable::insert(NameHash hash, std::string_view name) {
   DCHECK(!find(hash, name));
   if (size_ == capacity()) return no_slot;
-  // A table that only grows has no holes to look for.
+  // Skip the search for a free slot if the table has no holes.
   const Slot slot = size_ == slots_end_ ? Slot{size_} : taken_.lowest_free();
   const SlabRef stored_name = names_.put(as_bytes(name));
   if (stored_name == SlabRef::none) return no_slot;
@@ -66,7 +66,8 @@ Slot MemberTable::insert(NameHash hash, std::string_view name) {
   if (to_number(slot) >= slots_end_) slots_end_ = to_number(slot) + 1;
 
   const std::size_t row = index_of(slot);
-  // Rows are taken in order, but in more columns than the processor follows by itself.
+  // Rows are allocated sequentially, but there are more columns than the hardware prefetcher
+  // tracks.
   if (const std::size_t ahead = row + rows_ahead; ahead < capacity()) {
     prefetch_to_write(&endpoint_[ahead]);
     if (row % 8 == 0) {
@@ -91,7 +92,8 @@ std::optional<Slot> MemberTable::find(NameHash hash) const {
     if (hash_name(as_text(names_.get(entry.name))) == hash) found = entry.slot;
   });
   if (found || !index_.overflowed(hash)) return found;
-  // Names can be chosen for one bucket. Who is not found in it counts as unknown.
+  // Fall back to the bucket. An untrusted sender can flood one bucket, so the comparisons are
+  // limited, and a member beyond the limit counts as unknown.
   std::size_t looked = 0;
   for_each_in_buckets(bucket_of(hash), 1, [&](Slot slot) {
     if (!found && ++looked <= bucket_rows_looked && this->hash(slot) == hash) found = slot;

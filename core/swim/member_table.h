@@ -1,11 +1,13 @@
-// MemberTable: what a shard knows of its members. One row per slot, split into columns.
+// MemberTable: the members that a shard owns, one row per slot.
 //
-// The node table of protocol/memberlist section 9, as structure of arrays: a scan for "dead longer
-// than 30 s" touches 5 bytes a member. Capacity is fixed at start, and nothing is touched before it
-// is needed; a full table refuses, and says so. Rows are reused lowest first. Equal metadata is
-// stored once; a name's hash is not stored, computing it again costs less than fetching it. A row
-// is only a record: the rules are in rules.h, the order in which members are probed in peer_list.h.
-// Owned by one shard, used by its thread.
+// This is the node table of protocol/memberlist section 9, stored as a structure of arrays: a scan
+// for "dead for more than 30 s" reads 5 bytes per member. The capacity is fixed at startup, and
+// memory is not touched until it is needed. Insertion into a full table fails. The lowest free slot
+// is reused first. Identical metadata is stored once. Name hashes are not stored, because
+// recomputing one is cheaper than a cache miss.
+//
+// The table only stores data. The protocol rules are in rules.h, and the probe order is in
+// peer_list.h. Owned by one shard and used on its thread.
 #pragma once
 
 #include <cstdint>
@@ -31,8 +33,8 @@ namespace starling {
 
 class MemberTable {
  public:
-  // `slab_bytes`: room for all names and metas together. Two fifths are for names, so that
-  // metadata, however long, keeps no member out. `key`: where names go, see name_index.h.
+  // `slab_bytes` is the total storage for names and metadata. Two fifths are reserved for names, so
+  // that long metadata cannot keep a member out. `key` is the secret hash key of the NameIndex.
   MemberTable(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes, HashKey key);
   static std::size_t footprint(std::uint32_t members_max, std::size_t slab_bytes);
 
@@ -43,11 +45,11 @@ class MemberTable {
     if (slot == no_slot) return std::nullopt;
     return slot;
   }
-  // The same by the hash alone, for somebody who was not told the name.
+  // Finds a member by its name hash, for callers that do not have the name.
   std::optional<Slot> find(NameHash hash) const;
-  // For batches: hash all, prefetch all, prefetch_row all, then find.
+  // For batches: hash all names, prefetch all, prefetch_row all, then find each.
   void prefetch(NameHash hash) const { index_.prefetch(hash); }
-  // Returns the row that it seems to be, or no_slot.
+  // Prefetches the row that probably matches `hash`. Returns its slot, or no_slot.
   Slot prefetch_row(NameHash hash) const {
     Slot found = no_slot;
     index_.prefetch_matches(hash, [&](const NameIndex::Entry& entry) {
@@ -66,9 +68,9 @@ class MemberTable {
     return found;
   }
 
-  // A new row: state dead, incarnation 0, versions all zero, no endpoint, not listed, no meta (what
-  // section 10.2 step 4 starts from). no_slot: none, or no slab room, is left. The name must not be
-  // in the table.
+  // Adds a row in the initial state of section 10.2 step 4: dead, incarnation 0, versions zero, no
+  // endpoint, not listed, no metadata. The name must not be in the table yet. Returns no_slot if
+  // the rows or the name storage are exhausted.
   Slot insert(NameHash hash, std::string_view name);
   void erase(Slot slot);
 
@@ -79,44 +81,44 @@ class MemberTable {
   Slot slots_end() const { return Slot{slots_end_}; }
   std::size_t slab_used_bytes() const { return names_.used_bytes() + metas_.slab_used_bytes(); }
 
-  // All below need an occupied slot. Views into the slab stay valid until that name or meta goes.
+  // The accessors below require an occupied slot. A returned view stays valid until the row is
+  // erased or, for metadata, until the metadata is replaced.
   std::string_view name(Slot slot) const { return as_text(names_.get(name_[at(slot)])); }
-  // As hash_name(name(slot)): the hash that insert was given.
+  // Recomputes the hash that was passed to insert.
   NameHash hash(Slot slot) const { return hash_name(name(slot)); }
   Bytes meta(Slot slot) const {
     const SlabRef ref = meta_[at(slot)];
     return ref == SlabRef::none ? Bytes{} : metas_.get(ref);
   }
-  // False: no slab room, and the old meta stays.
+  // Returns false, and keeps the old metadata, if the metadata storage is full.
   bool set_meta(Slot slot, Bytes meta);
-  // Changes whenever any row's name or meta does.
+  // A counter that changes whenever the name or metadata of any row changes.
   std::uint32_t text_changes() const { return text_changes_; }
 
   MemberState& state(Slot slot) { return state_[at(slot)]; }
   MemberState state(Slot slot) const { return state_[at(slot)]; }
   Incarnation& incarnation(Slot slot) { return incarnation_[at(slot)]; }
   Incarnation incarnation(Slot slot) const { return incarnation_[at(slot)]; }
-  // When the state changed last, rounded as InstantColumn says: never early, 1/64 s late at most.
+  // The time of the last state change. InstantColumn rounds it up by at most 1/64 s.
   void set_state_changed(Slot slot, Instant now) { state_changed_.set(at(slot), now); }
   Instant state_changed(Slot slot) const { return state_changed_.at(at(slot)); }
   Endpoint& endpoint(Slot slot) { return endpoint_[at(slot)]; }
   const Endpoint& endpoint(Slot slot) const { return endpoint_[at(slot)]; }
   Versions& versions(Slot slot) { return versions_[at(slot)]; }
   const Versions& versions(Slot slot) const { return versions_[at(slot)]; }
-  // Whether the member is in memberlist's node list (section 9). A row can exist without.
+  // Whether the member is in memberlist's node list (section 9). A row can exist while unlisted.
   bool& listed(Slot slot) { return listed_[at(slot)]; }
   bool listed(Slot slot) const { return listed_[at(slot)]; }
 
-  // Calls fn(Slot) once for each member whose name's hash lies in one of `count` buckets from
-  // `first` on, in an order that stays the same while the rows do. The table must not change
-  // meanwhile.
+  // Calls fn(Slot) once for each member whose name hash is in one of the `count` buckets starting
+  // at `first`. The order is stable while the rows are unchanged. `fn` must not modify the table.
   template <std::invocable<Slot> Fn>
   void for_each_in_buckets(Bucket first, std::size_t count, Fn&& fn) const {
     buckets_.for_each(first, count, fn);
   }
 
-  // What one member touches besides its name, which takes Slab::block_bytes(), and metadata of its
-  // own: the columns and its part of the index.
+  // Memory used per member by the columns and the index. This excludes the name, which takes
+  // Slab::block_bytes(), and any metadata that is not shared.
   static constexpr std::size_t row_bytes = sizeof(MemberState) + sizeof(Incarnation) +
                                            sizeof(std::uint32_t) + sizeof(bool) + sizeof(Endpoint) +
                                            sizeof(Versions) + 2 * sizeof(SlabRef) +

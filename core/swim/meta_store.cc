@@ -80,7 +80,7 @@ void MetaStore::set_users(SlabRef ref, std::uint32_t users) {
   std::memcpy(slab_.edit(ref).data(), &users, sizeof users);
 }
 
-// The high half picks the bucket, the low half is compared.
+// The high 32 bits of the hash select the bucket. The low 32 bits are stored in the entry.
 std::span<MetaStore::Place> MetaStore::bucket(std::uint64_t hash) {
   return buckets_[static_cast<std::size_t>(((hash >> 32) * buckets_.size()) >> 32)].places;
 }

@@ -1,12 +1,11 @@
-// MetaStore: the metadata of many members, equal bytes stored once.
+// MetaStore: deduplicated, reference-counted storage for member metadata.
 //
-// The problem: Serf's tags ("role=web", a data centre, a version) are the same for thousands of
-// members, and stored one by one they would take more memory than everything else in a row. The
-// idea: each stored string counts its users, and a table of fixed size finds it by the hash of its
-// bytes. The table is made of buckets of one cache line with eight places each; a string whose
-// bucket is full is stored all the same, only not found again. So no input makes a lookup longer
-// than one bucket, and at worst everybody has a copy of its own. Owned by a MemberTable, used by
-// its shard's thread.
+// Serf tags (a role, a data center, a version) are often identical for thousands of members.
+// Separate copies would take more memory than the rest of a row. Each stored string has a reference
+// count and is found by content in a fixed-size hash table. A bucket is one cache line with eight
+// entries. A string whose bucket is full is stored anyway, but cannot be shared. A lookup therefore
+// reads one bucket for any input, and in the worst case every member has its own copy. Owned by a
+// MemberTable and used on its shard's thread.
 #pragma once
 
 #include <array>
@@ -21,33 +20,34 @@ namespace starling {
 
 class MetaStore {
  public:
-  // What a stored string takes on top of its bytes and of the slab's own header.
+  // The size of the reference count, which is stored with each string in addition to the slab
+  // header.
   static constexpr std::size_t count_bytes = sizeof(std::uint32_t);
-  static constexpr std::size_t bytes_max = Slab::bytes_max - count_bytes;  // of one string
+  static constexpr std::size_t bytes_max = Slab::bytes_max - count_bytes;  // per string
   static constexpr std::size_t places_per_bucket = 8;
 
-  // One place for every four members, so up to a quarter of all may differ and still be found.
-  // `slab_bytes`: room for all strings together.
+  // The table has one entry per four members, so it can index distinct metadata for up to a quarter
+  // of the members. `slab_bytes` is the total storage for strings.
   MetaStore(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes);
   static std::size_t footprint(std::uint32_t members_max, std::size_t slab_bytes);
 
-  // A user more of these bytes: of a string that is stored already, or of a new one. SlabRef::none
-  // when it would be a new one and the slab is full.
+  // Returns a new reference to these bytes, storing them if they are not found. Returns
+  // SlabRef::none if they must be stored but are too long or the slab is full.
   SlabRef put(Bytes meta);
-  // Valid until the last user has called release.
+  // The result is valid until the last reference is released.
   Bytes get(SlabRef ref) const { return slab_.get(ref).subspan(count_bytes); }
-  // A user less.
+  // Drops one reference, and frees the string if it was the last.
   void release(SlabRef ref);
   void prefetch(SlabRef ref) const { slab_.prefetch(ref); }
 
-  // Strings that further users would share.
+  // The number of strings in the hash table, which later calls to put can share.
   std::uint32_t shared_count() const { return shared_count_; }
   std::size_t slab_used_bytes() const { return slab_.used_bytes(); }
 
  private:
   struct Place {
     std::uint32_t hash;
-    SlabRef ref;  // none: free
+    SlabRef ref;  // SlabRef::none if the entry is free
   };
   struct alignas(cache_line_bytes) BucketOfPlaces {
     std::array<Place, places_per_bucket> places;

@@ -5,7 +5,7 @@
 namespace starling {
 namespace {
 
-constexpr std::uint16_t overflow_stuck = 0xffff;  // counted no further; never lowered again
+constexpr std::uint16_t overflow_stuck = 0xffff;  // a saturated count is never decremented
 
 std::uint32_t groups_for(std::uint32_t entries_max) {
   return entries_max / NameIndex::entries_per_group + 1;
@@ -23,34 +23,34 @@ std::size_t NameIndex::footprint(std::uint32_t entries_max) {
 }
 
 void NameIndex::insert(NameHash hash, std::string_view name, Entry entry) {
-  for (Walk walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
+  for (ProbeSequence walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
     Group& group = group_[walk.group()];
     const std::uint32_t empty = matches(group, 0);
     if (empty != 0) {
-      const auto place = static_cast<std::size_t>(std::countr_zero(empty));
-      group.tags[place] = walk.tag();
-      group.entries[place] = entry;
+      const auto position = static_cast<std::size_t>(std::countr_zero(empty));
+      group.tags[position] = walk.tag();
+      group.entries[position] = entry;
       return;
     }
     if (group.overflowed != overflow_stuck) ++group.overflowed;
   }
-  CHECK(false && "the index has room for every slot");
+  CHECK(false && "name index is full");
 }
 
 void NameIndex::erase(NameHash hash, std::string_view name, Slot slot) {
-  for (Walk walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
+  for (ProbeSequence walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
     Group& group = group_[walk.group()];
     for (std::uint32_t hits = matches(group, walk.tag()); hits != 0; hits &= hits - 1) {
-      const auto place = static_cast<std::size_t>(std::countr_zero(hits));
-      if (group.entries[place].slot != slot) continue;
-      group.tags[place] = 0;
+      const auto position = static_cast<std::size_t>(std::countr_zero(hits));
+      if (group.entries[position].slot != slot) continue;
+      group.tags[position] = 0;
       return;
     }
-    // The entry went past this group when it came.
+    // The entry probed past this group when it was inserted.
     CHECK(group.overflowed != 0);
     if (group.overflowed != overflow_stuck) --group.overflowed;
   }
-  CHECK(false && "only what is in the index is erased");
+  CHECK(false && "entry to erase is not in the name index");
 }
 
 }  // namespace starling

@@ -1,18 +1,19 @@
-// NameIndex: from a member's name to its slot, in a table of fixed size.
+// NameIndex: a fixed-size hash table from a member's name to its slot.
 //
-// The problem: a lookup among a million members costs cache misses, so the first memory touched
-// must decide nearly everything. The idea: open addressing in groups of 16 bytes, 14 tags (8 bits
-// of the hash each, 0 = empty) compared at once, and a count of the entries that found this group
-// full and went on to a later one. A lookup stops at the first group with a count of zero. Because
-// deleting an entry lowers the counts on its way, there are no tombstones and lookups do not get
-// slower with churn. Groups are at most 6/7 full on average.
+// With a million members, cache misses dominate a lookup, so the first memory access must nearly
+// always settle it. The table uses open addressing over groups. A group's 16-byte header holds 14
+// tags (8 hash bits each, 0 = empty), which are compared at once, and an overflow count: the
+// entries that found the group full and moved on. A lookup stops at the first group whose count is
+// zero. Erasing an entry decrements the counts along its probe sequence, so there are no tombstones
+// and churn does not slow lookups down. On average, groups are at most 6/7 full.
 //
-// Strangers choose the names, and must not choose what a lookup costs. The place of a group comes
-// from the name's hash by a secret. Names of one hash (anybody can make them) fill one group; who
-// finds it full goes on from a group that the name itself picks, by the same secret.
+// Untrusted senders choose the names, so the table must resist hash flooding. The first group is
+// selected by a keyed hash of the name hash. Names with equal hashes are easy to construct and fill
+// that one group; the probe sequence then continues at a group selected by a keyed hash of the name
+// itself.
 //
-// The index stores slot and name reference but does not compare names: the caller does. Owned by a
-// MemberTable, used by its shard's thread.
+// The index stores slots and name references; the caller compares the names. Owned by a MemberTable
+// and used on its shard's thread.
 #pragma once
 
 #include <array>
@@ -37,16 +38,16 @@ namespace starling {
 class NameIndex {
  public:
   static constexpr std::uint32_t tags_per_group = 14;
-  static constexpr std::uint32_t entries_per_group = 12;  // on average, of the 14 that fit
+  static constexpr std::uint32_t entries_per_group = 12;  // average occupancy at full capacity
 
   struct Entry {
     Slot slot;
     SlabRef name;
   };
-  // Exactly two cache lines, next to each other: a lookup touches one place.
+  // A group is exactly two adjacent cache lines, so a lookup reads one memory region.
   struct alignas(cache_line_bytes) Group {
     std::array<std::uint8_t, tags_per_group> tags;
-    std::uint16_t overflowed;  // entries of earlier groups that lie behind this one
+    std::uint16_t overflowed;  // entries that probed past this group because it was full
     std::array<Entry, tags_per_group> entries;
   };
   static_assert(sizeof(Group) == 2 * cache_line_bytes);
@@ -55,10 +56,10 @@ class NameIndex {
   NameIndex(Arena& arena, std::uint32_t entries_max, HashKey key);
   static std::size_t footprint(std::uint32_t entries_max);
 
-  // The first entry with this tag for which same(Entry) holds; no_slot when there is none.
+  // Returns the slot of the first entry that has a matching tag and satisfies `same`, or no_slot.
   template <std::predicate<const Entry&> Same>
   Slot find(NameHash hash, std::string_view name, Same&& same) const {
-    for (Walk walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
+    for (ProbeSequence walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
       const Group& group = group_[walk.group()];
       for (std::uint32_t hits = matches(group, walk.tag()); hits != 0; hits &= hits - 1) {
         const Entry& entry = entry_at(group, hits);
@@ -68,39 +69,41 @@ class NameIndex {
     }
     return no_slot;
   }
-  // How many groups a search reads for a name that is not here.
+  // Returns the number of groups that an unsuccessful lookup of this name reads.
   std::uint32_t groups_read(NameHash hash, std::string_view name) const {
-    Walk walk(*this, hash);
+    ProbeSequence walk(*this, hash);
     while (group_[walk.group()].overflowed != 0 && walk.steps() <= groups_) walk.go_on(name);
     return walk.steps() + 1;
   }
 
-  // The caller has made sure that the name is not here and that there is room.
+  // Requires that the name is absent and that the index is below its capacity.
   void insert(NameHash hash, std::string_view name, Entry entry);
-  // The entry must be here.
+  // Requires that the entry is present.
   void erase(NameHash hash, std::string_view name, Slot slot);
 
-  // Fetches what find reads first. For batches: hash all, prefetch all, then find.
+  // Prefetches the group that find reads first. For batches: hash all, prefetch all, then find.
   void prefetch(NameHash hash) const {
-    const Group& group = group_[Walk(*this, hash).group()];
+    const Group& group = group_[ProbeSequence(*this, hash).group()];
     __builtin_prefetch(&group);
     __builtin_prefetch(&group.entries.back());
   }
-  // Fetches what prefetch could not know: calls fetch(Entry) for each entry with this tag.
+  // The second prefetch stage: calls fetch(Entry) for each entry with a matching tag in the first
+  // group.
   template <std::invocable<const Entry&> Fetch>
   void prefetch_matches(NameHash hash, Fetch&& fetch) const {
-    const Walk walk(*this, hash);
+    const ProbeSequence walk(*this, hash);
     const Group& group = group_[walk.group()];
     for (std::uint32_t hits = matches(group, walk.tag()); hits != 0; hits &= hits - 1) {
       fetch(entry_at(group, hits));
     }
   }
 
-  // Bit i is set when tag i of the group equals `tag`. Both do the same; the second runs anywhere.
+  // Returns a mask with bit i set if the group's tag i equals `tag`. matches_portable is the
+  // equivalent without SIMD.
   static std::uint32_t matches(const Group& group, std::uint8_t tag) {
 #ifdef __SSE2__
     const __m128i tags = _mm_load_si128(reinterpret_cast<const __m128i*>(&group));
-    // As a word: a byte may go through memory, and is then waited for.
+    // Broadcast a 32-bit word. A byte may be passed through memory, which stalls the load.
     const __m128i equal =
         _mm_cmpeq_epi8(tags, _mm_set1_epi32(static_cast<int>(tag * 0x0101'0101u)));
     return static_cast<std::uint32_t>(_mm_movemask_epi8(equal)) & all_tags;
@@ -116,18 +119,21 @@ class NameIndex {
     return hits;
   }
 
-  // Whether entries that belong there lie in other groups.
+  // Returns true if entries have overflowed from this hash's first group into other groups.
   bool overflowed(NameHash hash) const {
-    return group_[Walk(*this, hash).group()].overflowed != 0;
+    return group_[ProbeSequence(*this, hash).group()].overflowed != 0;
   }
 
  private:
   static constexpr std::uint32_t all_tags = (1u << tags_per_group) - 1;
 
-  // The groups in which an entry may be, in order: one by its hash, one by its name, those behind.
-  class Walk {
+  // The probe sequence: a group selected by the hash, one selected by the name, then linear
+  // probing.
+  class ProbeSequence {
    public:
-    Walk(const NameIndex& index, NameHash hash) : index_(index) { go_to(index.key_.of(hash)); }
+    ProbeSequence(const NameIndex& index, NameHash hash) : index_(index) {
+      go_to(index.key_.of(hash));
+    }
     void go_on(std::string_view name) {
       if (steps_++ == 0) return go_to(index_.key_.of(name));
       if (++group_ == index_.groups_) group_ = 0;
@@ -137,10 +143,10 @@ class NameIndex {
     std::uint32_t steps() const { return steps_; }
 
    private:
-    // The high half picks the group, the low byte is the tag.
-    void go_to(std::uint64_t place) {
-      const auto low = static_cast<std::uint8_t>(place);
-      group_ = static_cast<std::uint32_t>(((place >> 32) * index_.groups_) >> 32);
+    // The high 32 bits select the group, and the low byte is the tag.
+    void go_to(std::uint64_t keyed_hash) {
+      const auto low = static_cast<std::uint8_t>(keyed_hash);
+      group_ = static_cast<std::uint32_t>(((keyed_hash >> 32) * index_.groups_) >> 32);
       tag_ = low == 0 ? std::uint8_t{1} : low;
     }
 
@@ -150,7 +156,7 @@ class NameIndex {
     std::uint8_t tag_ = 0;
   };
 
-  // The entry of the lowest hit.
+  // Returns the entry for the lowest set bit of `hits`.
   static const Entry& entry_at(const Group& group, std::uint32_t hits) {
     return group.entries[static_cast<std::size_t>(std::countr_zero(hits))];
   }

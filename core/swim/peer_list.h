@@ -1,12 +1,15 @@
-// PeerList: memberlist's node list, the order in which members are probed and drawn.
+// PeerList: memberlist's node list, which determines the probe order and supplies random samples.
+// See protocol/memberlist sections 9, 11.1 and 11.3.
 //
-// protocol/memberlist sections 9, 11.1 and 11.3. A dense array of slots. A round of probes gives
-// each member its turn once, in an order that is drawn anew each round; new members enter at a
-// random place. memberlist shuffles the list and drops the dead from it whenever a round ends,
-// which would stop a shard for as long as it takes to walk a million members. The idea: a shuffle
-// is a sequence of draws, and each turn makes its own (a step of Fisher and Yates), so the orders
-// are as likely as after a shuffle; and dropping goes over the list in portions. The front of the
-// array holds those who had their turn in this round. Owned by one shard, used by its thread.
+// The list is a dense array of slots. It implements SWIM's round-robin target selection (Das,
+// Gupta, Motivala 2002): each probe round visits every member once, in a new random order. A new
+// member is inserted at a random position.
+//
+// At the end of each round, memberlist shuffles the list and removes the dead. With a million
+// members that would stall the shard, so both are incremental here. Each call to next performs one
+// Fisher-Yates step per member visited, which gives the same distribution as a full shuffle, and
+// sweep removes members in batches. The front of the array holds the members already visited in
+// this round. Owned by one shard and used on its thread.
 #pragma once
 
 #include <algorithm>
@@ -26,14 +29,15 @@ namespace starling {
 
 class PeerList {
  public:
-  // The most members that one sample may ask for.
+  // The maximum size of one sample.
   static constexpr std::size_t sample_max = 64;
   static constexpr std::size_t few = 3 * sample_max;
 
   PeerList(Arena& arena, std::uint32_t members_max);
   static std::size_t footprint(std::uint32_t members_max);
 
-  // Appends, then swaps with a uniformly chosen earlier place. The slot must not be in the list.
+  // Appends the slot, then swaps it with a uniformly chosen earlier position. The slot must not be
+  // in the list yet.
   void insert(Rng& rng, Slot slot);
 
   std::uint32_t size() const { return size_; }
@@ -44,10 +48,10 @@ class PeerList {
   }
   std::span<const Slot> all() const { return slots_.first(size_); }
 
-  // Whose turn it is: the next member, drawn among those without a turn in this round, for which
-  // skip(slot) (us, dead, left) does not hold; nothing when none was found among checks_max members
-  // or in a whole round: then the next call goes on. At the end of a round calls on_wrap(), which
-  // may sweep the list; that counts as a check.
+  // Returns the next probe target: a random member that has not been visited in this round and does
+  // not satisfy `skip` (local, dead or left). Returns nullopt after size() or checks_max checks
+  // without a result; the next call continues from there. At the end of a round, calls on_wrap(),
+  // which may sweep the list and counts as one check.
   template <std::predicate<Slot> Skip, std::invocable<> OnWrap>
   std::optional<Slot> next(Rng& rng, Skip&& skip, OnWrap&& on_wrap) {
     for (std::uint32_t checked = 0; checked < size_ && checked < checks_max; ++checked) {
@@ -62,17 +66,18 @@ class PeerList {
     }
     return std::nullopt;
   }
-  // A bound on one call while nearly everybody is dead: some tens of microseconds.
+  // Limits one call to tens of microseconds when nearly all members are dead.
   static constexpr std::uint32_t checks_max = 4096;
-  // How many had their turn in this round.
+  // The number of members visited in this round.
   std::uint32_t turns_had() const { return turns_had_; }
 
-  // Begins to go over the whole list; what was left of an earlier sweep is forgotten.
+  // Starts a sweep of the whole list, abandoning any unfinished sweep.
   void start_sweep() { unswept_ = size_; }
   bool sweeping() const { return unswept_ > 0; }
-  // Goes on with at most `budget` members and removes those for which gone(slot) holds; returns how
-  // many. Nobody else's turn is lost or doubled by it. A member that changed its place since the
-  // sweep began (entering members and turns do that) may be left for the next one.
+  // Continues the sweep over at most `budget` members, removes those that satisfy `gone`, and
+  // returns the number removed. Every other member is still visited exactly once per round. A
+  // member that insert or next has moved since the sweep started may be missed until the next
+  // sweep.
   template <std::predicate<Slot> Gone>
   std::uint32_t sweep(std::uint32_t budget, Gone&& gone) {
     const std::uint32_t before = size_;
@@ -83,11 +88,13 @@ class PeerList {
     return before - size_;
   }
 
-  // Fills `out` with distinct random members for which excluded(slot) does not hold; returns how
-  // many there are. A list shorter than three times the wish is shuffled (a copy); a longer one is
-  // drawn from at most 3 * size() times, and draws_max times at most, and may give fewer than there
-  // are when it is longer than `few`: while one in a thousand is acceptable, fewer than one sample
-  // in a million comes back empty for it.
+  // Fills `out` with distinct random members that do not satisfy `excluded`, and returns their
+  // number.
+  //
+  // If the list is shorter than 3 * out.size(), a copy is shuffled. Otherwise members are picked at
+  // random, at most min(3 * size(), draws_max) times. A list longer than short_list_max may thus
+  // yield fewer members than are eligible. If one member in 1,000 is eligible, fewer than one
+  // sample in a million is empty.
   template <std::predicate<Slot> Excluded>
   std::size_t sample(Rng& rng, std::span<Slot> out, Excluded&& excluded) const {
     CHECK(out.size() <= sample_max);
@@ -100,7 +107,7 @@ class PeerList {
       if (excluded(slot) || contains(out.first(found), slot)) continue;
       out[found++] = slot;
     }
-    // The last acceptable one of a few is not to be missed by bad luck.
+    // In a short list, fall back to a shuffle so that no eligible member is missed by chance.
     if (found < out.size() && size_ <= few) return sample_short(rng, out, excluded);
     return found;
   }
@@ -108,7 +115,7 @@ class PeerList {
   static constexpr std::uint32_t draws_max = 16'384;
 
  private:
-  // Fills the hole so that the members with and without a turn in this round stay apart.
+  // Fills the hole while keeping the visited and unvisited members partitioned.
   void remove(std::uint32_t hole) {
     if (hole < turns_had_) {
       slots_[hole] = slots_[--turns_had_];
@@ -134,17 +141,18 @@ class PeerList {
     return false;
   }
 
-  // A random place among so many.
+  // Returns a random index below `count`, or 0 if `count` is 0.
   static std::uint32_t drawn(Rng& rng, std::uint32_t places) {
     return places == 0 ? 0 : rng.below(places);
   }
 
   std::span<Slot> slots_;
   std::uint32_t size_ = 0;
-  // Where the next member goes if it finds so many: drawn early, so that it comes from memory.
+  // The position for the next insert, valid if size_ is still next_for_. It is picked in advance so
+  // that it can be prefetched.
   std::uint32_t next_place_ = 0, next_for_ = 0;
   std::uint32_t turns_had_ = 0;
-  std::uint32_t unswept_ = 0;  // the places before this one are still to be swept
+  std::uint32_t unswept_ = 0;  // the sweep has yet to examine the positions below this
 };
 
 }  // namespace starling

@@ -1,9 +1,9 @@
-// Jury: whether a member is gone, as others see it.
+// The decision rules of a quorum probe.
 //
-// One node that hears nothing of another cannot know which of the two has the trouble. So it asks
-// others: "are you there, and do you reach it?" Whoever is overloaded or cut off finds that nobody
-// answers in time, and knows that it has nothing to say about anybody. Pure; the caller asks,
-// counts and keeps the time (core/rounds/quorum_probe.h).
+// A node that gets no acks from a member cannot know which of the two is at fault. It therefore
+// pings voters and asks them to ping the member. If the node is overloaded or isolated, too few
+// voters respond in time and the result is inconclusive. These functions are pure;
+// core/rounds/quorum_probe.h sends the pings, counts the acks and keeps the time.
 #pragma once
 
 #include <cstdint>
@@ -17,19 +17,19 @@ namespace starling {
 inline constexpr std::uint32_t voters_max = 16;
 
 struct QuorumTally {
-  std::uint32_t voters = 0;  // asked
-  std::uint32_t there = 0;   // of them, those that answered for themselves, see Juror
-  bool reached = false;      // the accused has answered, us or through a juror
-  // A jury that counts does not end with the first answer. Questions put to all jurors together;
-  // how many they answered for themselves; how many answers of the accused they brought.
+  std::uint32_t voters = 0;  // voters asked
+  std::uint32_t there = 0;   // voters that responded, see Voter
+  bool reached = false;      // the target acked, directly or through a voter
+  // Totals for a quorum probe that counts acks instead of ending at the first one: requests sent to
+  // voters, acks from the voters themselves, and acks relayed from the target.
   std::uint32_t questions = 0, replies = 0, answers = 0;
 };
 
 enum class QuorumResult : std::uint8_t {
   alive,
   gone,
-  unclear,  // too few are there: perhaps it is us who are cut off
-  lossy,    // it answers, but far less often than its jurors
+  unclear,  // too few voters responded; this node may be isolated
+  lossy,    // the target acks, but far less often than the voters
 };
 
 constexpr std::string_view to_text(QuorumResult finding) {
@@ -39,28 +39,29 @@ constexpr std::string_view to_text(QuorumResult finding) {
     case QuorumResult::gone:
       return "gone";
     case QuorumResult::unclear:
-      return "unclear";
+      return "inconclusive";
     case QuorumResult::lossy:
-      return "half there";
+      return "lossy";
   }
   return "";
 }
 
-// Twelve of sixteen: who is cut off with the smaller part of a cluster finds no jury. In a cluster
-// of up to 17 everybody else sits on it, and half of them will do.
+// Returns the number of voters that must respond. Requiring 12 of 16 keeps the minority side of a
+// partition from reaching a quorum. With fewer voters, all peers take part, and half of them
+// suffice.
 constexpr std::uint32_t quorum(std::uint32_t voters) {
   return voters < voters_max ? (voters + 1) / 2 : 12;
 }
 
-constexpr QuorumResult judge(const QuorumTally& seen) {
+constexpr QuorumResult quorum_verdict(const QuorumTally& seen) {
   if (seen.reached) return QuorumResult::alive;
-  // Of two members neither can ask anybody: silence decides.
+  // A two-member cluster has no voters, so the missing acks alone decide.
   return seen.there >= quorum(seen.voters) ? QuorumResult::gone : QuorumResult::unclear;
 }
 
-// The same when answers were counted. An answer of a juror shows what a question and its answer
-// suffer on their way; two such ways are the accused's. Less than a third of what that leads to
-// expect is his own trouble.
+// The decision when acks were counted. replies / questions estimates the success rate of one round
+// trip, and an indirect ping needs two. The target is lossy if it achieves less than a third of the
+// predicted rate.
 constexpr QuorumResult weigh(const QuorumTally& seen) {
   if (seen.voters == 0 || seen.there < quorum(seen.voters)) return QuorumResult::unclear;
   if (seen.answers == 0) return QuorumResult::gone;
@@ -68,14 +69,14 @@ constexpr QuorumResult weigh(const QuorumTally& seen) {
   return seldom ? QuorumResult::lossy : QuorumResult::alive;
 }
 
-// Whether a member that asks about itself is reached well enough to come back.
+// Returns true if a member that probed itself is reachable enough to refute (flap damping).
 constexpr bool is_reached(const QuorumTally& seen) {
   return 4 * seen.answers >= seen.questions;
 }
 
-// A member that is asked, and whether it is there: it must answer twice, at least `apart` between
-// the answers. In that time the answer of the accused would have come, too. Two answers that had
-// waited together until we read them prove nothing.
+// A voter in a quorum probe. It counts as responsive after two acks at least `apart` apart, which
+// leaves time for the target's ack to arrive. Two acks that are read from the receive queue
+// together do not count.
 class Voter {
  public:
   Voter() = default;
@@ -83,19 +84,19 @@ class Voter {
 
   const Endpoint& at() const { return at_; }
   bool there() const { return state_ == State::there; }
-  // When it answered first. Only for one who is there.
+  // The time of the first ack. Valid only for a responsive voter.
   Instant first_answer() const { return first_; }
   void answered(Instant now, Duration apart) {
     if (state_ == State::silent) {
       first_ = now;
-      state_ = State::heard;
+      state_ = State::acked_once;
     } else if (now - first_ >= apart) {
       state_ = State::there;
     }
   }
 
  private:
-  enum class State : std::uint8_t { silent, heard, there };
+  enum class State : std::uint8_t { silent, acked_once, there };
   Endpoint at_;
   Instant first_{};
   State state_ = State::silent;

@@ -1,10 +1,10 @@
-// RecentTargets: the members that gossip went to last.
+// RecentTargets: the most recent gossip targets, in least-recently-used order.
 //
-// memberlist draws the members of each gossip round anew, so in a small cluster the second round
-// often goes to those that the first one reached: of six members that send an update four times
-// each, about one in three hundred updates misses somebody. A round that goes first to others
-// reaches more members with the same packets. Beyond some tens of members it makes no difference.
-// Owned by one shard, used by its thread.
+// memberlist picks the targets of each gossip round independently, so in a small cluster the second
+// round often repeats the first. With six members that each send an update four times, about one
+// update in 300 misses a member. Preferring other targets reaches more members with the same number
+// of packets. Beyond a few dozen members it makes no difference. Owned by one shard and used on its
+// thread.
 #pragma once
 
 #include <algorithm>
@@ -22,11 +22,11 @@ class RecentTargets {
 
   // Forgets all but the last `count` targets.
   void keep(std::size_t count) { count_ = std::min({count_, count, slots_max}); }
-  // The last one from now on, wherever it stood before.
+  // Makes `slot` the most recent target, moving it if it is already present.
   void add(Slot slot) {
     for (std::size_t back = 0; back < count_; ++back) {
       if (at(back) != slot) continue;
-      for (; back > 0; --back) slots_[place(back)] = at(back - 1);
+      for (; back > 0; --back) slots_[ring_index(back)] = at(back - 1);
       slots_[last_] = slot;
       return;
     }
@@ -36,8 +36,8 @@ class RecentTargets {
   }
 
   std::size_t size() const { return count_; }
-  // The target `back` targets ago, 0 the last one; each member is there once.
-  Slot at(std::size_t back) const { return slots_[place(back)]; }
+  // Returns the target at position `back`, where 0 is the most recent. Each member appears once.
+  Slot at(std::size_t back) const { return slots_[ring_index(back)]; }
   bool contains(Slot slot) const {
     for (std::size_t back = 0; back < count_; ++back) {
       if (at(back) == slot) return true;
@@ -46,7 +46,7 @@ class RecentTargets {
   }
 
  private:
-  std::size_t place(std::size_t back) const { return (last_ + slots_max - back) % slots_max; }
+  std::size_t ring_index(std::size_t back) const { return (last_ + slots_max - back) % slots_max; }
 
   std::array<Slot, slots_max> slots_{};
   std::size_t last_ = 0, count_ = 0;

@@ -1,7 +1,9 @@
-// The decisions of protocol/memberlist section 10 as pure functions: facts in, verdict out.
+// The rules for alive, suspect and dead messages (protocol/memberlist section 10), as pure
+// functions. They are the incarnation rules of SWIM (Das, Gupta, Motivala 2002) as memberlist
+// applies them.
 //
-// No table, no clock, no output: small enough to be tested over every combination. The caller
-// looks up the facts, acts on the verdict in one place, and sends and notifies.
+// The functions use no table, clock or I/O, so tests can cover every combination of inputs. The
+// caller looks up the facts, applies the verdict, and sends messages and events.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +12,7 @@
 
 namespace starling {
 
-// What we hold of the member that a suspect or dead message names.
+// The local state of the member that a suspect or dead message names.
 struct Known {
   bool exists = false;
   MemberState state = MemberState::dead;
@@ -21,9 +23,9 @@ struct Known {
 
 enum class Verdict : std::uint8_t {
   ignore,   // nothing changes
-  confirm,  // feed the accuser to the running suspicion; rebroadcast if it was new
-  refute,   // it is about us and not true: answer with a higher incarnation
-  accept,   // take over what the message says, and broadcast it
+  confirm,  // add the accuser to the running suspicion; rebroadcast if the accuser is new
+  refute,   // a false claim about a local member: broadcast a higher incarnation
+  accept,   // apply the message and rebroadcast it
 };
 
 // Section 10.3.
@@ -34,9 +36,9 @@ constexpr Verdict judge_suspect(Known known, Incarnation claimed) {
   return known.is_self ? Verdict::refute : Verdict::accept;
 }
 
-// Section 10.4. On refute and accept the caller forgets a running suspicion first. `from_self`
-// (the message's From is its Node) does not change the verdict, not even about ourselves: it
-// decides the state that an accepted message leads to, see state_after_dead.
+// Section 10.4. On refute and accept, the caller first ends any running suspicion. `from_self` (the
+// message's From equals its Node) never changes the verdict, even for a local member. It only
+// selects the resulting state, see state_after_dead.
 constexpr Verdict judge_dead(Known known, Incarnation claimed, bool /*from_self*/, bool leaving) {
   if (!known.exists || claimed < known.incarnation) return Verdict::ignore;
   if (known.state == MemberState::dead || known.state == MemberState::left) return Verdict::ignore;
@@ -48,29 +50,29 @@ constexpr MemberState state_after_dead(bool from_self) {
   return from_self ? MemberState::left : MemberState::dead;
 }
 
-// What section 10.2 looks at, after the version check (7.1) and the alive delegate's veto.
+// The inputs of section 10.2, after the version check (7.1) and the alive delegate have passed.
 struct AliveFacts {
-  bool exists = false;     // the fields from `stored` to `address_differs` count only if so
+  bool exists = false;     // if false, `stored`, `state` and `reclaim_due` are ignored
   bool is_self = false;    // the message names a member that this node hosts
   bool bootstrap = false;  // produced by this node itself
-  bool leaving = false;    // that hosted member has called leave
+  bool leaving = false;    // that hosted member is leaving
   Incarnation stored{};
   MemberState state = MemberState::dead;
-  bool reclaim_due = false;      // dead for longer than the option says, or than it is remembered
-  bool address_differs = false;  // another host or port, however written (core/base/endpoint.h)
+  bool reclaim_due = false;      // dead for longer than the reclaim time or the retention time
+  bool address_differs = false;  // different host or port, in any encoding (core/base/endpoint.h)
   Incarnation claimed{};
-  bool address_allowed = true;  // by the allow list
-  bool same_content = false;    // about us: meta, versions and each byte of the address are ours
+  bool address_allowed = true;  // permitted by the AllowList
+  bool same_content = false;  // for a local member: metadata, versions and address bytes all match
 };
 
 enum class AliveVerdict : std::uint8_t {
   ignore,
-  conflict,  // tell the conflict delegate; nothing is stored or gossiped
-  refute,    // it is about us and not exactly what we say
-  accept,    // forget a suspicion, store everything, broadcast; a new member is listed
+  conflict,  // notify the conflict delegate; nothing is stored or gossiped
+  refute,    // about a local member, and differs from its current state
+  accept,    // end any suspicion, store the message and broadcast it; list a new member
 };
 
-// Section 10.2. An unknown name with incarnation 0 is ignored without leaving a row behind.
+// Section 10.2. An unknown name with incarnation 0 is ignored and gets no row.
 constexpr AliveVerdict judge_alive(const AliveFacts& facts) {
   if (facts.leaving && facts.is_self) return AliveVerdict::ignore;
   const bool must_be_allowed = !facts.exists || facts.address_differs;
@@ -95,26 +97,26 @@ constexpr AliveVerdict judge_alive(const AliveFacts& facts) {
   return AliveVerdict::accept;
 }
 
-// What the application hears of an accepted alive message (section 10.2 step 10).
+// The event that an accepted alive message causes for the application (section 10.2 step 10).
 enum class StatusChange : std::uint8_t { none, join, update };
 
-// `before`: the state before the message; dead for a member that was unknown.
+// `before` is the state before the message, or dead if the member was unknown.
 constexpr StatusChange change_after_alive(MemberState before, bool meta_changed) {
   if (before == MemberState::dead || before == MemberState::left) return StatusChange::join;
   return meta_changed ? StatusChange::update : StatusChange::none;
 }
 
-// Members that the application sees (section 9).
+// Returns true for the states in which the application sees a member as live (section 9).
 constexpr bool is_exposed(MemberState state) {
   return state == MemberState::alive || state == MemberState::suspect;
 }
 
-// Which handler an entry of a push/pull list goes to (section 10.6).
+// How an entry of a push/pull node list is applied (section 10.6).
 enum class MergeAction : std::uint8_t {
   ignore,
-  alive,    // alive, not bootstrap
-  suspect,  // suspect with our own name as From; a dead entry, too
-  left,     // dead with that member's own name as From
+  alive,    // as an alive message, not bootstrap
+  suspect,  // as a suspect message from this node; also used for dead entries
+  left,     // as a dead message from the member itself
 };
 
 constexpr MergeAction merge_action(std::int64_t state) {

@@ -15,12 +15,12 @@ Duration suspicion_timeout(std::uint32_t multiplier, std::uint32_t members, Dura
 std::uint32_t suspicion_confirmations(std::uint32_t multiplier, std::uint32_t members) {
   if (multiplier <= 2) return 0;
   const std::uint32_t wanted = multiplier - 2;
-  // Not counting the accused and ourselves, there must be that many accusers.
+  // The cluster needs that many members besides the suspect and the local member.
   return members >= 2 && members - 2 >= wanted ? wanted : 0;
 }
 
 Duration suspicion_remaining(const SuspicionProgress& progress) {
-  // In floating seconds and cut to milliseconds, as memberlist computes it.
+  // Computed in floating-point seconds and truncated to milliseconds, as in memberlist.
   const auto seconds = [](Duration time) { return std::chrono::duration<double>(time).count(); };
   Duration timeout = progress.min;
   if (progress.confirmations_needed > 0) {
@@ -38,7 +38,7 @@ Duration suspicion_remaining(const SuspicionProgress& progress) {
 Duration push_pull_scale(Duration interval, std::uint32_t members) {
   constexpr std::uint32_t threshold = 32;
   if (members <= threshold) return interval;
-  // ceil(log2 members) - log2(threshold) + 1, in whole numbers.
+  // ceil(log2(members)) - log2(threshold) + 1, in integer arithmetic.
   return interval * (std::bit_width(members - 1) - std::bit_width(threshold - 1) + 1);
 }
 

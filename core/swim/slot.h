@@ -1,4 +1,4 @@
-// Slot: the row number of a member in its shard's table, and so its name everywhere in the shard.
+// Slot: a member's row number in its shard's table. It identifies the member throughout the shard.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,7 @@
-// SlotSet: which slots are taken, answering "the lowest free one" in a few steps.
+// SlotSet: the set of occupied slots, with a fast search for the lowest free one.
 //
-// A bit per slot, and above it, level by level, a bit per word that is full. Owned by a
-// MemberTable.
+// A hierarchical bitmap: the bottom level has one bit per slot, and each higher level has one bit
+// per full word of the level below. Owned by a MemberTable.
 #pragma once
 
 #include <array>
@@ -38,11 +38,11 @@ class SlotSet {
            (levels_[0][index_of(slot) / 64] >> (index_of(slot) % 64) & 1) != 0;
   }
 
-  // no_slot when all are taken.
+  // Returns no_slot if all slots are occupied.
   Slot lowest_free() const {
     std::size_t at = 0;
     for (std::size_t level = depth; level-- > 0;) {
-      // At the top the words are scanned: one for every 2^30 slots.
+      // The top level is scanned linearly. It has one word per 2^30 slots.
       while (level + 1 == depth && at < levels_[level].size() && levels_[level][at] == ~0ull) ++at;
       if (at >= levels_[level].size()) return no_slot;
       const auto bit = static_cast<std::size_t>(std::countr_one(levels_[level][at]));

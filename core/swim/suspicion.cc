@@ -36,16 +36,16 @@ Instant Suspicions::start(Slot slot, Instant now, SuspicionTiming timing, NameHa
   suspicion.max = timing.max;
   suspicion.confirmations = 0;
   suspicion.confirmations_needed = std::min(timing.confirmations_needed, confirmers_max);
-  suspicion.heard[0] = accuser;
-  suspicion.dry_run = {};
+  suspicion.accusers[0] = accuser;
+  suspicion.expiry = {};
   return now + (suspicion.confirmations_needed == 0 ? timing.min : timing.max);
 }
 
 std::optional<Instant> Suspicions::confirm(Slot slot, Instant now, NameHash from) {
   Record& suspicion = record(slot);
   if (suspicion.confirmations >= suspicion.confirmations_needed) return std::nullopt;
-  const auto heard_end = suspicion.heard.begin() + 1 + suspicion.confirmations;
-  if (std::find(suspicion.heard.begin(), heard_end, from) != heard_end) return std::nullopt;
+  const auto heard_end = suspicion.accusers.begin() + 1 + suspicion.confirmations;
+  if (std::find(suspicion.accusers.begin(), heard_end, from) != heard_end) return std::nullopt;
 
   *heard_end = from;
   ++suspicion.confirmations;
@@ -71,7 +71,7 @@ Instant Suspicions::ends(Slot slot) const {
 
 std::span<const NameHash> Suspicions::accusers(Slot slot) const {
   const Record& suspicion = record(slot);
-  return std::span(suspicion.heard).first(1 + suspicion.confirmations);
+  return std::span(suspicion.accusers).first(1 + suspicion.confirmations);
 }
 
 void Suspicions::forget(Slot slot) {

@@ -1,7 +1,9 @@
-// Suspicions: the running suspicion of each member (protocol/memberlist section 13).
+// Suspicions: the running suspicion of each member (protocol/memberlist section 13). As in
+// Lifeguard (Dadgar, Phillips, Currey 2018), each independent confirmation shortens the timeout.
 //
-// Keeps start, bounds and accusers, and answers when the suspicion ends; the timer itself is the
-// owner's. One record per suspected member, from a pool. Owned by one shard, used by its thread.
+// Stores the start time, timeout bounds and accusers, and computes the deadline. The caller owns
+// the timer. Each suspected member has one record from a pool. Owned by one shard and used on its
+// thread.
 #pragma once
 
 #include <array>
@@ -16,48 +18,50 @@
 
 namespace starling {
 
-// How far its end has come; the owner's business. All zero when a suspicion begins.
-struct Trial {
-  bool sits = false;         // a jury
-  bool waited = false;       // for the word of those who accused first
-  bool asked = false;        // the accused alone, because no jury was free
-  bool lives = false;        // so the last jury found, and the suspicion began anew
-  std::uint8_t unclear = 0;  // quorum_probes that found nothing out
+// The progress of an expiring suspicion, maintained by rounds/suspicion_timeout.h. All zero when a
+// suspicion starts.
+struct ExpiryProgress {
+  bool probing = false;   // a quorum probe is running
+  bool waited = false;    // has waited for a dead message from the accusers
+  bool notified = false;  // the suspect was notified directly, for lack of a free quorum probe
+  bool reached = false;   // the last quorum probe reached the suspect and restarted the suspicion
+  std::uint8_t unclear = 0;  // number of inconclusive quorum probes
 };
 
 struct SuspicionTiming {
   Duration min{}, max{};
-  std::uint32_t confirmations_needed = 0;  // k; counts above confirmers_max are cut to it
+  std::uint32_t confirmations_needed = 0;  // k; capped at confirmers_max
 };
 
 class Suspicions {
  public:
   static constexpr std::uint32_t confirmers_max = 8;
 
-  // `members_max` bounds the slots, and so the suspicions at one time.
+  // `members_max` bounds the slot numbers, and thus the number of concurrent suspicions.
   Suspicions(Arena& arena, std::uint32_t members_max);
   static std::size_t footprint(std::uint32_t members_max);
 
-  // Starts a suspicion (none may run for that slot) and returns when it ends: after max, or after
-  // min when no confirmations are needed. The accuser counts as heard.
+  // Starts a suspicion and returns its deadline: now + max, or now + min if no confirmations are
+  // needed. The slot must not have a running suspicion. `accuser` cannot confirm it later.
   Instant start(Slot slot, Instant now, SuspicionTiming timing, NameHash accuser);
 
-  // A further accuser. The new end, not before `now` (then it ends now); nothing when the accuser
-  // was heard before or enough have been: then the accusation is not gossiped on either.
+  // Records a confirmation and returns the new deadline, which is never before `now`. Returns
+  // nullopt if `from` is already an accuser or no more confirmations are needed. The caller then
+  // does not rebroadcast the suspect message.
   std::optional<Instant> confirm(Slot slot, Instant now, NameHash from);
 
   bool running(Slot slot) const { return record_of_[index_of(slot)] != 0; }
-  // Ends a suspicion; no-op when none is running.
+  // Ends a suspicion. Does nothing if none is running.
   void forget(Slot slot);
 
-  // Only while running.
+  // The accessors below require a running suspicion.
   Instant started(Slot slot) const { return record(slot).started; }
   std::uint32_t confirmations(Slot slot) const { return record(slot).confirmations; }
   std::uint32_t confirmations_needed(Slot slot) const { return record(slot).confirmations_needed; }
-  // When it ends unless somebody else accuses, too; may have passed.
+  // Returns the deadline given the confirmations so far. It may be in the past.
   Instant ends(Slot slot) const;
-  Trial& dry_run(Slot slot) { return record(slot).dry_run; }
-  // The members that have accused, in order. Valid until the suspicions change.
+  ExpiryProgress& expiry(Slot slot) { return record(slot).expiry; }
+  // Returns the accusers in order of arrival. Valid until the suspicions change.
   std::span<const NameHash> accusers(Slot slot) const;
 
   std::uint32_t size() const { return size_; }
@@ -67,17 +71,17 @@ class Suspicions {
     Instant started;
     Duration min, max;
     std::uint32_t confirmations, confirmations_needed;
-    std::array<NameHash, 1 + confirmers_max> heard;  // the first started it
+    std::array<NameHash, 1 + confirmers_max> accusers;  // the first one started the suspicion
     std::uint32_t next_free;
-    Trial dry_run;
+    ExpiryProgress expiry;
   };
   const Record& record(Slot slot) const;
   Record& record(Slot slot);
 
-  std::span<std::uint32_t> record_of_;  // index + 1; zero = not running
+  std::span<std::uint32_t> record_of_;  // record index + 1, by slot; 0 means not running
   std::span<Record> records_;
-  std::uint32_t free_ = 0;  // index + 1 of the first free record that was used before
-  std::uint32_t used_ = 0;  // records ever used
+  std::uint32_t free_ = 0;  // head of the free list, as record index + 1
+  std::uint32_t used_ = 0;  // high-water mark of records_
   std::uint32_t size_ = 0;
 };
 

@@ -1,6 +1,6 @@
-// Checks on the version numbers that members claim (protocol/memberlist section 7).
+// Checks on the protocol versions that members advertise (protocol/memberlist section 7).
 //
-// Pure values; a VersionCheck belongs to whoever runs one push/pull exchange.
+// All types are plain values. Each push/pull exchange has its own VersionCheck.
 #pragma once
 
 #include <algorithm>
@@ -16,21 +16,22 @@ namespace starling {
 
 constexpr std::size_t versions_bytes = 6;
 
-// Versions::abilities, bit by bit. Go reads six numbers and passes on in gossip what it received;
-// only its push/pull cuts the seventh off. Such a member is taken for one of Go's until it is heard
-// of otherwise.
-inline constexpr std::uint8_t ability_extensions = 1;  // understands wire/extension.h
-inline constexpr std::uint8_t ability_heartbeats =
-    2;  // looks after others, see rounds/successors.h
+// The bits of Versions::abilities, a seventh byte after memberlist's six version numbers.
+// memberlist ignores this byte and forwards it in gossip, but drops it in a push/pull. A member
+// without it is treated as a Serf peer until its abilities are learned.
+inline constexpr std::uint8_t ability_extensions = 1;  // supports wire/extension.h
+// Sends heartbeats to its ring successors, see rounds/successors.h.
+inline constexpr std::uint8_t ability_heartbeats = 2;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;
 }
-// Whether they are the same to Go.
+// Compares only the six numbers that memberlist reads.
 inline bool same_protocols(const Versions& one, const Versions& other) {
   return std::memcmp(&one, &other, versions_bytes) == 0;
 }
 
-// The numbers in wire order, of which there must be six. Those after the seventh are ignored.
+// Decodes the version numbers. `wire` must have at least six bytes; any after the seventh are
+// ignored.
 inline Versions versions_in(Bytes wire) {
   static_assert(offsetof(Versions, abilities) == versions_bytes);
   Versions versions;
@@ -43,7 +44,7 @@ inline Versions versions_in(Bytes wire) {
 struct VersionNumbers {
   std::array<std::byte, versions_bytes + 1> all{};
   std::size_t count = 0;
-  operator Bytes() const { return Bytes(all).first(count); }  // NOLINT: its bytes are what it is
+  operator Bytes() const { return Bytes(all).first(count); }  // NOLINT: implicit by design
 };
 inline VersionNumbers write_versions(const Versions& versions) {
   VersionNumbers numbers{.count = versions_bytes + (versions.abilities != 0 ? 1 : 0)};
@@ -52,8 +53,8 @@ inline VersionNumbers write_versions(const Versions& versions) {
   return numbers;
 }
 
-// Section 7.1: whether an alive message with this Vsn may be processed. Vectors of fewer than
-// three bytes pass.
+// Section 7.1: returns true if an alive message with this Vsn may be processed. A Vsn of fewer than
+// three bytes passes.
 inline bool versions_sane(Bytes wire) {
   if (wire.size() < 3) return true;
   const auto minimum = std::to_integer<std::uint8_t>(wire[0]);
@@ -61,17 +62,18 @@ inline bool versions_sane(Bytes wire) {
   return minimum != 0 && maximum != 0 && minimum <= maximum;
 }
 
-// Section 7.2, fed entry by entry in any order: every current version must lie in the range that
-// all alive entries understand. Constant size: it keeps the narrowest range and the extremes of
-// what is spoken.
+// The check of section 7.2: every current version must be in the range that all alive entries
+// support. Entries can be added in any order. The state has constant size: the narrowest supported
+// range, and the lowest and highest current version.
 //
-// Go compares the peer's members with all of its own. Here they are compared with ourselves: who
-// does not overlap with us gets no row (see versions_overlap), and a peer looks through our state
-// in the same way. So nobody stops the exchanges of others by what he claims to speak.
+// memberlist compares the peer's members with all members that it knows. Starling compares them
+// with the local node only. An incompatible member never gets a row (see versions_overlap), and the
+// peer checks this node's state likewise. One member therefore cannot block the exchanges of other
+// nodes by advertising unusual versions.
 class VersionCheck {
  public:
-  // One entry of the peer's list. A Vsn shorter than six bytes counts as speaking version 0. A
-  // member that is gone speaks nothing.
+  // Adds an entry of the peer's node list. A Vsn shorter than six bytes counts as current version
+  // 0. Dead and left members are ignored.
   void add_remote(std::int64_t state, Bytes wire) {
     if (state == static_cast<std::int64_t>(MemberState::dead) ||
         state == static_cast<std::int64_t>(MemberState::left)) {
@@ -83,30 +85,30 @@ class VersionCheck {
       delegate_.understands(number(3), number(4));
     }
     const bool complete = wire.size() >= versions_bytes;
-    protocol_.speaks(complete ? number(2) : std::uint8_t{0});
-    delegate_.speaks(complete ? number(5) : std::uint8_t{0});
+    protocol_.add_current(complete ? number(2) : std::uint8_t{0});
+    delegate_.add_current(complete ? number(5) : std::uint8_t{0});
   }
-  // A member that we know to be alive.
+  // Adds a member that is locally known to be alive.
   void add_alive(const Versions& versions) {
     protocol_.understands(versions.protocol_min, versions.protocol_max);
     delegate_.understands(versions.delegate_min, versions.delegate_max);
-    protocol_.speaks(versions.protocol_current);
-    delegate_.speaks(versions.delegate_current);
+    protocol_.add_current(versions.protocol_current);
+    delegate_.add_current(versions.delegate_current);
   }
 
-  // False: the exchange fails and nothing more is merged.
+  // If this returns false, the exchange fails and nothing more is merged.
   bool compatible() const { return protocol_.compatible() && delegate_.compatible(); }
 
  private:
   struct Space {
-    std::uint8_t minimum_max = 0, maximum_min = 255;  // the range all alive entries understand
-    std::uint8_t current_min = 255, current_max = 0;  // what all entries speak
+    std::uint8_t minimum_max = 0, maximum_min = 255;  // the range that all alive entries support
+    std::uint8_t current_min = 255, current_max = 0;  // the range of current versions
 
     void understands(std::uint8_t minimum, std::uint8_t maximum) {
       minimum_max = std::max(minimum_max, minimum);
       maximum_min = std::min(maximum_min, maximum);
     }
-    void speaks(std::uint8_t current) {
+    void add_current(std::uint8_t current) {
       current_min = std::min(current_min, current);
       current_max = std::max(current_max, current);
     }
@@ -120,7 +122,7 @@ class VersionCheck {
   Space delegate_;
 };
 
-// Whether two members understand each other.
+// Returns true if each member supports the other's current versions.
 inline bool versions_overlap(const Versions& one, const Versions& other) {
   VersionCheck check;
   check.add_alive(one);

@@ -1,23 +1,29 @@
-# A cluster of starlings in Kubernetes, in the namespace "default" (the name in -retry-join has it).
+# A starling cluster in the Kubernetes namespace "default". For another namespace, change the name in -retry-join.
 #
-#   scripts/image && podman load -i build-image/starling.tar     # push it where your nodes find it, and name it below
+#   scripts/image && podman load -i build-image/starling.tar     # push it to your registry and set `image` below
 #   kubectl create secret generic starling --from-literal=token="$(starling keygen)" --from-literal=secrets.json="
 #     {\"encrypt_key\": \"$(starling keygen)\", \"http_auth_file\": \"/etc/starling/token\"}"
 #   kubectl apply -f statefulset.yaml
 #   kubectl exec starling-0 -- starling members
-#   kubectl port-forward starling-0 7380                         # then the page is at http://127.0.0.1:7380/, for those with the token
+#   kubectl port-forward starling-0 7380                         # web page at http://127.0.0.1:7380/; needs the token
+#
+# Known limitations:
+#   - 0.0.0.0 means IPv4 only. For IPv6 pods, use -http-addr=[::]:7380, or the probes fail.
+#   - After a node is lost, a replacement pod with a new address stays failed for about a minute, although it reports ready.
+#   - Clients without a token can exhaust the HTTP connections and so fail the liveness probe. Restrict port 7380.
+#   - A new pod has no snapshot, so replayed gossip packets can make its agent exit. Restrict port 7946, or use a persistent volume.
 apiVersion: v1
 kind: Service
 metadata:
   name: starling
   labels: {app: starling}
 spec:
-  clusterIP: None  # a name that leads to all pods, not a balancer
-  # A pod is listed before it is ready: the first ones look for each other just then.
+  clusterIP: None  # headless: the name resolves to all pods
+  # The first pods must discover each other before they are ready.
   publishNotReadyAddresses: true
   selector: {app: starling}
   ports:
-    - {name: serf, port: 7946, protocol: TCP}  # makes the name _serf._tcp.starling...
+    - {name: serf, port: 7946, protocol: TCP}  # creates the SRV name _serf._tcp.starling...
     - {name: http, port: 7380, protocol: TCP}
 ---
 apiVersion: apps/v1
@@ -27,20 +33,20 @@ metadata:
 spec:
   serviceName: starling
   replicas: 3
-  podManagementPolicy: Parallel  # nobody has to wait for the one before
+  podManagementPolicy: Parallel  # start all pods at once
   selector:
     matchLabels: {app: starling}
   template:
     metadata:
       labels: {app: starling}
     spec:
-      # A pod that ends is interrupted (the image says so) and leaves the cluster, which takes a few seconds.
+      # The image's stop signal is SIGINT, so a terminating pod leaves the cluster. Leaving takes a few seconds.
       terminationGracePeriodSeconds: 20
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}  # often forbids io_uring; the agent takes sockets then
+        seccompProfile: {type: RuntimeDefault}  # often blocks io_uring; the agent then falls back to sockets
       containers:
         - name: starling
           image: starling:0.1.0
@@ -48,7 +54,7 @@ spec:
             - -node=$(POD_NAME)
             - -bind=$(POD_IP)
             - -http-addr=0.0.0.0:7380
-            # The whole name: search domains are not tried. It is asked again until somebody answers, and when all are lost.
+            # Fully qualified, because search domains are not used. Retried until a join succeeds, and after losing all peers.
             - -retry-join=_serf._tcp.starling.default.svc.cluster.local
             - -snapshot=/var/lib/starling/snapshot
             - -config-dir=/etc/starling
@@ -61,8 +67,8 @@ spec:
             - {name: serf-tcp, containerPort: 7946, protocol: TCP}
             - {name: serf-udp, containerPort: 7946, protocol: UDP}
             - {name: http, containerPort: 7380}
-          # Both look at this agent alone. A liveness that looked at the cluster would have everybody restarted in a partition; a
-          # readiness that waited for others would wait for ever where names lead to ready pods only.
+          # Both probes check only the local agent. A cluster-wide liveness probe would restart every pod during a partition. A
+          # readiness probe that waited for peers would deadlock where DNS lists only ready pods.
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10
@@ -81,6 +87,6 @@ spec:
             - {name: secrets, mountPath: /etc/starling, readOnly: true}
       volumes:
         - name: state
-          emptyDir: {}  # remembers the others when the container is started anew
+          emptyDir: {}  # keeps the snapshot across container restarts
         - name: secrets
           secret: {secretName: starling}

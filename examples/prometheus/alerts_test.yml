@@ -4,7 +4,7 @@ evaluation_interval: 1m
 
 tests:
   - interval: 1m
-    name: quiet clusters
+    name: a healthy cluster fires no alerts
     input_series:
       - {series: 'starling_members{job="starling", instance="a", status="alive"}', values: "1000x60"}
       - {series: 'starling_members{job="starling", instance="b", status="alive"}', values: "1000 1005x59"}
@@ -17,17 +17,17 @@ tests:
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0 1 2 3x57"}
       - {series: 'starling_members_refused_total{job="starling", instance="a"}', values: "0x60"}
     alert_rule_test:
-      - {eval_time: 50m, alertname: StarlingNewsIsOld, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingGossipBacklog, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingViewsDiffer, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingPartition, exp_alerts: []}
-      - {eval_time: 50m, alertname: StarlingNodeIsUnwell, exp_alerts: []}
-      - {eval_time: 10m, alertname: StarlingNodeIsAccused, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingNodeUnhealthy, exp_alerts: []}
+      - {eval_time: 10m, alertname: StarlingNodeOftenSuspected, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingKeysDiffer, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingTableIsFull, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingMembersFlap, exp_alerts: []}
 
   - interval: 1m
-    name: clusters in trouble
+    name: an unhealthy cluster fires every alert
     input_series:
       - {series: 'starling_members{job="starling", instance="a", status="alive"}', values: "1000x10 700x50"}
       - {series: 'starling_members{job="starling", instance="b", status="alive"}', values: "1000x60"}
@@ -41,57 +41,57 @@ tests:
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0+2x60"}
     alert_rule_test:
       - eval_time: 20m
-        alertname: StarlingNewsIsOld
+        alertname: StarlingGossipBacklog
         exp_alerts:
           - exp_labels: {instance: a}
             exp_annotations:
-              summary: a has news that has waited for 9s
-              action: More is happening than gossip carries. Look at starling top there; find out who sends so many events or flaps.
+              summary: a has a gossip message that has been queued for 9s
+              action: Messages are queued faster than gossip sends them. Run starling top on this agent, and look for event floods or flapping members.
       - eval_time: 20m
         alertname: StarlingViewsDiffer
         exp_alerts:
           - exp_annotations:
-              summary: "agents do not agree on who is alive: their counts differ by 300"
-              action: Part of the cluster does not hear the rest. Compare starling members on the agents with the most and the fewest.
+              summary: "the number of alive members differs between agents by 300"
+              action: Some agents are not receiving updates. Compare starling members on the agents with the highest and the lowest count.
       - eval_time: 13m
         alertname: StarlingPartition
         exp_alerts:
           - exp_labels: {instance: a}
             exp_annotations:
               summary: a has lost 300 members, more than a fifth, within five minutes
-              action: A network or a site is down, or this agent is cut off. Look from an agent on each side before anything is restarted.
+              action: A network or site is down, or this agent is partitioned. Check an agent on each side before you restart anything.
       - eval_time: 20m
-        alertname: StarlingNodeIsUnwell
+        alertname: StarlingNodeUnhealthy
         exp_alerts:
           - exp_labels: {job: starling, instance: a}
             exp_annotations:
-              summary: a does not get its probes answered in time
-              action: Its machine is short of processor time or loses packets. Others are right to suspect it.
+              summary: a is not receiving probe acks in time
+              action: Check this host for CPU starvation and packet loss. Its peers are likely to suspect it.
       - eval_time: 20m
-        alertname: StarlingNodeIsAccused
+        alertname: StarlingNodeOftenSuspected
         exp_alerts:
           - exp_labels: {job: starling, instance: a}
             exp_annotations:
-              summary: a was accused 10 times within ten minutes
-              action: It answers too slowly, or packets to it get lost. starling explain NAME says who accuses it.
+              summary: a refuted 10 suspicions within ten minutes
+              action: The agent acks too slowly, or packets to it are lost. Run starling explain NAME to see which members suspect it.
       - eval_time: 20m
         alertname: StarlingKeysDiffer
         exp_alerts:
           - exp_labels: {job: starling, instance: a}
             exp_annotations:
-              summary: a gets packets that none of its keys opens
-              action: A member has another key, or a stranger writes to the port. The log names the addresses; compare starling keys -list.
+              summary: a receives packets that it cannot decrypt
+              action: A member uses a different key, or an untrusted sender reaches the port. Find the source addresses in the log, and check starling keys -list.
       - eval_time: 20m
         alertname: StarlingTableIsFull
         exp_alerts:
           - exp_labels: {instance: a}
             exp_annotations:
-              summary: a has hardly any room for members left
-              action: Start it with a greater -members-max. Until then newcomers are not seen there.
+              summary: a has a full or nearly full member table
+              action: Restart the agent with a larger -members-max. While the table is full, the agent does not see new members.
       - eval_time: 50m
         alertname: StarlingMembersFlap
         exp_alerts:
           - exp_labels: {instance: a}
             exp_annotations:
-              summary: 100 members failed and came back within the last hour, as a sees it
-              action: Machines that are too busy, or a network that loses packets. starling explain NAME shows the history of one of them.
+              summary: 100 members failed and recovered within the last hour, as seen by a
+              action: Check for overloaded hosts and packet loss. Run starling explain NAME to see the history of a flapping member.

@@ -1,7 +1,7 @@
-# Prometheus reads starling agents: promtool check config prometheus.yml; prometheus --config.file=prometheus.yml
+# Scrapes starling agents. Usage: promtool check config prometheus.yml; prometheus --config.file=prometheus.yml
 #
-# An agent opens the port with -http-addr; beyond its own machine only health and metrics need no token. Every agent sees the
-# whole cluster: three observers are enough for counts, and some hundred agents for what each of them measures.
+# Start each agent with -http-addr. Health checks and metrics need no token. Every agent sees the whole cluster, so three
+# targets are enough for member counts. For per-agent metrics, a sample of a few hundred agents is enough.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

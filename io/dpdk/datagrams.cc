@@ -10,9 +10,9 @@ namespace starling::io {
 
 namespace {
 
-// How often the packets that wait for a neighbour are looked at.
+// Interval between retries of the packets that wait for neighbor resolution.
 constexpr Duration between_looks = std::chrono::milliseconds(1);
-// Bursts taken in one call, so that a flood of frames of others cannot hold a turn up.
+// Maximum bursts per receive(), so that a flood of unrelated frames cannot stall the shard.
 constexpr int bursts_max = 8;
 
 }  // namespace
@@ -20,7 +20,7 @@ constexpr int bursts_max = 8;
 Device::Options DpdkDatagrams::device_options(const TransportOptions& options) {
   return {
       .tx_buffer_bytes = options.tx_buffer_bytes,
-      // Received, lent, waiting for a neighbour, and a burst on its way each way.
+      // Received, lent and waiting packets, plus one burst in each direction.
       .packets_held_max = options.receive_slots + 2 * options.send_slots + 2 * Device::burst_max,
       .shards = options.shards};
 }
@@ -43,7 +43,7 @@ std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create
   if (interface == InterfaceIndex::none && datagrams->local_.any) {
     return std::unexpected("bind " + to_text(bound) + ": DPDK device " +
                            datagrams->device().name() +
-                           " has no interface of the kernel; it needs one address of its own");
+                           " has no kernel interface; bind to a specific address");
   }
   auto neighbours = Neighbours::create({.local = datagrams->local_, .interface = interface});
   if (!neighbours) return std::unexpected(std::move(neighbours.error()));
@@ -76,9 +76,10 @@ std::string DpdkDatagrams::text() const {
   std::string text = device().name() + " (" + std::string(device().driver()) + ")";
   if (const std::string layout = shared_->layout(); !layout.empty()) text += ", " + layout;
   if (shared_->exception_path()) {
-    text += ", the rest to the kernel by " + shared_->exception_path()->name();
+    text += ", exception path via " + shared_->exception_path()->name();
   }
-  text += neighbours_->asks_kernel() ? ", the kernel finds neighbours" : ", own neighbour search";
+  text += neighbours_->asks_kernel() ? ", kernel neighbor resolution"
+                                     : ", built-in neighbor resolution";
   return text;
 }
 
@@ -115,7 +116,7 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
       const bool too_large = frame.payload.size() > datagram_bytes_max_;
       if (too_large) count(counters_->datagrams_too_large);
       if (!damaged && !too_large) {
-        // Field by field: to copy at once what was just put together takes longer.
+        // Assigned field by field: a wide copy of values that were just stored is slower.
         RxPacket& packet = arrived_[arrived_packets_++];
         packet.from.address = frame.from.address;
         packet.from.port = frame.from.port;
@@ -124,7 +125,7 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
         continue;
       }
     } else if (frame.kind == FrameKind::fragment) {
-      // A datagram larger than its link's packets.
+      // The datagram exceeded the link MTU, and fragments are not reassembled.
       count(counters_->datagrams_too_large);
     } else if (shared_->exception_path() && frame.kind != FrameKind::bad) {
       others[other_packets++] = mbuf;
@@ -146,7 +147,7 @@ void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
   std::array<std::byte, discovery_bytes_max> answer;
   const std::size_t bytes = neighbours_->on_discovery(now, frame_of(mbuf), answer);
   shared_->tell(shard_, mbuf);
-  // Somebody we were waiting for may have spoken.
+  // The frame may have resolved a neighbor that packets are waiting for.
   waiting_look_ = now;
   rte_mbuf* const reply = bytes > 0 ? rte_pktmbuf_alloc(device().pool()) : nullptr;
   if (reply == nullptr) return;
@@ -154,7 +155,7 @@ void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
   send_raw(bytes, reply);
 }
 
-// Another shard has received them, and has answered.
+// Learns from the discovery frames that other shards received. Those shards have already replied.
 void DpdkDatagrams::hear_discoveries() {
   while (rte_mbuf* const mbuf = shared_->heard(shard_)) {
     const Instant now = MonotonicClock::now();
@@ -251,7 +252,7 @@ void DpdkDatagrams::send_waiting(Instant now) {
   waiting_look_ = now + between_looks;
   const std::size_t packets = std::exchange(waiting_packets_, 0);
   for (std::size_t i = 0; i < packets; ++i) {
-    // Goes back to a place that was looked at already, in its order.
+    // A packet that still waits is stored at an index already visited, which keeps the order.
     const Waiting waiting = waiting_[i];
     send_or_wait(now, waiting.mbuf, waiting.bytes, waiting.to);
   }

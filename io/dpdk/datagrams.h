@@ -1,10 +1,12 @@
-// DpdkDatagrams: UDP by a DPDK device, a shard's part of it, in bursts.
+// DpdkDatagrams: one shard's UDP traffic on a DPDK device, in bursts.
 //
-// Received datagrams are views into mbufs; blanks are mbufs with room for the headers in front,
-// which are written once, when a packet is sent. Packets whose next hop is not yet known wait, as
-// many as blanks may be lent. Frames of others go the exception path, or are dropped where the
-// kernel sees them anyway.
-// Owned by DpdkTransport; the shard's thread calls it. Never blocks.
+// Received datagrams are views into mbufs. Transmit buffers are mbufs with headroom for the
+// headers, which are written when the packet is sent. Up to `send_slots` packets can wait for their
+// next hop to be resolved. Other frames go to the exception path if there is one; otherwise they
+// are dropped. (With a packet socket, the kernel receives its own copy.)
+//
+// Owned by DpdkTransport and used only by the shard's thread. Never blocks. io/transport.h
+// documents the overrides.
 #pragma once
 
 #include <memory>
@@ -19,14 +21,17 @@ namespace starling::io {
 
 class DpdkDatagrams final : public DatagramTransport {
  public:
-  // What all shards of these options together want of a device.
+  // Returns the device options that all shards of a node with these `options` need.
   static Device::Options device_options(const TransportOptions& options);
-  // `bound` is where the kernel's streams are bound: datagrams go from and to there. For shard
-  // options.shard.
+  // Creates the datagram half for shard `options.shard` on `shared`. `bound` is the local address,
+  // the same one that the kernel's TCP listener uses. `counters` must outlive the result. Returns
+  // an error if `bound` is a wildcard and the device has no kernel interface, or if rtnetlink
+  // cannot be opened.
   static std::expected<std::unique_ptr<DpdkDatagrams>, std::string> create(
       const TransportOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
       TransportCounters& counters);
-  // The only shard, on a device of its own.
+  // Opens `device` for a single-shard node, with `tap` as the exception path if given. Also returns
+  // an error if a device cannot be opened.
   static std::expected<std::unique_ptr<DpdkDatagrams>, std::string> create(
       const TransportOptions& options, const Endpoint& bound, DeviceNumber device,
       std::optional<DeviceNumber> tap, TransportCounters& counters);
@@ -37,12 +42,14 @@ class DpdkDatagrams final : public DatagramTransport {
   std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
-  // Asks the device and the exception path once; true when anything came, or waits for receive().
+  // Polls the device and the exception path once, and retries the packets that wait for a next hop.
+  // Returns true if any frame arrived or datagrams are waiting for receive().
   bool gather();
-  // Something waits for a neighbour: gather() soon.
+  // Returns true if packets wait for neighbor resolution. The caller should call gather() soon.
   bool searching() const { return waiting_packets_ > 0; }
 
-  // "net_af_packet0 (net_af_packet), the kernel finds neighbours, checksums here"
+  // Describes the setup for the startup log: "net_af_packet0 (net_af_packet), kernel neighbor
+  // resolution".
   std::string text() const;
 
  private:
@@ -60,7 +67,7 @@ class DpdkDatagrams final : public DatagramTransport {
   const Device& device() const { return shared_->device(); }
   void send_requests();
   void send_waiting(Instant now);
-  // Writes the headers and puts the packet into the outgoing burst; false when it cannot be sent.
+  // Writes the headers and adds the packet to the outgoing burst, which is flushed when full.
   void stage(rte_mbuf* mbuf, std::size_t bytes, const Endpoint& to, const NextHop& hop);
   void flush();
   void send_or_wait(Instant now, rte_mbuf* mbuf, std::size_t bytes, const Endpoint& to);
@@ -78,7 +85,7 @@ class DpdkDatagrams final : public DatagramTransport {
 
   std::array<RxPacket, Device::burst_max> arrived_;
   std::size_t arrived_packets_ = 0, arrived_taken_ = 0;
-  bool more_ = false;  // the last burst was a full one
+  bool more_ = false;  // the last receive burst was full
   std::size_t held_ = 0, lent_ = 0;
   std::array<rte_mbuf*, Device::burst_max> outgoing_;
   std::size_t outgoing_packets_ = 0;

@@ -22,12 +22,12 @@ bool is_tap(std::uint16_t number) {
          std::string_view(info.driver_name) == "net_tap";
 }
 
-// Pools are never freed: packets of ours may lie in the rings of others, who give them back later.
-// A device that is taken again finds its pool by name.
+// Pools are never freed, because their mbufs can still be in another device's rings and be returned
+// later. A reopened device finds its pool by name.
 rte_mempool* pool_of(std::uint16_t device, const Device::Options& options, std::size_t queues,
                      std::size_t buffer_bytes) {
-  // All of the device's rings full, as many at each shard, and a cache each and one more: DPDK
-  // likes 2^n - 1.
+  // Enough for full device rings, the packets that each shard holds, and one cache per shard plus
+  // one. DPDK's optimal pool size is 2^n - 1.
   const std::size_t wanted = queues * ring_packets + options.shards * options.packets_held_max +
                              (options.shards + 1) * cache_packets + Device::burst_max;
   const auto packets = static_cast<unsigned>(std::bit_ceil(wanted) - 1);
@@ -64,35 +64,35 @@ std::string Device::configure(const Options& options) {
     return what + ": " + errno_text(result < 0 ? -result : rte_errno);
   };
   if (const int result = rte_eth_dev_info_get(number_, &info_); result < 0) {
-    return failed("ask for it", result);
+    return failed("get device info", result);
   }
   rte_eth_dev_owner owner{};
   rte_eth_dev_owner_new(&owner.id);
   std::snprintf(owner.name, sizeof owner.name, "starling");
   if (const int result = rte_eth_dev_owner_set(number_, &owner); result < 0) {
-    return failed("take it", result);
+    return failed("take ownership", result);
   }
   owner_ = owner.id;
-  // Drivers want to fill a frame of their own choice, 2 KiB by default.
+  // Drivers require a minimum data size, 2 KiB by default.
   const std::size_t buffer_bytes =
       RTE_PKTMBUF_HEADROOM +
       std::max<std::size_t>((options.tx_buffer_bytes + 63) / 64 * 64, RTE_MBUF_DEFAULT_DATAROOM);
   if (buffer_bytes > UINT16_MAX) {
-    return "packets of " + std::to_string(options.tx_buffer_bytes) + " bytes do not fit into its";
+    return "packets of " + std::to_string(options.tx_buffer_bytes) + " bytes do not fit in an mbuf";
   }
   rte_eth_conf conf{};
   constexpr std::uint64_t tx_wanted = RTE_ETH_TX_OFFLOAD_IPV4_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM;
   constexpr std::uint64_t rx_wanted = RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM;
   offload_ = (info_.tx_offload_capa & tx_wanted) == tx_wanted;
-  // What the kernel of this machine sends over a virtual cable has no finished checksum.
+  // Packets from the local kernel over a virtual link (veth) have incomplete checksums.
   verifies_ = info_.if_index == 0 && (info_.rx_offload_capa & rx_wanted) == rx_wanted;
   if (offload_) conf.txmode.offloads = tx_wanted;
   if (verifies_) conf.rxmode.offloads = rx_wanted;
   if (const int result = configure_queues(options.shards, conf); result < 0) {
-    return failed("configure it", result);
+    return failed("configure queues", result);
   }
   pool_ = pool_of(number_, options, std::size_t{receive_queues_} + send_queues_, buffer_bytes);
-  if (pool_ == nullptr) return failed("allocate its packets", 0);
+  if (pool_ == nullptr) return failed("allocate packet pool", 0);
   std::uint16_t rx_ring = ring_packets, tx_ring = ring_packets;
   rte_eth_dev_adjust_nb_rx_tx_desc(number_, &rx_ring, &tx_ring);
   const auto node = static_cast<unsigned>(std::max(rte_eth_dev_socket_id(number_), 0));
@@ -105,10 +105,10 @@ std::string Device::configure(const Options& options) {
     if (result < 0) return failed("set up send queue " + std::to_string(queue), result);
   }
   const int result = rte_eth_dev_start(number_);
-  if (result < 0) return failed("start it", result);
+  if (result < 0) return failed("start device", result);
   started_ = true;
-  // Neighbour discovery asks a multicast address; a device that is started hears none. Drivers that
-  // cannot choose hear everything.
+  // Neighbor solicitations go to a multicast address, which a device filters out by default.
+  // Drivers without a filter receive all frames anyway.
   rte_eth_allmulticast_enable(number_);
 
   rte_ether_addr mac{};
@@ -126,7 +126,8 @@ int Device::configure_queues(std::uint32_t shards, rte_eth_conf& conf) {
     return static_cast<std::uint16_t>(
         std::clamp<std::uint32_t>(wanted, 1, std::max<std::uint16_t>(there, 1)));
   };
-  // A driver that spreads by rules of its own, over the queues it was made with, fills all of them.
+  // A driver without RSS may distribute packets over all queues it was created with, so use them
+  // all.
   const bool fixed = spread_by == 0 && info_.max_rx_queues <= queues_fixed_max;
   receive_queues_ = most(fixed ? info_.max_rx_queues : shards, info_.max_rx_queues);
   send_queues_ = info_.max_tx_queues >= shards ? static_cast<std::uint16_t>(shards) : 1;
@@ -137,7 +138,7 @@ int Device::configure_queues(std::uint32_t shards, rte_eth_conf& conf) {
   }
   const int result = rte_eth_dev_configure(number_, receive_queues_, send_queues_, &conf);
   if (result >= 0 || (receive_queues_ == 1 && send_queues_ == 1)) return result;
-  // What it says it can do and what it does are two things with some drivers.
+  // Some drivers reject the configuration that they advertise. Fall back to one queue pair.
   conf.rxmode.mq_mode = RTE_ETH_MQ_RX_NONE;
   conf.rx_adv_conf = {};
   receive_queues_ = send_queues_ = 1;
@@ -164,8 +165,8 @@ void Device::set_mac(const MacAddress& mac) {
 }
 
 std::size_t Device::send(std::span<rte_mbuf*> packets, std::uint16_t queue) {
-  // A full ring empties within microseconds on hardware; a device that does not take anything in
-  // some tries has lost its link.
+  // On hardware, a full ring drains within microseconds. A device that accepts nothing for this
+  // many attempts has lost its link.
   constexpr int tries_max = 16;
   std::size_t sent = 0;
   for (int tries = 0; sent < packets.size() && tries < tries_max; ++tries) {

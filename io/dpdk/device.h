@@ -1,7 +1,9 @@
-// Device: one Ethernet device of DPDK, taken, configured with queues for the shards and started.
+// Device: exclusive use of one DPDK Ethernet device, configured with queues for the shards and
+// started.
 //
-// Owns the device, not its driver: when it goes the device is stopped and may be taken again.
-// Opened by any thread; each queue is used by one thread. See shared_device.h for who uses which.
+// The destructor stops and releases the device, which can then be opened again. Any thread may open
+// a device after EAL has started. Each queue must be used by one thread only; shared_device.h
+// assigns queues to shards.
 #pragma once
 
 #include <rte_ethdev.h>
@@ -19,22 +21,26 @@
 
 namespace starling::io {
 
-// DPDK's number of a device.
+// A DPDK port id.
 enum class DeviceNumber : std::uint16_t {};
 
 class Device {
  public:
-  // A driver gives more than this many only in several calls.
+  // Maximum packets per receive() call. Drivers return larger numbers only over several calls.
   static constexpr std::size_t burst_max = 32;
 
+  // Settings for open().
   struct Options {
-    std::size_t tx_buffer_bytes = 2048;   // behind the room for headers
-    std::size_t packets_held_max = 1024;  // by each shard, at a time
-    std::uint32_t shards = 1;             // how many threads want queues of their own
+    std::size_t tx_buffer_bytes = 2048;   // payload capacity of an mbuf, after its headroom
+    std::size_t packets_held_max = 1024;  // maximum mbufs that each shard holds at a time
+    std::uint32_t shards = 1;             // number of threads that need their own queues
   };
 
-  // The first that nobody has taken. TAP devices are only looked at when `tap` says so.
+  // Returns the first device that has no owner, or nullopt. Considers only TAP devices if `tap` is
+  // true, and only other devices otherwise.
   static std::optional<DeviceNumber> first_free(bool tap);
+  // Takes ownership of device `number`, sets up its queues and packet pool, and starts it. The
+  // error names the device and the step that failed.
   static std::expected<Device, std::string> open(DeviceNumber number, const Options& options);
 
   Device(Device&& other) noexcept
@@ -53,32 +59,42 @@ class Device {
   Device& operator=(Device&&) = delete;
   ~Device();
 
-  // At most burst_max.
+  // Stores packets from `queue` at the front of `packets` and returns their number. The caller owns
+  // the mbufs. `packets` should have at most burst_max entries.
   std::size_t receive(std::span<rte_mbuf*> packets, std::uint16_t queue = 0) {
     return rte_eth_rx_burst(number_, queue, packets.data(),
                             static_cast<std::uint16_t>(packets.size()));
   }
-  // Sends and frees all; how many the device took.
+  // Sends `packets` on `queue` and takes ownership of all of them. Returns the number that the
+  // device accepted; the rest are freed.
   std::size_t send(std::span<rte_mbuf*> packets, std::uint16_t queue = 0);
 
-  // May be fewer than there are shards, or more: what a driver puts into a queue must be fetched.
+  // Returns the number of receive queues, which can differ from the number of shards. Every queue
+  // must be polled.
   std::uint32_t receive_queues() const { return receive_queues_; }
-  // As many as there are shards, or one.
+  // Returns the number of send queues: one per shard, or one in total.
   std::uint32_t send_queues() const { return send_queues_; }
-  // Whether the device was told to spread what it receives over its queues, by RSS.
+  // Returns true if RSS distributes received packets over the queues.
   bool spreads() const { return spreads_; }
 
+  // Returns the device's mbuf pool, which is never freed.
   rte_mempool* pool() const { return pool_; }
+  // Returns the device's MAC address.
   const MacAddress& mac() const { return mac_; }
-  // Takes another device's address: what is sent to one is received by the other.
+  // Sets the MAC address, so that a TAP device can use that of the main device. Keeps the old
+  // address if the driver rejects the change.
   void set_mac(const MacAddress& mac);
+  // Returns the maximum size of an IP packet in bytes; 1500 if the driver reports none.
   std::size_t mtu() const { return mtu_; }
-  // The kernel's number of the interface that it sits on or makes; none for others.
+  // Returns the kernel interface that the device uses or creates, or InterfaceIndex::none.
   InterfaceIndex interface() const { return InterfaceIndex{info_.if_index}; }
+  // Returns the driver's name, such as "net_af_packet".
   std::string_view driver() const { return info_.driver_name; }
+  // Returns the device's name, or its port id as text if the name is unavailable.
   std::string name() const;
+  // Returns where the checksums of outgoing packets are computed.
   Checksums checksums() const { return offload_ ? Checksums::hardware : Checksums::here; }
-  // Whether received packets carry the hardware's verdict on their checksums.
+  // Returns true if the hardware verifies checksums and flags the result in received mbufs.
   bool verifies() const { return verifies_; }
 
  private:
@@ -86,7 +102,7 @@ class Device {
 
   explicit Device(DeviceNumber number) : number_(static_cast<std::uint16_t>(number)) {}
   std::string configure(const Options& options);
-  // The result of DPDK.
+  // Returns 0, or DPDK's negative error code.
   int configure_queues(std::uint32_t shards, rte_eth_conf& conf);
 
   std::uint16_t number_;

@@ -10,7 +10,7 @@ constexpr unsigned solicitation = 135, advertisement = 136;
 constexpr std::size_t icmp = ethernet_bytes + ipv6_bytes;
 constexpr std::size_t target = icmp + 8;
 constexpr std::size_t option = target + 16;
-constexpr std::size_t with_option_bytes = 32;  // of ICMPv6: 8, the target, and 8 of the option
+constexpr std::size_t with_option_bytes = 32;  // ICMPv6 header 8, target 16, option 8
 constexpr unsigned source_link = 1, target_link = 2;
 
 std::size_t write_arp(MutableBytes buffer, std::uint16_t operation, const Neighbour& own,
@@ -21,7 +21,7 @@ std::size_t write_arp(MutableBytes buffer, std::uint16_t operation, const Neighb
   put_big16(frame, 12, ethertype_arp);
   put_big16(frame, 14, 1);  // Ethernet
   put_big16(frame, 16, ethertype_ipv4);
-  put_big16(frame, 18, 0x0604);  // lengths of the two kinds of address
+  put_big16(frame, 18, 0x0604);  // hardware and protocol address lengths
   put_big16(frame, 20, operation);
   put_bytes(frame, 22, own.mac.octets);
   put_bytes(frame, 28, own.address.bytes());
@@ -73,7 +73,7 @@ std::optional<Discovered> read_arp(Bytes frame, const Neighbour& own) {
   }
   Discovered found;
   const Neighbour sender{IpAddress(frame.subspan(28, 4)), mac_at(frame, 22)};
-  // A probe for a free address has no sender yet (RFC 5227).
+  // An ARP probe has an all-zero sender address (RFC 5227).
   const bool named = !equal(sender.address.bytes(), std::array<std::byte, 4>{});
   if (named && !sender.mac.group()) found.sender = sender;
   found.asks_for_us = big16(frame, 20) == arp_request && found.sender &&
@@ -85,7 +85,7 @@ std::optional<Discovered> read_icmp(Bytes frame, const Neighbour& own) {
   constexpr std::size_t ip = ethernet_bytes;
   const std::size_t length = big16(frame, ip + 4);
   if (frame.size() < icmp + length || length < 24) return std::nullopt;
-  // 255 proves that no router passed it on.
+  // A hop limit of 255 proves that no router forwarded the frame.
   if (std::to_integer<unsigned>(frame[ip + 7]) != 255) return std::nullopt;
   const Bytes source = frame.subspan(ip + 8, 16), message = frame.subspan(icmp, length);
   const std::uint16_t sum =
@@ -120,7 +120,7 @@ std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAdd
   if (wanted.bytes().size() == 4) {
     return write_arp(buffer, arp_request, own, {wanted, MacAddress{}}, mac_broadcast);
   }
-  // The solicited-node address, ff02::1:ffXX:XXXX, and the group MAC that belongs to it.
+  // The solicited-node address, ff02::1:ffXX:XXXX, and its multicast MAC.
   std::array<std::byte, 16> group{};
   group[0] = std::byte{0xff};
   group[1] = std::byte{2};
@@ -148,7 +148,7 @@ std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighb
   if (own.address.bytes().size() == 4) return write_arp(buffer, arp_reply, own, asker, asker.mac);
   return write_icmp(buffer, own,
                     {.type = advertisement,
-                     .flags = std::byte{0x60},  // asked for, and overriding
+                     .flags = std::byte{0x60},  // Solicited and Override flags
                      .option_kind = target_link,
                      .to_mac = asker.mac,
                      .to = asker.address,

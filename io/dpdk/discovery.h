@@ -1,7 +1,8 @@
-// Discovery: ARP and IPv6 neighbour discovery as bytes, for ports that no kernel answers for.
+// Encodes and decodes ARP (RFC 826) and IPv6 neighbor discovery (RFC 4861 sections 4.3, 4.4 and 7),
+// for devices on which no kernel handles them.
 //
-// Requests to send, requests to answer, answers to learn from. Pure functions; the frames are
-// written into the caller's room. RFC 826, RFC 4861 section 4.3, 4.4 and 7.
+// The functions keep no state and are thread-safe. Each `buffer` belongs to the caller and must
+// hold at least discovery_bytes_max bytes.
 #pragma once
 
 #include <optional>
@@ -10,29 +11,32 @@
 
 namespace starling::io {
 
-// Room for any frame of these: the longest is a neighbour solicitation with its option.
+// Size of the longest frame written here: a neighbor solicitation with its link-layer option.
 constexpr std::size_t discovery_bytes_max = ethernet_bytes + ipv6_bytes + 32;
 
-// A host that claims an address.
+// The IP and MAC address of a host on the link.
 struct Neighbour {
   IpAddress address;
   MacAddress mac;
 };
 
-// Asks who has `wanted`, an IPv4 address (ARP) or an IPv6 address (solicitation). The bytes
-// written; `own` has the same family.
+// Writes an ARP request (IPv4) or a neighbor solicitation (IPv6) for `target_address`. `own` is the
+// sender and must have the same address family. Returns the frame's size in bytes.
 std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAddress& wanted);
 
+// The result of read_discovery().
 struct Discovered {
-  // Its sender, when it says so.
+  // The sender's addresses, if the frame carries valid ones.
   std::optional<Neighbour> sender;
-  // Whether it asks for `own.address`: then it wants write_answer().
+  // True if the frame is a request for `own.address`. `sender` is then set, and the caller should
+  // reply with write_answer().
   bool asks_for_us = false;
 };
-// Reads an ARP or neighbour discovery frame; nullopt when it breaks the rules for such frames
-// (lengths, hop limit of 255, checksum).
+// Parses an ARP or neighbor discovery frame received by the host `own`. Returns nullopt for any
+// other frame, and for an invalid length, hop limit (not 255) or checksum.
 std::optional<Discovered> read_discovery(Bytes frame, const Neighbour& own);
-// The answer to the frame that asked. The bytes written.
+// Writes the ARP reply or neighbor advertisement from `own` to `requester`. Returns the frame's
+// size in bytes.
 std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& asker);
 
 }  // namespace starling::io

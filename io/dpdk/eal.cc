@@ -35,7 +35,7 @@ bool any_names(const std::vector<std::string>& arguments,
   });
 }
 
-// Free huge pages of any size, in MiB.
+// Returns the total of free huge pages of all sizes, in MiB.
 std::uint64_t free_huge_mib() {
   std::uint64_t kib = 0;
   std::error_code error;
@@ -61,7 +61,7 @@ std::string first_core() {
   return "0";
 }
 
-// EAL pins the thread that starts it; this gives the thread its cores back.
+// Restores the thread's CPU affinity on destruction, because EAL pins the thread that starts it.
 class KeptAffinity {
  public:
   KeptAffinity() { ::pthread_getaffinity_np(::pthread_self(), sizeof cores_, &cores_); }
@@ -73,8 +73,8 @@ class KeptAffinity {
   cpu_set_t cores_{};
 };
 
-// EAL, its drivers and the option parser print errors straight to the standard error stream, and a
-// help page to the standard output; this catches both for as long as it lives.
+// Captures stdout and stderr during its lifetime. EAL, its drivers and its option parser print
+// errors directly to stderr, and a help page to stdout.
 class CaughtOutput {
  public:
   CaughtOutput() {
@@ -90,10 +90,10 @@ class CaughtOutput {
   CaughtOutput(const CaughtOutput&) = delete;
   CaughtOutput& operator=(const CaughtOutput&) = delete;
 
-  // The errors.
+  // Ends the capture and returns the text written to stderr.
   std::string text() {
     restore();
-    constexpr std::size_t bytes_max = 65'536;  // some lines for each device
+    constexpr std::size_t bytes_max = 65'536;  // enough for several lines per device
     std::string text(bytes_max, '\0');
     const ssize_t got = ::pread(caught_[1].descriptor(), text.data(), text.size(), 0);
     text.resize(got > 0 ? static_cast<std::size_t>(got) : 0);
@@ -140,7 +140,7 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
     } else if (quote == '\0' && (c == '\'' || c == '"')) {
       quote = c;
     } else if (c == '\\' && quote != '\'') {
-      if (i + 1 == text.size()) return std::unexpected("nothing follows the last \\");
+      if (i + 1 == text.size()) return std::unexpected("trailing backslash");
       const char next = text[i + 1];
       const bool escapes = quote == '\0' || next == '"' || next == '\\';
       if (escapes) ++i;
@@ -149,7 +149,7 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
       word->push_back(c);
     }
   }
-  if (quote != '\0') return std::unexpected(std::string(1, quote) + " is not closed");
+  if (quote != '\0') return std::unexpected("missing closing " + std::string(1, quote));
   if (word) words.push_back(std::move(*word));
   return words;
 }
@@ -214,12 +214,13 @@ bool eal_started() {
 std::expected<EalStart, std::string> start_eal(std::string_view arguments) {
   if (started()) {
     if (started()->arguments == arguments) return started()->start;
-    return std::unexpected("DPDK was started with other arguments: " + started()->arguments);
+    return std::unexpected("DPDK is already running with different arguments: " +
+                           started()->arguments);
   }
   const auto wanted = split_arguments(arguments);
   if (!wanted) return std::unexpected("DPDK arguments: " + wanted.error());
   const std::vector<std::string> words = eal_arguments(*wanted, free_huge_mib() >= memory_mib);
-  // EAL moves the pointers about and keeps some of them.
+  // EAL reorders argv and keeps some of the pointers, so the strings must stay alive.
   static std::vector<std::string> kept;
   kept = words;
   std::vector<char*> pointers;

@@ -1,7 +1,8 @@
-// Eal: DPDK's environment, started once in a process from a line of arguments.
+// Starts DPDK's Environment Abstraction Layer (EAL) from a string of arguments.
 //
-// EAL is a global thing of the process: what the first caller asked for is what everybody gets.
-// Any thread may start it, at start-up, before other threads write to the standard streams.
+// EAL is global and starts once per process, so the first caller's arguments apply to all. Any
+// thread may start it, but start_eal() and eal_started() are not thread-safe. Start EAL before
+// other threads write to stdout or stderr, because both are redirected during the call.
 #pragma once
 
 #include <expected>
@@ -11,27 +12,31 @@
 
 namespace starling::io {
 
-// Splits as a shell does: blanks separate, '...' and "..." hold together, \ takes the next
-// character as it is (within "..." only before " and \). The error says what is not closed.
+// Splits `text` into words as a shell does. Whitespace separates words, '...' and "..." group them,
+// and \ escapes the next character (inside "...", only " and \). Returns an error for an
+// unterminated quote or a trailing backslash.
 std::expected<std::vector<std::string>, std::string> split_arguments(std::string_view text);
 
-// The user's arguments behind the defaults that they do not decide themselves: no PCI scan, no
-// files, 64 MiB, one core. Without huge pages DPDK takes ordinary ones.
+// Returns EAL's argv: a program name, the defaults that `user_arguments` do not override, and then
+// `user_arguments`. The defaults are no PCI scan, no runtime files, no telemetry, 64 MiB and one
+// core. If `huge_pages` is false, the default is also --no-huge.
 std::vector<std::string> eal_arguments(const std::vector<std::string>& wanted, bool huge_pages);
 
-// What a person must know of all that EAL printed before it gave up: its errors, and what the
-// option parser refused.
+// Extracts the errors of EAL and its option parser from `printed`, the captured stderr. Drops
+// progress lines and duplicates, and joins the rest with "; ".
 std::string eal_failure(std::string_view printed);
 
+// The result of start_eal().
 struct EalStart {
-  bool huge_pages = false;
-  // What EAL complained of without giving up, such as a device that it left out; may be empty.
+  bool huge_pages = false;  // EAL runs without --no-huge
+  // Non-fatal errors that EAL printed, such as a device that it skipped. May be empty.
   std::string complaints;
 };
-// Starts EAL, or finds it started with the same arguments. The error has the whole line that EAL
-// was given and its own words.
+// Starts EAL with `arguments` and the defaults of eal_arguments(). Preserves the calling thread's
+// CPU affinity. If EAL is already running, succeeds only if `arguments` is the same string. If EAL
+// fails to start, the error holds its full command line and its messages.
 std::expected<EalStart, std::string> start_eal(std::string_view arguments);
-// Whether somebody has started it, with whatever arguments.
+// Returns true if start_eal() has succeeded in this process, with any arguments.
 bool eal_started();
 
 }  // namespace starling::io

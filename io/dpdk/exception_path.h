@@ -1,32 +1,37 @@
-// The exception path: what is not ours goes to the kernel, and what the kernel sends goes out.
+// ExceptionPath: forwards frames between a DPDK device and the kernel through a TAP device.
 //
-// A device that DPDK owns whole hides the wire from the kernel. With a TAP device beside it the
-// kernel still runs TCP, ARP, neighbour discovery and ICMP there: every frame that is not a
-// datagram of ours is handed to the TAP, and every frame the kernel sends into the TAP goes out by
-// the device. The TAP takes the device's MAC, so that the kernel speaks as the device.
-// Owned by the port's datagrams; the shard's thread.
+// The kernel sees no traffic of a device that DPDK owns. With a TAP device it can still run TCP,
+// ARP, neighbor discovery and ICMP on that link. Frames that are not this node's datagrams go to
+// the TAP, and frames that the kernel sends to the TAP go out on the device. The TAP uses the
+// device's MAC address.
+//
+// Owned by SharedDevice. Only shard 0's thread forwards frames.
 #pragma once
 
 #include "io/dpdk/device.h"
 
 namespace starling::io {
 
-// Makes the kernel drop what arrives at a UDP socket. The socket keeps the port taken and the
-// kernel from answering "port unreachable" to datagrams that DPDK also receives. False when the
-// system refuses.
+// Attaches a filter that makes the kernel drop all datagrams for `udp_socket`. The socket still
+// reserves the port, and keeps the kernel from replying "port unreachable" to datagrams that DPDK
+// also receives. Returns false and sets errno on failure. Any thread may call this function.
 bool mute(int udp_socket);
 
 class ExceptionPath {
  public:
-  // The TAP must be open; `device` must outlive this.
+  // Takes ownership of the open device `tap` and gives it the MAC of `device`, which must outlive
+  // this object.
   ExceptionPath(Device tap, Device& device);
 
+  // Returns the TAP's kernel interface.
   InterfaceIndex interface() const { return tap_.interface(); }
+  // Returns the TAP's DPDK device name.
   std::string name() const { return tap_.name(); }
 
-  // To the kernel; takes the packets.
+  // Sends `packets` to the kernel and takes ownership of them.
   void up(std::span<rte_mbuf*> packets) { tap_.send(packets); }
-  // Moves what the kernel sent, at most a few bursts; how many frames.
+  // Forwards up to four bursts from the kernel to queue 0 of the device. Returns the number of
+  // frames.
   std::size_t pump();
 
  private:

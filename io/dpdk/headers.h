@@ -1,8 +1,8 @@
-// Headers: Ethernet, IPv4, IPv6 and UDP as bytes, both ways.
+// Parses and writes Ethernet, IPv4, IPv6 and UDP headers (RFC 791, 8200, 768 and 1071).
 //
-// Parsing trusts nothing: every length is held against the frame. Building writes all headers of a
-// datagram at once, in front of its payload. Pure functions over bytes, without a DPDK type, inline
-// because they run for every packet. RFC 791, 768, 8200, 1071.
+// The parsers check every length against the frame. The writer fills in all headers of a datagram
+// at once, in front of its payload. The functions keep no state, use no DPDK types, and are inline
+// because they run for every packet. Any thread may call them.
 #pragma once
 
 #include <array>
@@ -14,9 +14,10 @@
 
 namespace starling::io {
 
+// An Ethernet address, in wire order.
 struct MacAddress {
   std::array<std::byte, 6> octets{};
-  // The group bit: broadcast and multicast.
+  // Returns true for a broadcast or multicast address (the group bit is set).
   bool group() const { return (octets[0] & std::byte{1}) != std::byte{0}; }
   friend bool operator==(const MacAddress& one, const MacAddress& other) {
     return std::memcmp(&one, &other, sizeof one) == 0;
@@ -25,19 +26,22 @@ struct MacAddress {
 constexpr MacAddress mac_broadcast{{std::byte{0xff}, std::byte{0xff}, std::byte{0xff},
                                     std::byte{0xff}, std::byte{0xff}, std::byte{0xff}}};
 
+// Header sizes, without IPv4 options or IPv6 extension headers.
 constexpr std::size_t ethernet_bytes = 14;
 constexpr std::size_t ipv4_bytes = 20;
 constexpr std::size_t ipv6_bytes = 40;
 constexpr std::size_t udp_bytes = 8;
 constexpr std::size_t headers_bytes_max = ethernet_bytes + ipv6_bytes + udp_bytes;
 
+// EtherType values and IP protocol numbers.
 constexpr std::uint16_t ethertype_ipv4 = 0x0800;
 constexpr std::uint16_t ethertype_arp = 0x0806;
 constexpr std::uint16_t ethertype_ipv6 = 0x86dd;
 constexpr std::uint8_t protocol_udp = 17;
 constexpr std::uint8_t protocol_icmpv6 = 58;
 
-// Big-endian integers at a place that the caller knows to be inside.
+// Read and write a field at byte offset `at`: a big-endian 16-bit integer, raw bytes, or a MAC
+// address. The caller guarantees that the field is within `bytes`.
 inline std::uint16_t big16(Bytes bytes, std::size_t at) {
   return static_cast<std::uint16_t>(std::to_integer<unsigned>(bytes[at]) << 8 |
                                     std::to_integer<unsigned>(bytes[at + 1]));
@@ -55,11 +59,12 @@ inline MacAddress mac_at(Bytes bytes, std::size_t at) {
   return mac;
 }
 
-// The Internet checksum's running sum (RFC 1071). It does not depend on the order of bytes, so the
-// machine's own words are added and the result is stored as it is.
+// The running sum of the Internet checksum (RFC 1071). The sum is independent of byte order, so
+// words are added in host order and the result is stored without swapping.
 class InternetSum {
  public:
-  // Only the last piece may have an odd length. Frames are far too short for the sum to overflow.
+  // Adds `bytes`. Only the last piece may have an odd length. Frames are too short to overflow the
+  // sum.
   InternetSum& add(Bytes bytes) {
     const std::byte* at = bytes.data();
     std::size_t left = bytes.size();
@@ -72,16 +77,18 @@ class InternetSum {
     if (left > 0) sum_ += word_at<std::uint16_t>(std::array{*at, std::byte{0}}.data());
     return *this;
   }
+  // Adds `value` as a big-endian 16-bit field.
   InternetSum& add_big16(std::uint16_t value) {
     sum_ += std::endian::native == std::endian::little ? __builtin_bswap16(value) : value;
     return *this;
   }
+  // Returns the 16-bit one's complement sum. It is 0xffff for data that includes a valid checksum.
   std::uint16_t folded() const {
     std::uint64_t sum = (sum_ & 0xffffffff) + (sum_ >> 32);
     for (int i = 0; i < 3; ++i) sum = (sum & 0xffff) + (sum >> 16);
     return static_cast<std::uint16_t>(sum);
   }
-  // What goes into the header, in the machine's order.
+  // Returns the checksum. Copy it into the header without swapping its bytes.
   std::uint16_t checksum() const { return static_cast<std::uint16_t>(~folded()); }
 
  private:
@@ -94,9 +101,9 @@ class InternetSum {
   std::uint64_t sum_ = 0;
 };
 
-// For headers that are rewritten on their way: puts `value` in place of what is at `at`, and
-// returns by how much the sums of the checksums that cover it change (RFC 1624). Its length is part
-// of the type, since this runs for every packet.
+// Overwrites the bytes at offset `at` with `value`, for rewriting a header in flight. Returns the
+// change to pass to change_checksum() for each checksum that covers them (RFC 1624). The size must
+// be even, and is a template parameter because this runs for every packet.
 template <std::size_t Size>
 std::uint16_t replace_bytes(MutableBytes bytes, std::size_t at,
                             std::span<const std::byte, Size> value) {
@@ -105,7 +112,7 @@ std::uint16_t replace_bytes(MutableBytes bytes, std::size_t at,
   put_bytes(bytes, at, value);
   return InternetSum().add(value).add(std::as_bytes(std::span(&less, 1))).folded();
 }
-// Brings the checksum that stands at `at` up to date.
+// Applies `change`, from replace_bytes(), to the checksum at offset `at`.
 inline void change_checksum(MutableBytes bytes, std::size_t at, std::uint16_t change) {
   std::uint16_t checksum;
   std::memcpy(&checksum, bytes.data() + at, sizeof checksum);
@@ -114,14 +121,14 @@ inline void change_checksum(MutableBytes bytes, std::size_t at, std::uint16_t ch
   checksum = static_cast<std::uint16_t>(~((sum & 0xffff) + (sum >> 16)));
   std::memcpy(bytes.data() + at, &checksum, sizeof checksum);
 }
-// The same for UDP's, where zero means "none" and stays so.
+// Like change_checksum(), for a UDP checksum. A zero checksum means "none" and is left unchanged.
 inline void change_udp_checksum(MutableBytes bytes, std::size_t at, std::uint16_t change) {
   if (big16(bytes, at) == 0) return;
   change_checksum(bytes, at, change);
   if (big16(bytes, at) == 0) put_big16(bytes, at, 0xffff);
 }
 
-// The part of a UDP or ICMPv6 checksum that comes from the addresses.
+// Returns the pseudo-header sum for a UDP or ICMPv6 message of `bytes` bytes, its header included.
 inline InternetSum pseudo_header_sum(Bytes source, Bytes destination, std::uint8_t protocol,
                                      std::size_t bytes) {
   InternetSum sum;
@@ -129,31 +136,33 @@ inline InternetSum pseudo_header_sum(Bytes source, Bytes destination, std::uint8
   return sum.add_big16(static_cast<std::uint16_t>(bytes));
 }
 
-// What a frame is to a port.
+// The classification of a received frame.
 enum class FrameKind : std::uint8_t {
-  datagram,             // UDP to our address and port
+  datagram,             // UDP to the local address and port
   arp,                  // RFC 826
   neighbour_discovery,  // ICMPv6 solicitation or advertisement, RFC 4861
-  fragment,             // a piece of a datagram to us: nobody here puts them together
-  other,                // something for somebody else, or for the kernel
-  bad,                  // lengths or checksum contradict each other
+  fragment,             // first fragment of a datagram to the local port; not reassembled
+  other,                // for another host or port, or for the kernel
+  bad,                  // truncated, inconsistent lengths, or a bad IPv4 header checksum
 };
 
+// The result of parse_frame(). The fields other than `kind` are set only for a datagram.
 struct Frame {
   FrameKind kind = FrameKind::bad;
-  Endpoint from;           // of a datagram
-  Bytes payload;           // of a datagram
-  std::size_t offset = 0;  // of the payload in the frame
+  Endpoint from;           // source address and port
+  Bytes payload;           // UDP payload; a view into the frame
+  std::size_t offset = 0;  // byte offset of the payload in the frame
 };
 
-// Whom a port listens for.
+// The destination that a datagram must have to be accepted. Create it with from().
 struct LocalAddress {
   MacAddress mac;
-  IpAddress address;  // empty, or all zeros: any address of `mac`
+  IpAddress address;  // empty or all zeros is a wildcard: any IP address at `mac`
   std::uint16_t port = 0;
-  bool any = false;        // set by from(); the address is a wildcard
-  bool only_ipv4 = false;  // "0.0.0.0" does not take IPv6
+  bool any = false;        // `address` is a wildcard
+  bool only_ipv4 = false;  // `address` is IPv4, so even a wildcard rejects IPv6
 
+  // Returns the local address of a device with `mac` that is bound to `bound`.
   static LocalAddress from(const MacAddress& mac, const Endpoint& bound) {
     LocalAddress local{.mac = mac, .address = bound.address, .port = bound.port};
     local.any = true;
@@ -161,12 +170,15 @@ struct LocalAddress {
     local.only_ipv4 = bound.address.bytes().size() == 4;
     return local;
   }
+  // Returns true if `destination`, an IP address of 4 or 16 bytes, matches.
   bool is(Bytes destination) const {
     if (any) return destination.size() == 4 || !only_ipv4;
     return address == IpAddress(destination);
   }
 };
 
+// Part of parse_frame(). Parses the UDP datagram in the `bytes` bytes at offset `at`, which must be
+// within `frame`. `source` is the sender's IP address.
 inline Frame parse_udp(Bytes frame, std::size_t at, std::size_t bytes, Bytes source) {
   if (bytes < udp_bytes) return {};
   const std::size_t udp_length = big16(frame, at + 4);
@@ -177,6 +189,7 @@ inline Frame parse_udp(Bytes frame, std::size_t at, std::size_t bytes, Bytes sou
           .offset = at + udp_bytes};
 }
 
+// Part of parse_frame(), for a frame with the IPv4 EtherType.
 inline Frame parse_ipv4(Bytes frame, const LocalAddress& local) {
   constexpr std::size_t ip = ethernet_bytes;
   if (frame.size() < ip + ipv4_bytes) return {};
@@ -191,7 +204,8 @@ inline Frame parse_ipv4(Bytes frame, const LocalAddress& local) {
   const bool for_us = mac_at(frame, 0) == local.mac && local.is(destination) &&
                       std::to_integer<unsigned>(frame[ip + 9]) == protocol_udp;
   if (!for_us) return {.kind = FrameKind::other};
-  const std::uint16_t fragment = big16(frame, ip + 6) & 0x3fff;  // "more follow" and the offset
+  // the More Fragments flag and the offset
+  const std::uint16_t fragment = big16(frame, ip + 6) & 0x3fff;
   if ((fragment & 0x1fff) != 0) return {.kind = FrameKind::other};
   const std::size_t at = ip + header;
   if (total - header < udp_bytes) return {};
@@ -200,6 +214,7 @@ inline Frame parse_ipv4(Bytes frame, const LocalAddress& local) {
   return parse_udp(frame, at, total - header, source);
 }
 
+// Part of parse_frame(), for a frame with the IPv6 EtherType. Does not follow extension headers.
 inline Frame parse_ipv6(Bytes frame, const LocalAddress& local) {
   constexpr std::size_t ip = ethernet_bytes;
   if (frame.size() < ip + ipv6_bytes) return {};
@@ -223,7 +238,8 @@ inline Frame parse_ipv6(Bytes frame, const LocalAddress& local) {
   return parse_udp(frame, at, length, source);
 }
 
-// UDP checksums are not looked at: what a kernel sends over a virtual cable has none yet.
+// Classifies an untrusted Ethernet frame, and extracts the payload of a datagram for `local`. UDP
+// checksums are not verified, because they are incomplete on virtual links such as veth.
 inline Frame parse_frame(Bytes frame, const LocalAddress& local) {
   if (frame.size() < ethernet_bytes) return {};
   switch (big16(frame, 12)) {
@@ -238,26 +254,27 @@ inline Frame parse_frame(Bytes frame, const LocalAddress& local) {
   }
 }
 
-// Where a datagram's checksums are finished.
+// Where the checksums of an outgoing datagram are computed.
 enum class Checksums : std::uint8_t {
-  here,      // both are written
-  hardware,  // IPv4's is left zero, UDP's holds the pseudo header's sum, as network cards want it
+  here,      // write_headers() computes the IPv4 and UDP checksums
+  hardware,  // offloaded: the IPv4 field is zero and the UDP field holds the pseudo-header sum
 };
 
+// The addresses and ports of an outgoing datagram.
 struct DatagramRoute {
   MacAddress source_mac, destination_mac;
-  IpAddress source, destination;  // of one family
+  IpAddress source, destination;  // both of the same family
   std::uint16_t source_port = 0, destination_port = 0;
 };
 
-// Bytes that stand before the payload.
+// Returns the total size of the Ethernet, IP and UDP headers for `destination`.
 inline std::size_t headers_bytes(const IpAddress& destination) {
   const bool ipv4 = destination.bytes().size() == 4;
   return ethernet_bytes + (ipv4 ? ipv4_bytes : ipv6_bytes) + udp_bytes;
 }
 
-// `frame` is the room for the headers and, behind it, the finished payload; it is at most 65535
-// bytes long behind the Ethernet header.
+// Writes the headers at the start of `frame`, which consists of headers_bytes() bytes of space
+// followed by the finished payload. The part after the Ethernet header must not exceed 65535 bytes.
 inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checksums checksums) {
   constexpr std::size_t ip = ethernet_bytes;
   const Bytes source = route.source.bytes(), destination = route.destination.bytes();
@@ -269,15 +286,15 @@ inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checks
   put_bytes(frame, 0, route.destination_mac.octets);
   put_bytes(frame, 6, route.source_mac.octets);
   put_big16(frame, 12, ipv4 ? ethertype_ipv4 : ethertype_ipv6);
-  // Headers are summed up by their fields: to read at once what was just written in pieces takes
-  // longer than all the rest.
+  // The checksums are summed from the field values. Reading the header back right after writing it
+  // in pieces would cost more than the rest of this function.
   const InternetSum addresses = InternetSum().add(source).add(destination);
   if (ipv4) {
     const auto ip_length = static_cast<std::uint16_t>(frame.size() - ip);
     constexpr std::uint16_t first = 0x4500, no_fragments = 0x4000, kind = 64 << 8 | protocol_udp;
     put_big16(frame, ip, first);
     put_big16(frame, ip + 2, ip_length);
-    put_big16(frame, ip + 4, 0);  // an identification is for fragments only (RFC 6864)
+    put_big16(frame, ip + 4, 0);  // the ID is only used for fragments (RFC 6864)
     put_big16(frame, ip + 6, no_fragments);
     put_big16(frame, ip + 8, kind);
     std::uint16_t sum = 0;

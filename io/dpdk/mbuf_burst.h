@@ -1,15 +1,16 @@
-// Mbuf bursts: a shard's packets as DPDK's, for whoever runs Shard::poll() in a loop of their own.
+// Converts between DPDK mbufs and a shard's packets, for applications that call Shard::poll() from
+// their own packet loop:
 //
 //   n = rte_eth_rx_burst(port, queue, mbufs, 32);
 //   for each: frame = parse_frame(frame_of(mbuf), local); frame.kind == datagram?
-//             rx[held++] = received(mbuf, frame) : yours
+//             rx[held++] = received(mbuf, frame) : handle it in the application
 //   lent += lend_mbufs(pool, tx.subspan(lent));
-//   turn = shard.poll(now, rx.first(held), tx.first(lent));
-//   for each of the first turn.tx_count: finish_datagram(tx[i], route) and rte_eth_tx_burst
-//   for each of the first turn.rx_consumed: rte_pktmbuf_free(mbuf_of(rx[i].user_data))
+//   result = shard.poll(now, rx.first(held), tx.first(lent));
+//   for each of the first result.tx_count: finish_datagram(tx[i], route) and rte_eth_tx_burst
+//   for each of the first result.rx_consumed: rte_pktmbuf_free(mbuf_of(rx[i].user_data))
 //
-// Header only: needs DPDK's headers and nothing of ours but the core. examples/dpdk_loop.cc is a
-// whole program. Stateless; any thread that may use the pool.
+// Header-only; depends only on DPDK and starling's core. examples/dpdk_loop.cc is a complete
+// program. The functions keep no state and may be called by any thread that may use the pool.
 #pragma once
 
 #include <rte_mbuf.h>
@@ -21,26 +22,30 @@
 
 namespace starling::io {
 
+// Returns the mbuf behind the `user_data` of a packet from received() or lend_mbufs().
 inline rte_mbuf* mbuf_of(std::uintptr_t user_data) {
-  return reinterpret_cast<rte_mbuf*>(user_data);  // NOLINT: the cookie is ours
+  return reinterpret_cast<rte_mbuf*>(user_data);  // NOLINT: user_data holds an mbuf pointer
 }
+// Returns the `user_data` value that stands for `mbuf`.
 inline std::uintptr_t cookie_of(rte_mbuf* mbuf) {
   return reinterpret_cast<std::uintptr_t>(mbuf);
 }
 
-// The bytes of a received packet's first segment; gossip fits into one.
+// Returns a view of the first segment of `mbuf`. A gossip packet fits in one segment.
 inline Bytes frame_of(const rte_mbuf* mbuf) {
   return {rte_pktmbuf_mtod(mbuf, const std::byte*), rte_pktmbuf_data_len(mbuf)};
 }
 
-// A parsed datagram as the shard takes it; the mbuf stays yours and must live until it was polled.
-// The shard decrypts in place, so a packet that others may hold must be copied before.
+// Returns the RxPacket for `frame`, a datagram parsed from `mbuf`. The caller still owns the mbuf
+// and must keep it until the shard has consumed the packet. The shard decrypts in place, so copy a
+// shared mbuf first.
 inline RxPacket received(rte_mbuf* mbuf, const Frame& frame) {
   return {.from = frame.from, .bytes = frame.payload, .user_data = cookie_of(mbuf)};
 }
 
-// Fresh mbufs as blanks, as many as the pool gives at once: all or none of each 32. The room starts
-// behind the mbuf's headroom, which must hold headers_bytes_max.
+// Allocates mbufs from `pool` as empty transmit buffers at the front of `tx_buffers`, and returns
+// their number. Allocation is all-or-nothing per batch of 32. The caller owns the mbufs. Each
+// buffer starts after the mbuf's headroom, which must hold headers_bytes_max.
 inline std::size_t lend_mbufs(rte_mempool* pool, std::span<TxPacket> tx_buffers) {
   static_assert(RTE_PKTMBUF_HEADROOM >= headers_bytes_max);
   std::size_t lent = 0;
@@ -59,8 +64,8 @@ inline std::size_t lend_mbufs(rte_mempool* pool, std::span<TxPacket> tx_buffers)
   return lent;
 }
 
-// Puts the headers in front of a mbuf whose payload of `bytes` is written. With
-// Checksums::hardware the mbuf says what is left to the device.
+// Completes an mbuf from lend_mbufs() that holds a payload of `bytes` bytes: sets its length and
+// prepends the headers for `route`. With Checksums::hardware, also sets the offload flags.
 inline void finish_mbuf(rte_mbuf* mbuf, std::size_t bytes, const DatagramRoute& route,
                         Checksums checksums = Checksums::here) {
   const std::size_t headers = headers_bytes(route.destination);
@@ -77,7 +82,8 @@ inline void finish_mbuf(rte_mbuf* mbuf, std::size_t bytes, const DatagramRoute& 
                     (ipv4 ? RTE_MBUF_F_TX_IPV4 | RTE_MBUF_F_TX_IP_CKSUM : RTE_MBUF_F_TX_IPV6);
 }
 
-// The same for a packet that the shard filled; ready for rte_eth_tx_burst(), which then owns it.
+// Calls finish_mbuf() for a packet that the shard filled. Returns the mbuf, ready for
+// rte_eth_tx_burst(), which takes ownership of the mbufs that it accepts.
 inline rte_mbuf* finish_datagram(const TxPacket& packet, const DatagramRoute& route,
                                  Checksums checksums = Checksums::here) {
   rte_mbuf* const mbuf = mbuf_of(packet.user_data);

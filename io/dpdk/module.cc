@@ -9,7 +9,7 @@ namespace starling::io {
 
 namespace {
 
-// Beside the program, else where it was installed; both as trusted as the program.
+// Prefers the program's directory, then the install directory. Both are as trusted as the program.
 std::string module_path() {
   constexpr std::string_view file = "libstarling_dpdk.so";
   std::array<char, 4096> program{};
@@ -39,15 +39,15 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
   const auto* const module = static_cast<const DpdkModule*>(::dlsym(library, dpdk_module_symbol));
   if (module == nullptr) {
     ::dlclose(library);
-    return std::unexpected("dpdk: " + path + ": not starling's DPDK port");
+    return std::unexpected("dpdk: " + path + ": not starling's DPDK module");
   }
   if (module->build != DpdkModule::Build{}) {
-    return std::unexpected("dpdk: " + path + ": of another build than this program");
+    return std::unexpected("dpdk: " + path + ": module and program are from different builds");
   }
   return module;
 }
 
-// Weak: a program that is linked with the port itself has both, and uses the port's own.
+// These definitions are weak, so that a program that links the DPDK transport uses the real ones.
 [[gnu::weak]] std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());

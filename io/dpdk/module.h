@@ -1,10 +1,10 @@
-// DpdkModule: the DPDK port as a library of its own, loaded when somebody asks for it.
+// DpdkModule: the DPDK transport as a shared library that is loaded on demand.
 //
-// The problem: DPDK brings fifteen libraries, and an agent on the kernel's sockets would pay about
-// a megabyte and some milliseconds of its start for them. So a program is linked either with the
-// port itself (its tests) or with this file, which answers the calls of open.h by loading
-// libstarling_dpdk.so from the program's own directory or from where it was installed. The library
-// is of the same build as the program and has its own copy of what it uses; it stays loaded.
+// DPDK pulls in fifteen libraries, which would cost an agent that does not use it about a megabyte
+// and some milliseconds at startup. A program therefore links either the transport itself (as its
+// tests do) or this loader. The loader implements dpdk/open.h by loading libstarling_dpdk.so from
+// the program's directory or from the install directory. The library must come from the same build
+// as the program. It has its own copy of the code that it uses, and is never unloaded.
 #pragma once
 
 #include <expected>
@@ -14,9 +14,9 @@
 
 namespace starling::io {
 
-// What the library exports under dpdk_module_symbol.
+// The function table that the library exports as dpdk_module_symbol. See dpdk/open.h.
 struct DpdkModule {
-  // Of both sides, to tell a library of another build.
+  // Type sizes that the program and the library compare to detect a build mismatch.
   struct Build {
     std::size_t transport_options_bytes = sizeof(TransportOptions);
     std::size_t transport_counters_bytes = sizeof(TransportCounters);
@@ -29,9 +29,12 @@ struct DpdkModule {
   decltype(&mute_datagrams) mute;
   decltype(&open_rings) rings;
 };
+// The name of the exported DpdkModule, for dlsym().
 inline constexpr const char* dpdk_module_symbol = "starling_dpdk_module";
 
-// The error names the file and the system's words, or says that it is none or of another build.
+// Loads the library at `path` and returns its table, which stays valid until the process exits.
+// Returns an error if dlopen() fails, if the library is not the DPDK module, or if it comes from a
+// different build. Any thread may call this function.
 std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string& path);
 
 }  // namespace starling::io

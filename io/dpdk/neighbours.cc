@@ -12,11 +12,11 @@ using std::chrono::milliseconds;
 
 constexpr Duration first_pause = milliseconds(1), longest_pause = milliseconds(50);
 constexpr Duration between_requests = milliseconds(250);
-// A destination that does not answer costs a search this often at most.
+// Minimum delay between a failed resolution and the next attempt.
 constexpr Duration rest_after_search = milliseconds(500);
 
 std::uint64_t hash_of(const IpAddress& address) {
-  // FNV-1a; who chooses addresses to collide only pushes out entries that are found again.
+  // FNV-1a. Deliberate collisions only evict entries, which are then resolved again.
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const std::byte octet : address.bytes()) {
     hash = (hash ^ std::to_integer<std::uint64_t>(octet)) * 0x100000001b3;
@@ -37,7 +37,7 @@ std::expected<Neighbours, std::string> Neighbours::create(const Options& options
 Neighbours::Neighbours(const Options& options, std::optional<Rtnetlink> rtnetlink)
     : options_(options), rtnetlink_(std::move(rtnetlink)), entries_(options.destinations_max) {}
 
-// The first of the entries where the destination may be.
+// Returns the index of the first entry in the set for `to`.
 std::size_t Neighbours::set_of(const IpAddress& to) const {
   return hash_of(to) & (entries_.size() - ways);
 }
@@ -50,7 +50,7 @@ Neighbours::Entry* Neighbours::existing(const IpAddress& to) {
   return nullptr;
 }
 
-// A new entry takes an empty place, or that of the one that ends first.
+// Finds or creates the entry for `to`. A new entry replaces an empty one, or the first to expire.
 Neighbours::Entry& Neighbours::entry_of(const IpAddress& to) {
   if (Entry* const known = existing(to)) return *known;
   const std::size_t set = set_of(to);
@@ -67,7 +67,7 @@ Neighbours::Found Neighbours::find(Instant now, const IpAddress& to) {
   if (entry.state == State::known && now < entry.until) return {Answer::known, entry.hop};
   if (entry.state == State::given_up && now < entry.until) return {Answer::nowhere, {}};
   if (entry.state != State::searching) {
-    // What was known is believed while it is confirmed: the search may end at once.
+    // Start resolving. For an expired entry that the kernel still knows, this finishes immediately.
     entry.state = State::searching;
     entry.until = now + options_.search_max;
     entry.ask_at = entry.push_at = now;
@@ -104,7 +104,7 @@ bool Neighbours::ask_kernel(Instant now, Entry& entry) {
   }
   const std::optional<KernelNeighbour> neighbour =
       rtnetlink_->neighbour(route->interface, route->next_hop);
-  // The kernel does not see our packets go out, so it does not confirm a neighbour by itself.
+  // The kernel does not see DPDK's outgoing packets, so it does not refresh the neighbor by itself.
   if ((!neighbour || !neighbour->fresh) && now >= entry.push_at) {
     entry.push_at = now + between_requests;
     rtnetlink_->provoke(route->next_hop, route->interface);
@@ -117,7 +117,7 @@ bool Neighbours::ask_kernel(Instant now, Entry& entry) {
 }
 
 void Neighbours::request(const IpAddress& to) {
-  // Without a kernel only a port with one address can ask and be asked.
+  // Built-in resolution needs a specific local address of the same family.
   if (options_.local.any || to.bytes().size() != options_.local.address.bytes().size()) return;
   if (requests_waiting_ < requests_.size()) requests_[requests_waiting_++] = to;
 }
@@ -136,8 +136,8 @@ std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buff
   const std::optional<Discovered> found = read_discovery(frame, own);
   if (!found || !found->sender) return 0;
   if (found->asks_for_us) {
-    // A neighbour that asks is about to send, and will be answered: as RFC 826 says, it gets an
-    // entry.
+    // A neighbor that requests the local address is about to send traffic, so it gets an entry (RFC
+    // 826).
     learn(now, *found->sender, &entry_of(found->sender->address));
     return write_answer(buffer, own, *found->sender);
   }

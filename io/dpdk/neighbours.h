@@ -1,10 +1,10 @@
-// Neighbours: the MAC and the source address for each destination of a port.
+// Neighbours: a fixed-size cache of the next-hop MAC and the source address for each destination.
 //
-// Where the kernel owns the addresses (a packet socket, or a TAP device as exception path) it is
-// asked for the route and the MAC, and provoked to find one it does not know. Where nobody but us
-// hears the wire, we ask by ARP and neighbour discovery ourselves; every destination is then taken
-// to be on the link. What is known is kept for a while in a table of fixed size, by destination.
-// Owned by the port's datagrams; the shard's thread.
+// If the kernel owns the addresses (a packet socket, or a TAP device as exception path), routes and
+// MACs come from rtnetlink, and the kernel is prompted to resolve unknown neighbors. Otherwise this
+// class runs ARP and neighbor discovery itself and treats every destination as on-link.
+//
+// Owned by DpdkDatagrams and used only by the shard's thread. Never blocks.
 #pragma once
 
 #include <optional>
@@ -16,6 +16,7 @@
 
 namespace starling::io {
 
+// The destination MAC and the source IP address for an outgoing packet.
 struct NextHop {
   MacAddress mac;
   IpAddress source;
@@ -23,42 +24,51 @@ struct NextHop {
 
 class Neighbours {
  public:
+  // Settings for create().
   struct Options {
-    // The port's own address as it was bound; a wildcard takes what the route says.
+    // The bound local address. With a wildcard, the source address comes from the kernel's route.
     LocalAddress local;
-    // Set where the kernel owns the addresses: the interface they are on.
+    // The kernel interface that holds the addresses, or none for built-in resolution.
     InterfaceIndex interface = InterfaceIndex::none;
-    // Destinations known at a time; a power of two. The oldest of eight makes room.
+    // Cache capacity: a power of two, at least 8. A full set of eight evicts the entry that expires
+    // first.
     std::size_t destinations_max = 4096;
-    // How long an entry is believed before the kernel or the neighbour is asked again. Nobody tells
-    // us of a change, and a kernel confirms a quiet neighbour for some 30 s.
+    // How long an entry is used before it is resolved again. There is no change notification, and
+    // the kernel itself treats an idle neighbor as reachable for about 30 s.
     Duration believed_max = std::chrono::seconds(10);
-    // How long a destination is looked for before its packets are given up.
+    // How long resolution may take before the destination is reported as unreachable.
     Duration search_max = std::chrono::seconds(1);
   };
+  // The status of a destination.
   enum class Answer : std::uint8_t {
-    known,
-    searching,  // keep the packet and ask again
-    nowhere,    // no route over this port, or nobody answered: drop the packet
+    known,      // resolved: send the packet
+    searching,  // resolution is in progress: keep the packet and call find() again
+    nowhere,    // no route over this device, or no reply: drop the packet
   };
+  // The result of find(). `hop` is valid only if `answer` is `known`.
   struct Found {
     Answer answer = Answer::nowhere;
     NextHop hop;
   };
 
+  // Creates an empty cache. Returns an error if `options.interface` is set and rtnetlink cannot be
+  // opened.
   static std::expected<Neighbours, std::string> create(const Options& options);
 
-  // Looks up, and searches when nothing is known. Asks the kernel at most once a millisecond for a
-  // destination that is being searched.
+  // Looks up `to`, and starts or continues its resolution on a cache miss. Queries the kernel at
+  // most once per millisecond per destination. A failure is cached for 500 ms.
   Found find(Instant now, const IpAddress& to);
 
-  // Requests of our own to be sent, after find() or at any time: writes one and returns its bytes,
-  // 0 when there is none. Never any where the kernel asks.
+  // Writes the next pending ARP request or neighbor solicitation to `buffer`, which must hold
+  // discovery_bytes_max bytes. Returns its size, or 0 if none is pending. Call it after find() and
+  // send the frames. Always returns 0 with kernel resolution.
   std::size_t take_request(MutableBytes buffer);
-  // A frame of ARP or neighbour discovery, where nobody else answers them. Learns from it, and
-  // writes the answer it wants into `room`: its bytes, or 0.
+  // Learns from a received ARP or neighbor discovery frame. If the frame requests the local
+  // address, writes the reply to `buffer`, which must hold discovery_bytes_max bytes. Returns the
+  // reply's size, or 0 for no reply. Does nothing with kernel resolution or a wildcard address.
   std::size_t on_discovery(Instant now, Bytes frame, MutableBytes buffer);
 
+  // Returns true if the kernel resolves neighbors, and false for built-in resolution.
   bool asks_kernel() const { return rtnetlink_.has_value(); }
 
  private:
@@ -67,10 +77,10 @@ class Neighbours {
     IpAddress to;
     State state = State::empty;
     NextHop hop;
-    Instant until{};   // known: believed; searching: before giving up; given up: before trying anew
-    Instant ask_at{};  // searching: the next question
-    Instant push_at{};  // searching: the next provocation or request
-    Duration pause{};   // between questions
+    Instant until{};    // when the current state expires
+    Instant ask_at{};   // while searching: time of the next kernel query
+    Instant push_at{};  // while searching: time of the next solicitation
+    Duration pause{};   // current interval between kernel queries
   };
   static constexpr std::size_t ways = 8;
 
@@ -79,7 +89,7 @@ class Neighbours {
   Entry& entry_of(const IpAddress& to);
   Entry* existing(const IpAddress& to);
   void search(Instant now, Entry& entry);
-  // Whether the entry is known now; sets given_up when there is no way.
+  // Returns true if the entry is now resolved. Sets given_up if there is no usable route.
   bool ask_kernel(Instant now, Entry& entry);
   void request(const IpAddress& to);
   void learn(Instant now, const Neighbour& neighbour, Entry* entry);
@@ -87,7 +97,7 @@ class Neighbours {
   Options options_;
   std::optional<Rtnetlink> rtnetlink_;
   std::vector<Entry> entries_;
-  // A few at a time; one that finds no room is made again by the next search.
+  // Pending requests. A request that does not fit is dropped and repeated by the next search().
   std::array<IpAddress, 16> requests_;
   std::size_t requests_waiting_ = 0;
 };

@@ -12,8 +12,7 @@ std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   if (!started) return std::unexpected(std::move(started.error()));
   if (Device::first_free(false) || Device::first_free(true)) return {};
   std::string why =
-      "DPDK found no device: give it one by -dpdk-args, such as "
-      "--vdev=net_af_packet0,iface=eth0";
+      "DPDK found no device: specify one with -dpdk-args, such as --vdev=net_af_packet0,iface=eth0";
   if (!started->complaints.empty()) why += " (" + started->complaints + ")";
   return std::unexpected(std::move(why));
 }
@@ -25,7 +24,7 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
   std::optional<DeviceNumber> main = Device::first_free(false);
   std::optional<DeviceNumber> tap = Device::first_free(true);
   if (!main) main = std::exchange(tap, std::nullopt);
-  if (!main) return std::unexpected("all DPDK devices are taken");
+  if (!main) return std::unexpected("all DPDK devices are in use");
   auto shared = SharedDevice::open(*main, tap, DpdkDatagrams::device_options(options));
   if (!shared) return std::unexpected(std::move(shared.error()));
   std::vector<OpenedDpdk> all;
@@ -47,7 +46,7 @@ bool mute_datagrams(int udp_socket) {
 std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
                                                         const TransportOptions& each,
                                                         TransportFactory streams) {
-  auto made = RingNetwork::create({.ports_max = ports_max, .port = each}, std::move(streams));
+  auto made = RingNetwork::create({.ports_max = ports_max, .transport = each}, std::move(streams));
   if (!made) return std::unexpected(std::move(made.error()));
   auto network = std::make_shared<RingNetwork>(std::move(*made));
   return [network](const TransportOptions& options) { return network->open(options); };
@@ -55,7 +54,7 @@ std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
 
 }  // namespace starling::io
 
-// For a program that loads this port instead of being linked with it.
+// The function table for programs that load this transport at run time; see module.h.
 extern "C" {
 extern const starling::io::DpdkModule starling_dpdk_module;
 const starling::io::DpdkModule starling_dpdk_module{.build = {},

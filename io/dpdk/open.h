@@ -1,6 +1,7 @@
-// Opening the DPDK ports: EAL, the devices, and the kernel's ports beside them.
+// The entry points of the DPDK transport. Applications use io/open.h instead.
 //
-// Without a DPDK name, so that io/open.cc need not know DPDK's headers.
+// This header uses no DPDK types, so io/open.cc does not need DPDK's headers. Call these functions
+// at startup, from one thread at a time; see eal.h.
 #pragma once
 
 #include <expected>
@@ -12,25 +13,33 @@
 
 namespace starling::io {
 
+// One shard's DPDK transport.
 struct OpenedDpdk {
   std::unique_ptr<Transport> transport;
-  // "net_af_packet0 (net_af_packet), the kernel finds neighbours, huge pages"
+  // Description for the startup log: "net_af_packet0 (net_af_packet), kernel neighbor resolution,
+  // huge pages".
   std::string text;
 };
 
-// Starts EAL with options.dpdk_arguments if that was not done, before the kernel's ports are bound:
-// a device of EAL's may carry their address. Then takes the first free device that is no TAP, and
-// a TAP beside it as exception path; a TAP alone is the device.
+// Starts EAL with `options.dpdk_arguments` unless it is running. Call it before binding the kernel
+// sockets, because their address can be on an interface that EAL creates. Returns an error if EAL
+// fails to start or has no free device.
 std::expected<void, std::string> start_dpdk(const TransportOptions& options);
-// Opens the ports of one RingNetwork (ring_network.h), with streams of the opener given.
+// Creates a RingNetwork (ring_network.h) and returns the factory for its transports. `streams`
+// opens the transports that carry their streams. See open_ring_network() in io/open.h for the other
+// parameters and the errors.
 std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
                                                         const TransportOptions& each,
                                                         TransportFactory streams);
-// The ports of options.shards shards on one device. `kernels`, one for each, are bound to where
-// datagrams shall come from; their datagrams are muted.
+// Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the first
+// free non-TAP device, with a free TAP device as the exception path. If there is only a TAP device,
+// it becomes the main device.
+//
+// Takes ownership of `kernels`: one socket transport per shard, bound to the node's address, with
+// its datagrams muted. Returns an error if no device is free or the setup fails.
 std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
     TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels);
-// See exception_path.h; here for the same reason.
+// Calls mute(); see exception_path.h, which cannot be included without DPDK's headers.
 bool mute_datagrams(int udp_socket);
 
 }  // namespace starling::io

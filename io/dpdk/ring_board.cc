@@ -10,7 +10,7 @@ namespace starling::io {
 
 namespace {
 
-// DPDK's names are of the whole process.
+// DPDK ring names must be unique within the process.
 std::string next_name() {
   static std::atomic<std::uint32_t> made = 0;
   return "starling_ring_" + std::to_string(made.fetch_add(1, std::memory_order_relaxed));
@@ -29,7 +29,7 @@ RingInbox::~RingInbox() {
 }
 
 void RingInbox::ring_up() {
-  // Pairs with sleeps(): the packet was put in before this looks.
+  // Pairs with prepare_sleep(): orders the enqueue before the read of the flag.
   std::atomic_thread_fence(std::memory_order_seq_cst);
   if (!asleep_.load(std::memory_order_relaxed)) return;
   if (!asleep_.exchange(false, std::memory_order_relaxed)) return;

@@ -1,8 +1,8 @@
-// RingBoard: who is where in a RingNetwork, and the mbufs that all its ports share.
+// RingBoard: the address table and the mbuf pool that all transports of a RingNetwork share.
 //
-// Shared by the ports. An inbox stays until nobody holds it, so that a sender may still put into
-// the ring of a port that closes; what lies there then is freed with it. The lock is taken when a
-// port opens, closes, or sends to somebody for the first time.
+// Inboxes are reference-counted, so a sender can still enqueue to a transport that is closing. The
+// board is thread-safe. Its mutex is taken only when a transport opens, closes, or looks up a
+// destination that it has not cached.
 #pragma once
 
 #include <rte_mempool.h>
@@ -17,47 +17,56 @@
 
 namespace starling::io {
 
-// What others put into and one port takes from.
+// The receive ring of one transport. Any thread may enqueue; only the receiver's thread dequeues.
 class RingInbox {
  public:
+  // Takes ownership of `ring`. The destructor frees the ring and the mbufs left in it.
   explicit RingInbox(rte_ring* ring) : ring_(ring) {}
   ~RingInbox();
   RingInbox(const RingInbox&) = delete;
   RingInbox& operator=(const RingInbox&) = delete;
 
+  // Returns the ring, whose entries are rte_mbuf pointers.
   rte_ring* ring() { return ring_; }
-  // The port goes to sleep: it looks into the ring once more after this. Sequentially consistent
-  // with ring_up: either the sleeper sees the packet or its sender the sleeper.
+  // Called by the receiver before it sleeps; it must then check the ring once more. Sequentially
+  // consistent with notify_receiver(): either the receiver sees the packet or the sender sees the
+  // flag.
   void sleeps() { asleep_.store(true, std::memory_order_seq_cst); }
+  // Called by the receiver after it wakes.
   void wakes() { asleep_.store(false, std::memory_order_relaxed); }
-  // After something was put in, by its sender.
+  // Wakes the receiver if it is asleep. Called by the sender after each enqueue.
   void ring_up();
-  // Whom to wake; nullptr when the port is gone.
+  // Sets the transport to wake, which is not owned. nullptr closes the inbox. Thread-safe.
   void belongs_to(Transport* sleeper);
-  // Nobody sends here any more.
+  // Returns true if the receiver has closed. Senders must then look up the address again.
   bool closed() const { return closed_.load(std::memory_order_relaxed); }
 
  private:
   rte_ring* ring_;
   std::atomic<bool> asleep_ = false;
   std::atomic<bool> closed_ = false;
-  std::mutex mutex_;  // over sleeper_
+  std::mutex mutex_;  // guards sleeper_
   Transport* sleeper_ = nullptr;
 };
 
 class RingBoard {
  public:
+  // Takes ownership of `pool`. At most `transports_max` inboxes can be registered, and each holds
+  // at least `waiting_max` datagrams.
   RingBoard(rte_mempool* pool, std::uint32_t ports_max, std::size_t waiting_max)
       : pool_(pool), ports_max_(ports_max), waiting_max_(waiting_max) {}
   ~RingBoard();
   RingBoard(const RingBoard&) = delete;
   RingBoard& operator=(const RingBoard&) = delete;
 
+  // Returns the shared mbuf pool, valid as long as the board.
   rte_mempool* pool() { return pool_; }
-  // nullptr: no memory for a ring, or too many ports.
+  // Creates and registers the inbox for `bound`. Returns nullptr if `transports_max` is reached or
+  // the ring cannot be allocated.
   std::shared_ptr<RingInbox> enter(const Endpoint& bound);
+  // Unregisters the inbox for `bound`, if any.
   void leave(const Endpoint& bound);
-  // nullptr: nobody is there.
+  // Returns the inbox for `to`, or nullptr if there is none.
   std::shared_ptr<RingInbox> find(const Endpoint& to);
 
  private:

@@ -14,25 +14,25 @@ namespace starling::io {
 namespace {
 
 std::size_t buffer_bytes(const RingNetwork::Options& options) {
-  return std::max<std::size_t>(options.port.tx_buffer_bytes, RTE_MBUF_DEFAULT_DATAROOM) +
+  return std::max<std::size_t>(options.transport.tx_buffer_bytes, RTE_MBUF_DEFAULT_DATAROOM) +
          RTE_PKTMBUF_HEADROOM;
 }
 
-// What can lie in all rings and in the hands of all shards.
+// Returns the number of mbufs that all rings and all shards can hold together.
 std::size_t packets(const RingNetwork::Options& options) {
   return options.ports_max *
-         (options.waiting_max + options.port.receive_slots + options.port.send_slots);
+         (options.waiting_max + options.transport.receive_slots + options.transport.send_slots);
 }
 
 std::size_t pool_mib(const RingNetwork::Options& options) {
-  constexpr std::size_t pool_keeps = 192;  // about each object: header, padding, place in the ring
+  constexpr std::size_t pool_keeps = 192;  // per object: header, padding and ring entry
   const std::size_t each =
       buffer_bytes(options) + sizeof(rte_mbuf) + RingDatagrams::private_bytes() + pool_keeps;
   return (packets(options) * each >> 20) + 1;
 }
 
-// As rte_pktmbuf_pool_create() does, but no device ever reads these mbufs: they may lie across
-// pages, where ordinary pages would hold one each.
+// Like rte_pktmbuf_pool_create(), but mbufs may cross page boundaries, because no device reads
+// them. Otherwise an ordinary page would hold only one mbuf.
 rte_mempool* make_pool(const std::string& name, const RingNetwork::Options& options) {
   const std::size_t each =
       sizeof(rte_mbuf) + RingDatagrams::private_bytes() + buffer_bytes(options);
@@ -56,7 +56,7 @@ rte_mempool* make_pool(const std::string& name, const RingNetwork::Options& opti
 }  // namespace
 
 std::string RingNetwork::eal_arguments(const Options& options) {
-  // An eighth more for rings and for what does not fit the pages.
+  // Add an eighth for the rings and for page fragmentation.
   const std::size_t mib = pool_mib(options);
   return "--no-huge -m " + std::to_string(mib + mib / 8 + 32);
 }
@@ -72,10 +72,10 @@ std::expected<RingNetwork, std::string> RingNetwork::create(const Options& optio
       "starling_net_" + std::to_string(made.fetch_add(1, std::memory_order_relaxed));
   rte_mempool* const pool = make_pool(name, options);
   if (pool == nullptr) {
-    return std::unexpected("DPDK has no " + std::to_string(pool_mib(options)) + " MiB for the " +
-                           std::to_string(packets(options)) + " packets of " +
+    return std::unexpected("DPDK cannot allocate " + std::to_string(pool_mib(options)) +
+                           " MiB for the " + std::to_string(packets(options)) + " packets of " +
                            std::to_string(options.ports_max) +
-                           " ports: " + rte_strerror(rte_errno));
+                           " transports: " + rte_strerror(rte_errno));
   }
   return RingNetwork(std::make_shared<RingBoard>(pool, options.ports_max, options.waiting_max),
                      buffer_bytes(options) - RTE_PKTMBUF_HEADROOM, std::move(streams));
@@ -84,15 +84,15 @@ std::expected<RingNetwork, std::string> RingNetwork::create(const Options& optio
 std::expected<std::unique_ptr<Transport>, std::string> RingNetwork::open(
     const TransportOptions& options) {
   if (options.tx_buffer_bytes > buffer_bytes_) {
-    return std::unexpected("packets of this network hold " + std::to_string(buffer_bytes_) +
-                           " bytes, " + std::to_string(options.tx_buffer_bytes) + " are wanted");
+    return std::unexpected("tx_buffer_bytes " + std::to_string(options.tx_buffer_bytes) +
+                           " exceeds the network's buffer size " + std::to_string(buffer_bytes_));
   }
   auto streams = streams_(options);
   if (!streams) return std::unexpected(std::move(streams.error()));
   std::shared_ptr<RingInbox> inbox = board_->enter((*streams)->bound());
   if (inbox == nullptr) {
-    return std::unexpected("no ring for " + to_text((*streams)->bound()) +
-                           ": too many ports, or DPDK has no memory left");
+    return std::unexpected("create ring for " + to_text((*streams)->bound()) +
+                           ": too many transports, or DPDK is out of memory");
   }
   return std::make_unique<RingTransport>(options, board_, std::move(inbox), std::move(*streams));
 }

@@ -1,10 +1,12 @@
-// RingNetwork: ports of one process whose datagrams travel as DPDK's mbufs through its rings.
+// RingNetwork: an in-process network whose datagrams travel as mbufs through DPDK rings.
 //
-// Where the in-memory network has one lock for everybody, here each port has a lock-free ring that
-// all others put mbufs into, and nothing is copied on the way: the buffer that a shard fills is the
-// one that its peer reads. Streams, which are few, go through ports of another kind. Nothing is
-// lost unless a ring is full or the pool empty. Any thread may open ports; each port has its own
-// shard thread, which need not be one of DPDK's. Ports may outlive the network object.
+// Unlike MemoryNetwork, it takes no global lock per packet and copies nothing. Each transport has a
+// lock-free receive ring, and the receiver reads the buffer that the sender filled. Streams are
+// rare and use another kind of transport. A datagram is lost only if a ring is full or the pool is
+// empty.
+//
+// Any thread may open transports. Each is used by its own shard's thread, which need not be an EAL
+// thread, and may outlive this object.
 #pragma once
 
 #include <cstdint>
@@ -20,21 +22,24 @@ class RingBoard;
 
 class RingNetwork {
  public:
+  // Settings for create().
   struct Options {
-    std::uint32_t ports_max = 16;
-    std::size_t waiting_max = 4'096;  // datagrams in a port's ring
-    TransportOptions port;            // what each port is opened with, for the size of the pool
+    std::uint32_t ports_max = 16;     // maximum transports open at a time
+    std::size_t waiting_max = 4'096;  // datagrams that each receive ring holds, at least
+    TransportOptions transport;       // the typical options of one transport; sizes the pool
   };
-  // What EAL must be started with for such a network, where nobody has started it yet.
+  // Returns EAL arguments that reserve enough memory, in ordinary pages, for such a network.
   static std::string eal_arguments(const Options& options);
-  // Starts EAL with these arguments, or takes it as it was started, and makes the pool. The error
-  // has EAL's words, or says how much memory was wanted. `streams` opens the ports that have the
-  // streams and say where a port is bound.
+  // Creates the network and its mbuf pool. Starts EAL with eal_arguments() unless it is running;
+  // see eal.h for the restriction on threads. `streams` opens the transports that carry the streams
+  // and assign the addresses. The error holds EAL's messages, or the pool size that could not be
+  // allocated.
   static std::expected<RingNetwork, std::string> create(const Options& options,
                                                         TransportFactory streams);
 
-  // Port 0: the network chooses. The error says that the address is taken, that there are
-  // ports_max already, that memory is short, or that packets are wanted larger than they are.
+  // Opens a transport at `options.bind`; the caller owns it. Port 0 selects a free port. Returns an
+  // error if the address is in use, `transports_max` transports are open, memory is short, or
+  // `options.tx_buffer_bytes` exceeds the pool's buffer size.
   std::expected<std::unique_ptr<Transport>, std::string> open(const TransportOptions& options);
 
  private:
@@ -42,7 +47,7 @@ class RingNetwork {
       : board_(std::move(board)), buffer_bytes_(buffer_bytes), streams_(std::move(streams)) {}
 
   std::shared_ptr<RingBoard> board_;
-  std::size_t buffer_bytes_;  // of a packet
+  std::size_t buffer_bytes_;  // payload capacity of one mbuf
   TransportFactory streams_;
 };
 

@@ -111,7 +111,7 @@ void RingDatagrams::send(std::span<const TxPacket> filled) {
     rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(packet.bytes));
     new (&sender_of(mbuf)) Endpoint(bound_);
     if (to == nullptr || rte_ring_mp_enqueue(to->ring(), mbuf) != 0) {
-      rte_pktmbuf_free(mbuf);  // as a network loses it
+      rte_pktmbuf_free(mbuf);  // dropped silently, as on a real network
       continue;
     }
     to->ring_up();
@@ -134,7 +134,7 @@ RingTransport::~RingTransport() {
 
 void RingTransport::wait(Duration at_most) {
   inbox_->sleeps();
-  // Pairs with the fence in ring_up().
+  // Pairs with the fence in notify_receiver().
   std::atomic_thread_fence(std::memory_order_seq_cst);
   streams_->wait(datagrams_.waiting() ? Duration::zero() : at_most);
   inbox_->wakes();

@@ -1,7 +1,8 @@
-// RingTransport: one node's ports in a RingNetwork.
+// RingTransport: one node's transport in a RingNetwork. Open one with RingNetwork::open().
 //
-// Received datagrams are views into the very mbufs that their senders filled; who sent them stands
-// in the mbuf's private area. Owned by whoever opened it; the shard's thread calls it, wake() any.
+// A received datagram is a view into the mbuf that its sender filled. The sender's address is
+// stored in the mbuf's private area. Only the shard's thread uses the transport, but any thread may
+// call wake(). io/transport.h documents the overrides.
 #pragma once
 
 #include <memory>
@@ -12,8 +13,11 @@
 
 namespace starling::io {
 
+// The datagram half of a RingTransport.
 class RingDatagrams final : public DatagramTransport {
  public:
+  // Receives from `inbox` and sends with the source address `bound`. `counters` must outlive this
+  // object.
   RingDatagrams(const TransportOptions& options, std::shared_ptr<RingBoard> board,
                 std::shared_ptr<RingInbox> inbox, const Endpoint& bound,
                 TransportCounters& counters)
@@ -26,7 +30,7 @@ class RingDatagrams final : public DatagramTransport {
         bound_(bound),
         counters_(&counters) {}
 
-  // Bytes that a port keeps in the private area of each mbuf.
+  // Returns the size of the private area that each mbuf needs for the sender's address.
   static std::size_t private_bytes();
 
   std::size_t receive(std::span<RxPacket> burst) override;
@@ -34,13 +38,14 @@ class RingDatagrams final : public DatagramTransport {
   std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
+  // Returns true if the ring holds a datagram and a receive slot is free.
   bool waiting() const;
 
  private:
   struct Hash {
     std::size_t operator()(const Endpoint& endpoint) const;
   };
-  // Where somebody's packets go; nullptr when nobody is there.
+  // Returns the inbox for `to`, or nullptr if no transport is bound there.
   RingInbox* inbox_of(const Endpoint& to);
 
   std::size_t receive_slots_, send_slots_, buffer_bytes_, datagram_bytes_max_;
@@ -49,15 +54,17 @@ class RingDatagrams final : public DatagramTransport {
   Endpoint bound_;
   TransportCounters* counters_;
   std::size_t held_ = 0, lent_ = 0;
-  // Those who were written to before: one entry a peer, as many as the network has ports.
+  // Cache of destination inboxes, with one entry per peer that this transport has sent to.
   std::unordered_map<Endpoint, std::shared_ptr<RingInbox>, Hash> known_;
 };
 
 class RingTransport final : public Transport {
  public:
-  // `streams` are ports bound to where datagrams shall come from; their own datagrams stay unused.
+  // Takes ownership of `streams`, the transport that carries the streams and provides the local
+  // address. Its datagram half is unused. `inbox` must be registered in `board` under that address.
   RingTransport(const TransportOptions& options, std::shared_ptr<RingBoard> board,
                 std::shared_ptr<RingInbox> inbox, std::unique_ptr<Transport> streams);
+  // Closes the inbox and unregisters the address.
   ~RingTransport() override;
 
   DatagramTransport& datagrams() override { return datagrams_; }

@@ -24,7 +24,7 @@ Part read_part(Bytes bytes, std::size_t at) {
   return part;
 }
 
-// A request: header, one fixed part, attributes.
+// Builds a netlink request: a header, one fixed part, and attributes.
 class Request {
  public:
   Request(MutableBytes buffer, std::uint16_t type, std::uint32_t sequence) : room_(buffer) {
@@ -58,7 +58,8 @@ class Request {
   std::size_t at_ = 0;
 };
 
-// The body of the answer to `sequence` if it has this type; empty otherwise.
+// Returns the body of the response if it matches `type` and `sequence`, and an empty span
+// otherwise.
 Bytes body_of(Bytes answer, std::uint16_t type, std::uint32_t sequence, std::size_t fixed_bytes) {
   if (answer.size() < header_bytes) return {};
   const auto header = read_part<nlmsghdr>(answer, 0);
@@ -144,13 +145,13 @@ std::expected<Rtnetlink, std::string> Rtnetlink::open() {
   if (!netlink.open() || !ipv4.open()) {
     return std::unexpected("open rtnetlink: " + errno_text(errno));
   }
-  // A system without IPv6 has no such socket and needs none.
+  // The IPv6 socket may fail to open: a system without IPv6 does not need it.
   return Rtnetlink(std::move(netlink), std::move(ipv4), datagram_socket(AF_INET6));
 }
 
 Bytes Rtnetlink::ask(Bytes request) {
   if (::send(netlink_.descriptor(), request.data(), request.size(), MSG_DONTWAIT) < 0) return {};
-  // Older answers, to questions whose answer was not waited for, may stand before it.
+  // Skip unread responses to earlier requests.
   constexpr int answers_max = 8;
   for (int i = 0; i < answers_max; ++i) {
     const ssize_t got = ::recv(netlink_.descriptor(), room_.data(), room_.size(), MSG_DONTWAIT);

@@ -1,9 +1,10 @@
-// Rtnetlink: asks the kernel which way a destination lies and who the next neighbour is.
+// Rtnetlink: queries the kernel's route and neighbor tables (rtnetlink(7)).
 //
-// The kernel keeps routes and runs ARP and neighbour discovery where it owns the addresses; a port
-// that writes Ethernet headers itself reads both from there (rtnetlink(7)). The kernel answers
-// these two questions before sendmsg() returns, so asking does not block. Used by the shard's
-// thread; the messages themselves are pure functions.
+// Where the kernel owns the addresses, it keeps the routes and runs ARP and neighbor discovery. A
+// transport that writes its own Ethernet headers reads both tables from it. The kernel responds to
+// these queries before send() returns, so they do not block.
+//
+// An Rtnetlink is used only by the shard's thread. The free functions are thread-safe.
 #pragma once
 
 #include <expected>
@@ -15,42 +16,53 @@
 
 namespace starling::io {
 
-// The number of a network interface; 0 is none.
+// The kernel's index of a network interface.
 enum class InterfaceIndex : std::uint32_t { none = 0 };
 
+// The kernel's route to a destination.
 struct KernelRoute {
   InterfaceIndex interface = InterfaceIndex::none;
   IpAddress next_hop;  // the gateway, or the destination itself
-  IpAddress source;    // what the kernel would put into its packets; empty when it does not say
+  IpAddress source;    // the preferred source address; empty if the route has none
 };
 
+// A resolved entry of the kernel's neighbor table.
 struct KernelNeighbour {
   MacAddress mac;
-  // Confirmed not long ago; otherwise traffic of the kernel's own should make it look again.
+  // False if the entry is stale. Traffic through the kernel then makes it revalidate the entry.
   bool fresh = false;
 };
 
-// The requests and their answers as bytes. An answer that does not parse, or is an error, is
-// nullopt.
+// The buffer size that the two request writers below need.
 constexpr std::size_t netlink_request_bytes_max = 128;
+// Writes an RTM_GETROUTE request numbered `sequence` to `buffer`. Returns its size in bytes.
 std::size_t write_route_request(MutableBytes buffer, std::uint32_t sequence,
                                 const IpAddress& destination);
+// Writes an RTM_GETNEIGH request numbered `sequence` to `buffer`. Returns its size in bytes.
 std::size_t write_neighbour_request(MutableBytes buffer, std::uint32_t sequence,
                                     InterfaceIndex interface, const IpAddress& address);
-// nullopt also for routes that lead nowhere, or back to this machine.
+// Parses the response to route request `sequence` for `destination`. Returns nullopt for a
+// malformed, mismatched or error response, and for a route that is not unicast, such as a local or
+// unreachable one.
 std::optional<KernelRoute> parse_route(Bytes answer, std::uint32_t sequence,
                                        const IpAddress& destination);
-// nullopt also while the kernel does not know the MAC.
+// Parses the response to neighbor request `sequence`. Returns nullopt for a malformed, mismatched
+// or error response, and if the kernel has not resolved the MAC.
 std::optional<KernelNeighbour> parse_neighbour(Bytes answer, std::uint32_t sequence);
 
 class Rtnetlink {
  public:
+  // Opens the netlink socket and the UDP sockets for trigger_resolution(). The error gives the
+  // cause.
   static std::expected<Rtnetlink, std::string> open();
 
+  // Returns the unicast route to `destination`, or nullopt if there is none or the query fails.
   std::optional<KernelRoute> route(const IpAddress& destination);
+  // Returns the entry for `address` on `interface`, or nullopt if it is unresolved or the query
+  // fails.
   std::optional<KernelNeighbour> neighbour(InterfaceIndex interface, const IpAddress& address);
-  // Makes the kernel look for a neighbour by sending it an empty datagram, to the port for things
-  // to be thrown away (RFC 863).
+  // Makes the kernel resolve `address` by sending an empty datagram to its discard port (RFC 863).
+  // `interface` is the zone for a link-local address. Errors are ignored.
   void provoke(const IpAddress& address, InterfaceIndex interface);
 
  private:
@@ -58,7 +70,8 @@ class Rtnetlink {
 
   Rtnetlink(File netlink, File ipv4, File ipv6)
       : netlink_(std::move(netlink)), ipv4_(std::move(ipv4)), ipv6_(std::move(ipv6)) {}
-  // The answer in room_, or nothing.
+  // Sends `request` and returns the response, a view into buffer_. Returns an empty span on
+  // failure.
   Bytes ask(Bytes request);
 
   File netlink_;

@@ -6,13 +6,14 @@ namespace starling::io {
 
 namespace {
 
-// What all shards together send between two looks of the first shard, which naps a millisecond at
-// most.
+// Capacity for the frames that all shards send between two polls of shard 0, which sleeps at most 1
+// ms.
 constexpr unsigned outgoing_frames = 2048;
 constexpr unsigned kernel_frames = 512;
-// Neighbours that speak between two looks of a shard; who is not heard is asked again.
+// Capacity for the discovery frames between two polls of a shard. After an overflow, the shard
+// repeats its request.
 constexpr unsigned heard_frames = 64;
-// Bursts moved in one call, so that a flood does not hold a turn up.
+// Maximum bursts per pump(), so that a flood cannot stall shard 0.
 constexpr int moved_bursts_max = 8;
 
 }  // namespace
@@ -27,7 +28,7 @@ SharedDevice::Frames::~Frames() {
 }
 
 bool SharedDevice::Frames::create(unsigned frames) {
-  // Rings have names in DPDK; nobody looks these up.
+  // DPDK requires a unique ring name. Nothing looks these rings up by name.
   static std::atomic<unsigned> number = 0;
   const std::string name =
       "starling_ring_" + std::to_string(number.fetch_add(1, std::memory_order_relaxed));
@@ -63,7 +64,7 @@ std::expected<std::shared_ptr<SharedDevice>, std::string> SharedDevice::open(
   }
   if (!made) {
     return std::unexpected("DPDK device " + shared->device_.name() +
-                           ": no memory for the rings between its shards");
+                           ": cannot allocate the rings between shards");
   }
   return shared;
 }
@@ -137,10 +138,9 @@ std::string SharedDevice::layout() const {
            " shards, spread by " + (device_.spreads() ? "RSS" : "the driver");
   } else {
     text = count(device_.receive_queues(), "receive") + " for " + std::to_string(shards_) +
-           " shards, the others hear by mail";
+           " shards, the others receive through shard messages";
   }
-  return text +
-         (sends_itself(1) ? ", each sends by its own queue" : ", all send through the first shard");
+  return text + (sends_itself(1) ? ", one send queue per shard" : ", all send through shard 0");
 }
 
 }  // namespace starling::io

@@ -1,12 +1,16 @@
-// SharedDevice: one DPDK device for all shards of a node.
+// SharedDevice: one DPDK device shared by all shards of a node.
 //
-// Where the device has a queue pair for each shard, each shard has its own and they do not meet:
-// the device spreads what it receives (by RSS where it can be told to), and what belongs to another
-// shard goes there by mail, as it does with sockets. Of fewer queues to receive the first shards
-// have one each and the rest hear by mail alone; with fewer queues to send than shards all send
-// through the first shard, by a ring. The first shard also has the exception path. Frames of ARP
-// and neighbour discovery, which come to one shard, are told to all. Shared by the shards' ports;
-// each function is called by the thread of the shard that it names.
+// - With a queue pair per shard, the shards use the device independently. The device distributes
+//   received packets, by RSS if supported. As with sockets, a shard forwards messages that belong
+//   to another shard as shard messages.
+// - With fewer receive queues than shards, the first shards get one each, and the others receive
+//   only shard messages.
+// - With fewer send queues than shards, all shards send through a ring to shard 0.
+// - Shard 0 runs the exception path.
+// - An ARP or neighbor discovery frame arrives at one shard and is copied to all others.
+//
+// The shards' transports share ownership. A function that takes `shard` must be called by that
+// shard's thread.
 #pragma once
 
 #include <rte_ring.h>
@@ -20,45 +24,54 @@ namespace starling::io {
 
 class SharedDevice {
  public:
-  // `tap`: the exception path. options.shards says for how many.
+  // Opens `device` for `options.shards` shards, with `tap` as the exception path if given. Any
+  // thread may call this function. Returns an error if a device cannot be opened or the rings
+  // between the shards cannot be allocated.
   static std::expected<std::shared_ptr<SharedDevice>, std::string> open(
       DeviceNumber device, std::optional<DeviceNumber> tap, const Device::Options& options);
   ~SharedDevice();
   SharedDevice(const SharedDevice&) = delete;
   SharedDevice& operator=(const SharedDevice&) = delete;
 
+  // Returns the main device.
   const Device& device() const { return device_; }
+  // Returns the exception path, which is empty if no TAP device was given.
   const std::optional<ExceptionPath>& exception_path() const { return exception_path_; }
 
-  // From the shard's queues; at most Device::burst_max.
+  // Stores packets from the shard's queues at the front of `packets` and returns their number. The
+  // caller owns the mbufs. `packets` should have at most Device::burst_max entries.
   std::size_t receive(std::uint32_t shard, std::span<rte_mbuf*> packets);
-  // Sends and frees all; how many the device, or the first shard, took.
+  // Sends `packets` and takes ownership of all of them. Returns the number that the device, or the
+  // ring to shard 0, accepted; the rest are freed.
   std::size_t send(std::uint32_t shard, std::span<rte_mbuf*> packets);
-  // To the kernel, where there is an exception path; takes the packets.
+  // Forwards `packets` to the kernel and takes ownership of them. Requires an exception path.
   void to_kernel(std::uint32_t shard, std::span<rte_mbuf*> packets);
-  // The first shard's: moves what other shards and the kernel send; how many frames, at most a few
-  // bursts.
+  // Forwards a bounded number of bursts that the kernel and the other shards have queued. Returns
+  // the number of frames. Only shard 0's thread may call it.
   std::size_t pump();
 
-  // Lets the other shards hear a frame of ARP or neighbour discovery; it stays the caller's.
+  // Copies an ARP or neighbor discovery frame to the other shards, best effort. The caller still
+  // owns `frame`.
   void tell(std::uint32_t shard, rte_mbuf* frame);
-  // The next such frame for this shard, then the caller's; nullptr when there is none.
+  // Returns the next frame that another shard shared, or nullptr if there is none. The caller owns
+  // it.
   rte_mbuf* heard(std::uint32_t shard);
 
-  // "2 queues each way, a shard each, spread by RSS"; empty for one shard.
+  // Describes the queue assignment for the startup log: "2 receive queues for 2 shards, spread by
+  // RSS, one send queue per shard". Returns an empty string for a single shard.
   std::string layout() const;
 
  private:
-  // A ring that a shard reads; any shard writes. Frees what is left in it.
+  // A multi-producer, single-consumer ring of mbufs. The destructor frees those left in it.
   class Frames {
    public:
     Frames() = default;
     Frames(Frames&& other) noexcept : ring_(std::exchange(other.ring_, nullptr)) {}
     Frames& operator=(Frames&&) = delete;
     ~Frames();
-    // False: DPDK has no memory for it.
+    // Returns false if DPDK cannot allocate the ring.
     bool create(unsigned frames);
-    // How many there was room for.
+    // Returns the number of frames enqueued.
     std::size_t put(std::span<rte_mbuf*> frames);
     std::size_t take(std::span<rte_mbuf*> frames);
 
@@ -74,8 +87,8 @@ class SharedDevice {
   Device device_;
   std::uint32_t shards_;
   std::optional<ExceptionPath> exception_path_;
-  Frames outgoing_, for_kernel_;  // from other shards to the first
-  std::vector<Frames> heard_;     // by shard
+  Frames outgoing_, for_kernel_;  // from the other shards to shard 0
+  std::vector<Frames> heard_;     // indexed by shard
 };
 
 }  // namespace starling::io

@@ -13,12 +13,12 @@ namespace {
 
 using std::chrono::microseconds;
 
-// A ping's answer over a fast link comes within this; longer than a sleep and a wake cost together.
+// Long enough for an ack on a fast link, and longer than the cost of a sleep and a wakeup.
 constexpr Duration spin_max = microseconds(50);
 constexpr Duration nap_min = microseconds(50);
-// A thousand looks a second while idle; what a ping waits for at most.
+// An idle shard polls 1000 times per second, which delays a ping by at most this long.
 constexpr Duration nap_max = std::chrono::milliseconds(1);
-// Far enough, and no overflow.
+// Caps the timeout so that the deadline does not overflow.
 constexpr Duration wait_max = std::chrono::hours(1);
 
 }  // namespace
@@ -50,7 +50,7 @@ DpdkTransport::~DpdkTransport() = default;
 void DpdkTransport::start() {
   if (started_) return;
   started_ = true;
-  // A thread that DPDK does not know has no cache of packets. Full up is no harm.
+  // An unregistered thread has no mbuf cache. It still works if registration fails.
   if (rte_lcore_id() == LCORE_ID_ANY) registered_ = rte_thread_register() == 0;
 }
 
@@ -72,7 +72,7 @@ void DpdkTransport::wait(Duration at_most) {
   Instant now = MonotonicClock::now();
   const Instant until = now + at_most;
   while (true) {
-    // Pairs with the store in wake(): what was done before it is seen after the wait.
+    // Pairs with the store in wake(): writes made before wake() are visible after the wait.
     if (woken_.exchange(false, std::memory_order_acquire)) return;
     if (now >= until) return;
     bool disturbed = false;

@@ -1,11 +1,12 @@
-// DpdkTransport: datagrams by DPDK, streams by the kernel.
+// DpdkTransport: datagrams through DPDK, streams through the kernel.
 //
-// The kernel's ports are opened first: they hold the address, the TCP listener, and a UDP socket
-// that hears nothing (mute()). Waiting is adaptive, because DPDK has to be asked: for a moment
-// after the last packet it asks without a pause, then in naps that grow while nothing comes; a
-// stream or wake() ends a nap. An idle node costs a per cent or two of a core.
+// A socket transport is opened first. It holds the address, the TCP listener and a muted UDP socket
+// (see mute()). DPDK must be polled, so wait() is adaptive: it spins for 50 microseconds after the
+// last packet, and then sleeps for intervals that grow to 1 ms. A stream event or wake() ends a
+// sleep. An idle node uses 1 to 2 % of a core.
 //
-// Opened by any thread, used by one, woken by any.
+// Any thread may create it, one thread uses it, and any thread may call wake(). io/transport.h
+// documents the overrides.
 #pragma once
 
 #include <atomic>
@@ -16,14 +17,18 @@ namespace starling::io {
 
 class DpdkTransport final : public Transport {
  public:
+  // The devices of a single-shard node.
   struct Devices {
-    DeviceNumber main{};
-    std::optional<DeviceNumber> tap;  // the exception path
+    DeviceNumber main{};              // carries the datagrams
+    std::optional<DeviceNumber> tap;  // the TAP device for the exception path, if any
   };
-  // `kernel`: ports bound where datagrams are to come from, whose own datagrams are muted.
+  // Opens `devices` for a single-shard node. Takes ownership of `kernel`, a transport that is bound
+  // to the node's address and has its datagrams muted. Returns the errors of SharedDevice::open()
+  // and DpdkDatagrams::create().
   static std::expected<std::unique_ptr<DpdkTransport>, std::string> create(
       const TransportOptions& options, const Devices& devices, std::unique_ptr<Transport> kernel);
-  // One of several shards that share a device.
+  // Creates the transport for shard `options.shard` on the open device `shared`. `kernel` is as
+  // above. Returns the errors of DpdkDatagrams::create().
   static std::expected<std::unique_ptr<DpdkTransport>, std::string> create(
       const TransportOptions& options, std::shared_ptr<SharedDevice> shared,
       std::unique_ptr<Transport> kernel);
@@ -38,11 +43,11 @@ class DpdkTransport final : public Transport {
   const TransportCounters& counters() const override { return counters_; }
   void leave() override;
 
-  // What was taken, for the start-up line.
+  // Describes the device and its setup for the startup log.
   std::string text() const { return datagrams_->text(); }
 
  private:
-  // Makes the shard's thread known to DPDK, once, by its first call.
+  // Adapter that registers the shard's thread with DPDK on the first call.
   class DatagramSide final : public DatagramTransport {
    public:
     explicit DatagramSide(DpdkTransport& transport) : transport_(&transport) {}
@@ -54,7 +59,7 @@ class DpdkTransport final : public Transport {
    private:
     DpdkTransport* transport_;
   };
-  // Takes over the kernel's counts of streams.
+  // Adapter that forwards to the kernel transport and copies its stream counters.
   class StreamSide final : public StreamTransport {
    public:
     explicit StreamSide(DpdkTransport& transport) : transport_(&transport) {}
@@ -76,7 +81,7 @@ class DpdkTransport final : public Transport {
   StreamSide stream_side_;
   std::atomic<bool> woken_ = false;
   bool started_ = false;
-  bool registered_ = false;  // this thread got its place in DPDK from us
+  bool registered_ = false;  // start() registered the thread with DPDK, so leave() unregisters it
   Duration nap_{};
   Instant busy_at_{};
 };

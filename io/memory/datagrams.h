@@ -1,7 +1,9 @@
-// MemoryDatagrams: the inbox of one memory port, and sending to the inboxes of others.
+// MemoryDatagrams: the datagram half of a MemoryTransport. Sending copies a datagram into the
+// receiver's queue.
 //
-// Owned by MemoryTransport. The shard's thread calls it; put() is called by the sender's thread.
-// All of it under the switchboard's lock.
+// Owned by MemoryTransport. The sender's thread calls put(), and the shard's thread calls the other
+// functions. The switchboard's mutex guards the receive queue. io/transport.h documents the
+// overrides.
 #pragma once
 
 #include <expected>
@@ -17,9 +19,11 @@ namespace starling::io {
 
 class MemoryDatagrams final : public DatagramTransport {
  public:
-  // Datagrams that wait beyond those the shard holds; what comes when it is full is lost.
+  // Queue capacity in datagrams, in addition to `receive_slots`. A full queue drops new datagrams.
   static constexpr std::size_t waiting_max = 16'384;
 
+  // Allocates the buffers. `switchboard`, `owner` and `counters` must outlive the result. Returns
+  // an error if the buffers cannot be mapped.
   static std::expected<std::unique_ptr<MemoryDatagrams>, std::string> create(
       const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
       TransportCounters& counters);
@@ -29,8 +33,11 @@ class MemoryDatagrams final : public DatagramTransport {
   std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
-  // Only while holding the lock.
+  // Copies a datagram from `from` into the queue. Drops it if it is too large or the queue is full.
+  // The caller must hold the switchboard's mutex.
   void put(const Endpoint& from, Bytes bytes);
+  // Returns true if receive() would return a datagram. The caller must hold the switchboard's
+  // mutex.
   bool waiting() const { return arrived_ != taken_ && held_ < held_max_; }
 
  private:
@@ -47,7 +54,7 @@ class MemoryDatagrams final : public DatagramTransport {
   TransportCounters* counters_;
   SlotPool rx_slots_;
   SlotPool tx_slots_;
-  std::vector<Arrival> arrivals_;  // a ring: each entry holds one of the slots
+  std::vector<Arrival> arrivals_;  // circular queue; each entry holds one receive slot
   std::size_t arrived_ = 0;
   std::size_t taken_ = 0;
   std::size_t held_ = 0;

@@ -28,7 +28,7 @@ std::expected<std::unique_ptr<Transport>, std::string> MemoryNetwork::open(
     if (switchboard_->find(next) == nullptr) bound = next;
   }
   if (bound.port == 0 || switchboard_->find(bound) != nullptr) {
-    // The ports go after the lock, which their destructor takes.
+    // `transport` is destroyed after `lock` is released; its destructor takes the same mutex.
     return std::unexpected("bind " + to_text(bound) + ": address already in use");
   }
   (*transport)->enter(bound);

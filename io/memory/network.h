@@ -1,8 +1,8 @@
-// MemoryNetwork: ports that reach each other inside one process, by the same rules as sockets.
+// MemoryNetwork: an in-process network whose transports behave like socket transports.
 //
-// For examples, agent tests, drills and swarms. Datagrams go through bounded queues, streams
-// through bounded pipes; nothing is delayed, and nothing is lost unless a queue is full. Any thread
-// may open ports; each port has its own shard thread. Ports may outlive the network object.
+// Used by examples, tests and `starling swarm`. Datagrams pass through bounded queues and streams
+// through bounded pipes. The network adds no delay, and loses a datagram only if the receiver's
+// queue is full. Each transport is used by its own shard's thread and may outlive this object.
 #pragma once
 
 #include <expected>
@@ -18,14 +18,17 @@ struct Switchboard;
 
 class MemoryNetwork {
  public:
+  // Creates an empty network, isolated from all others.
   MemoryNetwork();
 
-  // Port 0: the network chooses. The error says that the address is taken, or that memory is short.
+  // Opens a transport at `options.bind`; the caller owns it. Port 0 selects a free port from 32768
+  // to 65535. Returns an error if the address is in use or memory cannot be mapped. Thread-safe.
   std::expected<std::unique_ptr<Transport>, std::string> open(const TransportOptions& options);
 
  private:
   std::shared_ptr<Switchboard> switchboard_;
-  std::uint16_t next_port_;  // rises, so that an address just given up is not given out at once
+  // advances cyclically, so that a released port is not reused immediately
+  std::uint16_t next_port_;
 };
 
 }  // namespace starling::io

@@ -32,7 +32,8 @@ void MemoryStreams::submit(std::span<const StreamOp> ops) {
     }
     const std::optional<std::size_t> row = ids_.find(op.stream);
     if (!row) {
-      // It has ended and the shard was told, or never began and the shard need not hear of it.
+      // The stream has already ended, or its connect was rejected. In the second case, a close
+      // cancels the pending `failed` event.
       if (op.kind == StreamOp::Kind::close) {
         std::erase_if(refused_,
                       [&](const StreamEvent& event) { return event.stream == op.stream; });
@@ -96,7 +97,7 @@ void MemoryStreams::continue_write(Stream& stream) {
     stream.error_number = ECONNRESET;
     stream.unwritten = {};
   } else if (pipe.ended || stream.connection == nullptr) {
-    stream.unwritten = {};  // nobody reads it any more
+    stream.unwritten = {};  // the reader has closed
   }
   std::size_t moved = 0;
   if (!stream.unwritten.empty() && pipe.bytes == nullptr) {
@@ -141,7 +142,7 @@ void MemoryStreams::close(std::size_t row) {
   free(row);
 }
 
-// What the peer still writes is thrown away; what was written to it stays readable.
+// Further writes by the peer are discarded. Bytes already written to the peer stay readable.
 void MemoryStreams::free(std::size_t row) {
   Stream& stream = streams_[row];
   stream.outgoing().ended = true;
@@ -207,7 +208,7 @@ std::size_t MemoryStreams::deliver(Sink& sink) {
   accept_waiting();
   std::size_t delivered = refused_.size();
   lock.unlock();
-  // Only this thread adds to it.
+  // No lock is needed: only this thread modifies refused_.
   for (const StreamEvent& event : refused_) sink.on_event(event);
   refused_.clear();
   for (std::size_t row = 0; row < streams_.size(); ++row) {
@@ -237,18 +238,18 @@ MemoryStreams::Saying MemoryStreams::look_at(std::size_t row, Instant now) {
     stream.announced = true;
     say(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
   }
-  // What came before a reset is heard before it.
+  // Input received before a reset is delivered before the `failed` event.
   Pipe& incoming = stream.incoming();
   const std::size_t got = take_chunk(incoming);
   if (got > 0) {
     say(StreamEvent::Kind::readable, Bytes(chunk_).first(got));
-    nudge_peer(stream);  // there is room again
+    nudge_peer(stream);  // the pipe has space again
     attention_ = attention_ || incoming.size() > 0 || incoming.ended;
   }
   if (incoming.reset || stream.error_number != 0) {
     say(StreamEvent::Kind::failed, {}, ECONNRESET);
     free(row);
-    attention_ = true;  // a row is free: the backlog may go on
+    attention_ = true;  // the freed row can take a connection from the backlog
     return saying;
   }
   if (stream.writing) continue_write(stream);

@@ -1,9 +1,12 @@
-// MemoryStreams: streams as pairs of bounded pipes in memory.
+// MemoryStreams: the stream half of a MemoryTransport. A stream is a pair of bounded in-memory
+// pipes.
 //
-// A dial puts a connection into the backlog of the port it names; that port's next deliver() takes
-// it from there while it has a row free. Bytes are copied into the peer's pipe by the writer's own
-// thread only, because they belong to its shard; a reader that has made room just tells the writer.
-// Owned by MemoryTransport; everything shared is touched under the switchboard's lock.
+// A connect adds the connection to the target's backlog, and the target's next deliver() accepts it
+// if a row is free. Only the writer's thread copies bytes into a pipe, because its shard owns them.
+// A reader that frees space only notifies the writer.
+//
+// Owned by MemoryTransport. The switchboard's mutex guards all shared state. io/transport.h
+// documents the overrides.
 #pragma once
 
 #include <array>
@@ -20,28 +23,32 @@ namespace starling::io {
 
 class MemoryStreams final : public StreamTransport {
  public:
-  static constexpr std::size_t chunk_bytes = 65'536;
-  static constexpr std::size_t pipe_bytes = 4 * chunk_bytes;
-  static constexpr std::size_t backlog_max = 1'024;
+  static constexpr std::size_t chunk_bytes = 65'536;          // maximum size of a `readable` event
+  static constexpr std::size_t pipe_bytes = 4 * chunk_bytes;  // buffer size per direction
+  static constexpr std::size_t backlog_max = 1'024;  // further connects fail with ETIMEDOUT
 
+  // `switchboard`, `owner` and `counters` must outlive this object.
   MemoryStreams(const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
                 TransportCounters& counters);
 
   void submit(std::span<const StreamOp> ops) override;
   std::size_t deliver(Sink& sink) override;
 
-  // The rest only while holding the lock.
-  // True when deliver() may have something to say.
+  // The next three functions require the switchboard's mutex.
+  //
+  // Returns true if deliver() may have events now.
   bool due() const { return attention_; }
+  // Returns the earliest linger deadline, or Instant::max() if there is none.
   Instant next_due() const;
-  // Everything ends, as when a process dies: peers see a reset where bytes were still under way.
+  // Ends all streams as a process exit would. A peer sees a reset if its bytes were still unread or
+  // its connection was still in the backlog.
   void abandon_all();
 
  private:
-  // One direction.
+  // One direction of a connection.
   struct Pipe {
-    // A ring of pipe_bytes, made at the first write and never filled with zeros: most connections
-    // carry a hundred bytes one way.
+    // A circular buffer of pipe_bytes. It is allocated on the first write and not zeroed, because
+    // most connections carry about a hundred bytes in one direction.
     std::unique_ptr<std::byte[]> bytes;
     std::size_t put = 0, taken = 0;
     bool ended = false;
@@ -49,10 +56,10 @@ class MemoryStreams final : public StreamTransport {
     std::size_t size() const { return put - taken; }
     std::size_t space() const { return pipe_bytes - size(); }
   };
-  // Both directions and who holds the ends: `to[i]` flows to side i.
+  // Both directions and both ends of a stream. `to[i]` flows to `side[i]`; side 0 connected.
   struct Connection {
     std::array<Pipe, 2> to;
-    std::array<MemoryStreams*, 2> side{};  // nullptr: that side has gone, or has not accepted yet
+    std::array<MemoryStreams*, 2> side{};  // nullptr if that side closed or has not accepted yet
     Endpoint from;
   };
   enum class Phase : std::uint8_t { free, open, half_closed };
@@ -74,7 +81,7 @@ class MemoryStreams final : public StreamTransport {
     Pipe& incoming() { return connection->to[side]; }
     Pipe& outgoing() { return connection->to[1 - side]; }
   };
-  // What one row has to say, taken under the lock and said without it.
+  // The events of one row, collected with the mutex held and delivered without it.
   struct Saying {
     std::array<StreamEvent, 4> events{};
     std::size_t count = 0;
@@ -84,7 +91,7 @@ class MemoryStreams final : public StreamTransport {
   void close(std::size_t row);
   void half_close(std::size_t row);
   void keep(std::size_t row);
-  // How many there are of its kind.
+  // Returns the counter that `stream` is charged to: long-lived, outbound or accepted.
   std::size_t& count_of(const Stream& stream);
   void continue_write(Stream& stream);
   void accept_waiting();
@@ -92,7 +99,7 @@ class MemoryStreams final : public StreamTransport {
   std::size_t take_chunk(Pipe& pipe);
   void free(std::size_t row);
   std::size_t take_row();
-  // Tells the port at the other end to look.
+  // Marks the other end of `stream` as due and wakes its transport.
   void nudge_peer(const Stream& stream);
 
   Switchboard* switchboard_;

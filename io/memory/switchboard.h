@@ -1,7 +1,7 @@
-// Switchboard: who is where in a network of memory ports.
+// Switchboard: the address table that all transports of a MemoryNetwork share.
 //
-// Shared by all its ports; one lock guards everything that more than one of them touches, because a
-// network in memory is for tests, drills and swarms, where simple is worth more than fast.
+// One mutex guards all state that several transports access. In-memory networks serve tests and
+// swarms, where simplicity matters more than speed.
 #pragma once
 
 #include <map>
@@ -15,9 +15,10 @@ class MemoryTransport;
 
 struct Switchboard {
   std::mutex mutex;
-  std::map<Endpoint, MemoryTransport*> transport;  // addresses in the form that unmapped() gives
+  std::map<Endpoint, MemoryTransport*> transport;  // not owned; keyed by unmapped() address
 
-  // Only while holding the lock. nullptr when nobody is there.
+  // Returns the transport bound to `endpoint`, or nullptr if there is none. The caller must hold
+  // `mutex` during the call and while it uses the result.
   MemoryTransport* find(const Endpoint& endpoint) const;
 };
 

@@ -33,7 +33,7 @@ void MemoryTransport::enter(const Endpoint& bound) {
 MemoryTransport::~MemoryTransport() {
   const std::lock_guard lock(switchboard_->mutex);
   const auto found = switchboard_->transport.find(bound_);
-  // Not in the switchboard when the address was taken.
+  // If binding failed, this transport is not in the switchboard.
   if (found != switchboard_->transport.end() && found->second == this)
     switchboard_->transport.erase(found);
   streams_.abandon_all();
@@ -51,7 +51,7 @@ void MemoryTransport::wait(Duration at_most) {
     at_most = std::clamp(due - MonotonicClock::now(), Duration::zero(),
                          std::max(at_most, Duration::zero()));
   }
-  // The clock's sum must not overflow.
+  // Cap the timeout so that the deadline does not overflow.
   at_most = std::min<Duration>(at_most, std::chrono::hours(1));
   if (at_most > Duration::zero()) changed_.wait_for(lock, at_most, ready);
   woken_ = false;

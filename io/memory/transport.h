@@ -1,5 +1,5 @@
-// MemoryTransport: one node's ports in a MemoryNetwork. Behaves as kernel ports do, without a
-// kernel.
+// MemoryTransport: one node's transport in a MemoryNetwork. It behaves like a socket transport but
+// uses no sockets. Open one with MemoryNetwork::open(). io/transport.h documents the overrides.
 #pragma once
 
 #include <condition_variable>
@@ -11,8 +11,11 @@ namespace starling::io {
 
 class MemoryTransport final : public Transport {
  public:
+  // Creates a transport that is not bound until enter() is called. Returns an error if its buffers
+  // cannot be mapped. Any thread may call this function.
   static std::expected<std::unique_ptr<MemoryTransport>, std::string> create(
       const TransportOptions& options, std::shared_ptr<Switchboard> switchboard);
+  // Releases the address and aborts all streams. Takes the switchboard's mutex.
   ~MemoryTransport() override;
 
   DatagramTransport& datagrams() override { return *datagrams_; }
@@ -23,11 +26,17 @@ class MemoryTransport final : public Transport {
   std::string_view name() const override { return "memory"; }
   const TransportCounters& counters() const override { return counters_; }
 
-  // Takes the address in the switchboard; only while holding the lock, and once.
+  // Binds the transport to `bound`, which must be free and in unmapped() form. Call it once, with
+  // the switchboard's mutex held.
   void enter(const Endpoint& bound);
-  // For the other ports of the network, only while holding the lock.
+  // The network's other transports call the next three functions from their own threads, with the
+  // switchboard's mutex held.
+  //
+  // Returns the stream half as its concrete type.
   MemoryStreams& memory_streams() { return streams_; }
+  // Queues a copy of a datagram from `from` and calls notify().
   void arrive(const Endpoint& from, Bytes bytes);
+  // Makes a blocked wait() check for work.
   void notify() { changed_.notify_one(); }
 
  private:

@@ -66,7 +66,7 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
                          .bytes = rx_slots_.at(slots[i]).first(headers_[i].msg_len),
                          .user_data = slots[i]};
   }
-  // In reverse, so that the next batch takes the same slots: they are warm in the cache.
+  // Free in reverse order, so that the next batch reuses the same, cached slots.
   for (std::size_t i = wanted; i > arrived; --i) rx_slots_.give(slots[i - 1]);
   return arrived == wanted;
 }
@@ -91,7 +91,7 @@ void SocketDatagrams::send(std::span<const TxPacket> filled) {
       ++at;
       continue;
     }
-    // A batch has as many vectors as messages.
+    // Each datagram needs an iovec, and a batch has only batch_max of them.
     const std::size_t space = batch_max - datagrams_;
     const std::size_t run =
         segmentation_.run(filled.subspan(at).first(std::min(space, filled.size() - at)));
@@ -130,7 +130,7 @@ void SocketDatagrams::send_batch() {
     }
     done += taken;
     if (taken > 0) continue;
-    // The first one was refused; the others may still have a way.
+    // The first remaining message failed. The others may still succeed.
     const msghdr& refused = headers_[done].msg_hdr;
     if (refused.msg_iovlen > 1 && Segmentation::is_refusal(errno)) {
       segmentation_.refused(errno, refused.msg_iov->iov_len);
@@ -141,7 +141,7 @@ void SocketDatagrams::send_batch() {
     }
     ++done;
   }
-  // As receiving wants them.
+  // Restore the headers to the layout that receive_batch() expects.
   for (std::size_t i = 0; i < messages_; ++i) {
     msghdr& header = headers_[i].msg_hdr;
     header.msg_iov = &vectors_[i];

@@ -1,7 +1,8 @@
-// SocketDatagrams: UDP by recvmmsg and sendmmsg, a batch per system call. Runs of datagrams to one
-// peer leave as one message (segmentation.h).
+// SocketDatagrams: UDP with recvmmsg and sendmmsg, one batch per system call. A run of datagrams to
+// one peer is sent as one message (segmentation.h).
 //
-// Owned by SocketTransport; the shard's thread calls it. Never blocks.
+// Owned by SocketTransport and used only by the shard's thread. Never blocks. io/transport.h
+// documents the overrides.
 #pragma once
 
 #include <netinet/in.h>
@@ -18,9 +19,11 @@ namespace starling::io {
 
 class SocketDatagrams final : public DatagramTransport {
  public:
-  // Measured: beyond 64 datagrams a system call gets no cheaper per datagram.
+  // Maximum datagrams per system call. Measured: larger batches do not lower the cost per datagram.
   static constexpr std::size_t batch_max = 64;
 
+  // Takes ownership of `socket`, a bound UDP socket of `family` (AF_INET or AF_INET6). `counters`
+  // must outlive the result. Returns an error if the buffers cannot be mapped.
   static std::expected<std::unique_ptr<SocketDatagrams>, std::string> create(
       const TransportOptions& options, File socket, int family, TransportCounters& counters);
 
@@ -29,15 +32,16 @@ class SocketDatagrams final : public DatagramTransport {
   std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
+  // Returns the socket, which this object still owns, for registration with epoll.
   int descriptor() const { return socket_.descriptor(); }
 
  private:
   SocketDatagrams(File socket, int family, Zone zone, SlotPool rx, SlotPool tx,
                   TransportCounters& counters);
-  // At most batch_max; false when the socket may be empty now.
+  // Appends up to batch_max datagrams to `burst` at index `received`, and advances `received`.
+  // Returns false if the socket may be empty or no slot is free.
   bool receive_batch(std::span<RxPacket> burst, std::size_t& received);
-  // Hands over the messages that were prepared. A run that the system does not take goes in
-  // single datagrams.
+  // Sends the prepared messages. A run that the kernel rejects is resent as single datagrams.
   void send_batch();
   void send_alone(const msghdr& run);
 
@@ -50,7 +54,7 @@ class SocketDatagrams final : public DatagramTransport {
   std::array<mmsghdr, batch_max> headers_{};
   std::array<iovec, batch_max> vectors_{};
   std::array<SocketAddress, batch_max> addresses_{};
-  // Sending: messages of one or more datagrams, and the vectors they point to.
+  // Send state. A message holds one or more datagrams, each with its own iovec.
   Segmentation segmentation_;
   std::array<SegmentHeader, batch_max> segment_headers_{};
   std::size_t messages_ = 0;

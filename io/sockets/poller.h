@@ -1,6 +1,6 @@
-// Poller: an epoll set whose members are named by numbers of ours.
+// Poller: an epoll instance whose descriptors are identified by tags.
 //
-// Owned by SocketTransport, used by its shard's thread.
+// Owned by SocketTransport and used only by the shard's thread.
 #pragma once
 
 #include <sys/epoll.h>
@@ -10,18 +10,20 @@
 
 namespace starling::io {
 
-// What a member of the set is. Streams also carry their slot and a serial, so that an event of a
-// stream that has gone since is recognised.
+// Identifies a registered descriptor. A stream's tag includes its slot and serial, so that a stale
+// event for an earlier stream in that slot can be recognized.
 struct PollTag {
   enum class Kind : std::uint8_t { wake, datagrams, listener, stream };
   Kind kind{};
   std::uint16_t slot = 0;
   std::uint32_t serial = 0;
 
+  // Encodes the tag for `epoll_event::data`.
   std::uint64_t packed() const {
     return std::uint64_t{serial} << 32 | std::uint64_t{slot} << 8 |
            static_cast<std::uint64_t>(kind);
   }
+  // Decodes the result of packed().
   static PollTag from(std::uint64_t packed) {
     return {static_cast<Kind>(packed & 0xff), static_cast<std::uint16_t>((packed >> 8) & 0xffff),
             static_cast<std::uint32_t>(packed >> 32)};
@@ -30,14 +32,19 @@ struct PollTag {
 
 class Poller {
  public:
+  // Creates the epoll instance. Check open() before use.
   Poller() : epoll_(::epoll_create1(EPOLL_CLOEXEC)) {}
+  // Returns false if the epoll instance could not be created.
   bool open() const { return epoll_.open(); }
+  // Returns the epoll descriptor, which the Poller owns.
   int descriptor() const { return epoll_.descriptor(); }
 
-  // False with errno when the system is out of memory or watches.
+  // Registers `descriptor` for `events`, a mask of EPOLL* flags. Closing the descriptor removes it.
+  // Returns false and sets errno on failure, for example at the limit on epoll watches.
   bool add(int descriptor, PollTag tag, std::uint32_t events) {
     return control(EPOLL_CTL_ADD, descriptor, tag, events);
   }
+  // Replaces the tag and the event mask of a registered descriptor. Errors are ignored.
   void change(int descriptor, PollTag tag, std::uint32_t events) {
     control(EPOLL_CTL_MOD, descriptor, tag, events);
   }

@@ -34,7 +34,7 @@ SocketStreams::SocketStreams(const TransportOptions& options, File listener, Pol
              .linger_max = options.linger_max,
              .lasting_max = options.lasting_max}),
       sockets_(rows_.size()) {
-  if (!listener_.open()) return;  // a shard that takes no streams
+  if (!listener_.open()) return;  // only shard 0 has a listener
   poller_->add(listener_.descriptor(), {.kind = PollTag::Kind::listener}, EPOLLIN);
 }
 
@@ -73,14 +73,14 @@ void SocketStreams::carry_out_tasks() {
         if (!write(row)) watch(row);
         break;
       case StreamRows::Task::Kind::read:
-        break;  // the poller tells of what comes
+        break;  // epoll reports further input
       case StreamRows::Task::Kind::end_output:
         ::shutdown(sockets_[row].descriptor(), SHUT_WR);
         break;
       case StreamRows::Task::Kind::keep_alive:
         keep_alive(sockets_[row]);
         break;
-      case StreamRows::Task::Kind::let_go:
+      case StreamRows::Task::Kind::close_socket:
         sockets_[row].close();
         rows_.free(row);
         break;
@@ -124,7 +124,7 @@ std::size_t SocketStreams::on_ready(PollTag tag, std::uint32_t events, Instant n
   }
   const std::size_t row = tag.slot;
   const StreamRows::Stream& stream = rows_[row];
-  if (stream.serial != tag.serial) return 0;  // of a stream that has gone since
+  if (stream.serial != tag.serial) return 0;  // stale event for an earlier stream in this row
   if (stream.phase == StreamRows::Phase::connecting) {
     finish_connect(row);
     return 0;
@@ -146,7 +146,7 @@ void SocketStreams::accept_peers(Instant now) {
                           SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!socket.open()) {
       if (errno == EAGAIN) return;
-      if (!accept_pause_.failed(errno, now)) continue;  // that one peer went away again
+      if (!accept_pause_.failed(errno, now)) continue;  // only this connection failed
       return count(counters_->accept_failed);
     }
     accept_pause_.succeeded();
@@ -175,7 +175,7 @@ std::size_t SocketStreams::read(std::size_t row, Instant now, StreamTransport::S
   const ssize_t got =
       ::recv(sockets_[row].descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
   if (got > 0) {
-    // At once: the next stream reads into the same room.
+    // Deliver immediately, because the next stream reads into the same buffer.
     rows_.received(row, buffer.first(static_cast<std::size_t>(got)));
     return rows_.report(row, now, sink);
   }
@@ -205,13 +205,13 @@ PollTag SocketStreams::tag(std::size_t row) const {
 
 void SocketStreams::watch(std::size_t row) {
   std::uint32_t events = 0;
-  // After the peer's end the socket stays readable for ever: stop looking.
+  // After the peer's FIN the socket is always readable, so stop polling it for input.
   if (!rows_[row].peer_ended) events |= EPOLLIN | EPOLLRDHUP;
   if (!rows_[row].unwritten.empty()) events |= EPOLLOUT;
   poller_->change(sockets_[row].descriptor(), tag(row), events);
 }
 
-// Peers wait in the backlog while there is no row or no descriptor for them.
+// Leaves connections in the backlog while no row or descriptor is available.
 void SocketStreams::watch_listener() {
   const bool wanted = rows_.space() > 0 && !accept_pause_.active();
   if (wanted == accepting_ || !listener_.open()) return;

@@ -1,8 +1,8 @@
-// SocketStreams: TCP by non-blocking sockets whose readiness comes from a Poller.
+// SocketStreams: performs the TCP operations of StreamRows (io/stream_rows.h) with non-blocking
+// sockets and a Poller.
 //
-// What becomes of a stream is decided in io/stream_rows.h; here are the system calls.
-//
-// Owned by SocketTransport; the shard's thread calls it; submit() is not called during deliver().
+// Owned by SocketTransport and used only by the shard's thread. Do not call submit() during
+// deliver().
 #pragma once
 
 #include <expected>
@@ -20,18 +20,22 @@ namespace starling::io {
 
 class SocketStreams {
  public:
+  // Maximum size of one `readable` event.
   static constexpr std::size_t chunk_bytes = 65'536;
 
+  // Takes ownership of `listener`; if it is not open, no streams are accepted. `poller` and
+  // `counters` must outlive the result. Returns an error if the read buffer cannot be mapped.
   static std::expected<std::unique_ptr<SocketStreams>, std::string> create(
       const TransportOptions& options, File listener, Poller& poller, TransportCounters& counters);
 
-  // As StreamTransport says; `ready` is what the poller has seen of the listener and the streams.
+  // These implement StreamTransport. `ready` holds the epoll events of the listener and the
+  // streams.
   void submit(std::span<const StreamOp> ops);
   std::size_t deliver(std::span<const epoll_event> ready, StreamTransport::Sink& sink);
 
-  // True when deliver() has something to say at once.
+  // Returns true if deliver() may have events now.
   bool due() const { return rows_.due(); }
-  // When deliver() must be called even if nothing is ready.
+  // Returns when deliver() must be called even without an epoll event, or Instant::max() for never.
   Instant next_due() const { return std::min(rows_.next_due(), accept_pause_.until()); }
 
  private:
@@ -40,7 +44,7 @@ class SocketStreams {
 
   void carry_out_tasks();
   void connect(std::size_t row);
-  // False when the socket is full.
+  // Returns false if the socket's send buffer is full.
   bool write(std::size_t row);
 
   std::size_t on_ready(PollTag tag, std::uint32_t events, Instant now, StreamTransport::Sink& sink);
@@ -59,9 +63,9 @@ class SocketStreams {
   TransportCounters* counters_;
   MappedMemory chunk_;
   StreamRows rows_;
-  std::vector<File> sockets_;  // of each row
+  std::vector<File> sockets_;  // indexed by row
   AcceptPause accept_pause_;
-  bool accepting_ = true;  // the poller watches the listener
+  bool accepting_ = true;  // the listener is registered for EPOLLIN
 };
 
 }  // namespace starling::io

@@ -30,7 +30,7 @@ std::expected<std::unique_ptr<SocketTransport>, std::string> SocketTransport::cr
                                               {.kind = PollTag::Kind::wake}, EPOLLIN) &&
                        transport->poller_.add(transport->datagrams_->descriptor(),
                                               {.kind = PollTag::Kind::datagrams}, EPOLLIN);
-  if (!watched) return std::unexpected("watch the sockets by epoll: " + errno_text(errno));
+  if (!watched) return std::unexpected("register the sockets with epoll: " + errno_text(errno));
   return transport;
 }
 
@@ -48,7 +48,7 @@ void SocketTransport::wait(Duration at_most) {
 
 void SocketTransport::wake() {
   const std::uint64_t one = 1;
-  // Fails only when the counter is full, which wakes just as well.
+  // The write fails only if the counter is full, and then the eventfd is already readable.
   [[maybe_unused]] const ssize_t written = ::write(wake_.descriptor(), &one, sizeof one);
 }
 
@@ -74,14 +74,14 @@ void SocketTransport::poll(Duration at_most) {
       std::uint64_t wakes = 0;
       woken_ = ::read(wake_.descriptor(), &wakes, sizeof wakes) > 0;
     }
-    // Datagrams need no event: the shard asks for them in every turn.
+    // Datagram events are not kept, because the loop calls receive() on every iteration.
     if (tag.kind == PollTag::Kind::wake || tag.kind == PollTag::Kind::datagrams) continue;
     ready_[static_cast<std::size_t>(ready_count_++)] = ready_[static_cast<std::size_t>(i)];
   }
 }
 
 std::size_t SocketTransport::deliver(StreamTransport::Sink& sink) {
-  // A wait just before has asked already; a shard that never waits asks here.
+  // Skip the system call if wait() just fetched events. A shard that never waits fetches them here.
   if (ready_count_ == 0 && !fresh_) {
     const bool woken = woken_;
     poll(Duration::zero());

@@ -1,7 +1,8 @@
-// SocketTransport: datagrams and streams by ordinary system calls, waiting by epoll.
+// SocketTransport: datagrams and streams with non-blocking sockets and epoll.
 //
-// The port for places that forbid io_uring, and the yardstick for those that do not. Created by any
-// thread, used by one, woken by any.
+// It is the fallback where io_uring is forbidden, and the baseline for benchmarks. Any thread may
+// create it, one thread uses it, and any thread may call wake(). io/transport.h documents the
+// overrides.
 #pragma once
 
 #include <array>
@@ -13,6 +14,8 @@ namespace starling::io {
 
 class SocketTransport final : public Transport {
  public:
+  // Creates the transport and takes ownership of `sockets`, from bind_sockets(). Returns an error,
+  // and closes the sockets, if epoll, the eventfd or the buffers cannot be set up.
   static std::expected<std::unique_ptr<SocketTransport>, std::string> create(
       const TransportOptions& options, BoundSockets sockets);
 
@@ -25,7 +28,7 @@ class SocketTransport final : public Transport {
   const TransportCounters& counters() const override { return counters_; }
 
  private:
-  // The stream port as the shard sees it: asks the poller first.
+  // Adapter that fetches epoll events before it delivers stream events.
   class Deliverer final : public StreamTransport {
    public:
     explicit Deliverer(SocketTransport& transport) : transport_(&transport) {}
@@ -35,12 +38,12 @@ class SocketTransport final : public Transport {
    private:
     SocketTransport* transport_;
   };
-  // One system call's worth of events.
+  // Maximum events per epoll call.
   static constexpr int ready_max = 64;
 
   SocketTransport() : deliverer_(*this) {}
   std::size_t deliver(StreamTransport::Sink& sink);
-  // Returns at once when `at_most` is zero. Fills ready_.
+  // Waits up to `at_most` for epoll events and stores those of the streams and listener in ready_.
   void poll(Duration at_most);
 
   TransportCounters counters_;
@@ -53,7 +56,7 @@ class SocketTransport final : public Transport {
   std::array<epoll_event, ready_max> ready_{};
   int ready_count_ = 0;
   bool woken_ = false;
-  bool fresh_ = false;  // ready_ is what the last wait saw
+  bool fresh_ = false;  // ready_ was filled by wait() since the last deliver()
   bool precise_timeouts_ = true;
 };
 

@@ -1,7 +1,7 @@
-// CoreMap: the physical cores that the calling thread may use, in the machine's order.
+// CoreMap: the physical cores that the constructing thread may run on, in hwloc's topology order.
 //
-// What it inherited counts (taskset, a container's cpuset), not what the machine has. A machine
-// that tells nothing of its topology has one core. Any thread; reading it takes some milliseconds.
+// The map follows the thread's CPU affinity (taskset, a container's cpuset) at construction. Any
+// thread may create one.
 #pragma once
 
 #include <hwloc.h>
@@ -10,14 +10,19 @@ namespace starling::io {
 
 class CoreMap {
  public:
+  // Loads the topology, which takes some milliseconds. If that fails, count() returns 1, and at()
+  // and topology() return nullptr.
   CoreMap();
   ~CoreMap();
   CoreMap(const CoreMap&) = delete;
   CoreMap& operator=(const CoreMap&) = delete;
 
-  unsigned count() const;  // at least 1
-  // nullptr: there are not so many.
+  // Returns the number of usable cores, at least 1.
+  unsigned count() const;
+  // Returns the core with the zero-based index `number`, or nullptr if there is no such core. The
+  // map owns the object.
   hwloc_obj_t at(unsigned number) const;
+  // Returns the hwloc topology, which the map owns, or nullptr if it could not be loaded.
   hwloc_topology_t topology() const { return topology_; }
 
  private:

@@ -11,8 +11,8 @@ namespace starling::io {
 Doorbell::Doorbell() : event_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
 void Doorbell::ring() {
-  // Pairs with the exchange in silence(): either this call sees the flag down and rings, or the
-  // owner's exchange comes later and sees everything written before this call.
+  // Pairs with the exchange in acknowledge(). Either this call sees the flag clear and writes the
+  // eventfd, or the consumer's exchange comes later and sees all writes made before this call.
   if (rung_.exchange(true, std::memory_order_acq_rel)) return;
   const std::uint64_t one = 1;
   [[maybe_unused]] const ssize_t written = ::write(event_.descriptor(), &one, sizeof one);

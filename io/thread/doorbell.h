@@ -1,7 +1,9 @@
-// Doorbell: one thread tells another that there is something to look at.
+// Doorbell: a cross-thread notification that work is pending.
 //
-// A descriptor that a poll loop can watch, and a flag that saves the system call while the bell
-// has already been rung. Any thread rings; one thread, the owner, silences and then looks.
+// It consists of an eventfd, which a poll loop can wait on, and a flag that skips the system call
+// while the bell is already rung. Any thread may ring. One thread, the consumer, calls
+// acknowledge() and then processes the work. Several rings can result in one wakeup, and wakeups
+// can be spurious.
 #pragma once
 
 #include <atomic>
@@ -13,20 +15,25 @@ namespace starling::io {
 
 class Doorbell {
  public:
+  // Creates the eventfd. Check open() before use.
   Doorbell();
   Doorbell(const Doorbell&) = delete;
   Doorbell& operator=(const Doorbell&) = delete;
 
-  // False when the system had no descriptor left.
+  // Returns false if the eventfd could not be created, for example for lack of descriptors.
   bool open() const { return event_.open(); }
-  // Readable while rung.
+  // Returns the eventfd, which the Doorbell owns. It is readable from ring() until acknowledge().
   int descriptor() const { return event_.descriptor(); }
 
-  // What was written before ring() is seen by the owner after the silence() that answers it.
+  // Notifies the consumer. Thread-safe and non-blocking. Writes made before ring() are visible to
+  // the consumer after the acknowledge() that clears this ring.
   void ring();
-  // Call it before looking, never after: what comes in between rings again.
+  // Clears the notification. The consumer must call it before checking for work, never after, so
+  // that work that arrives during the check rings the bell again.
   void silence();
-  // Sleeps until rung or until `at_most` has passed; true when rung.
+  // Blocks until the bell is rung or `at_most` has elapsed, and returns true if it is rung. Does
+  // not clear the notification. `at_most` must not be negative; it is rounded up to milliseconds
+  // and capped at one hour. A signal ends the wait early. Called by the consumer.
   bool wait(Duration at_most) const;
 
  private:

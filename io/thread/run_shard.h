@@ -1,4 +1,4 @@
-// The loop: one thread, one shard, its ports. Everything else in a running node is called from it.
+// run_shard(): the event loop that drives one shard with one transport on the calling thread.
 #pragma once
 
 #include <algorithm>
@@ -13,20 +13,24 @@
 
 namespace starling::io {
 
+// Settings for run_shard().
 struct RunOptions {
-  // Keep asking for this long after the last piece of work before sleeping. Zero: an idle node
-  // costs nothing; a wake costs some tens of microseconds.
-  // Duration::max(): never sleep.
+  // How long to keep polling after the last I/O before sleeping. With zero, an idle shard uses no
+  // CPU, and each wakeup costs some tens of microseconds. With Duration::max(), the loop never
+  // sleeps.
   Duration spin = Duration::zero();
-  // Call the owner at least this often, for what it does by the clock. Zero: only when there is
-  // news.
+  // Maximum time between two calls of `on_events`, for applications with periodic work. Capped at
+  // one hour. With zero, `on_events` is called only when events are ready.
   Duration application_interval = Duration::zero();
-  // The other shards of the node, if there are any, and which of them this is.
+  // The wakeup state shared by the node's shards, or nullptr for a single-shard node. Not owned;
+  // must outlive the loop.
   ShardWakeups* bells = nullptr;
+  // The index of this shard in `wakeups`.
   std::size_t shard = 0;
 };
 
-// What the loop drives: a Shard, or a script in tests.
+// The interface that run_shard() requires. Shard (core/engine/shard.h) implements and documents it;
+// tests use a fake.
 template <class Driven>
 concept Drivable = requires(Driven shard, Instant now, std::span<const RxPacket> rx,
                             std::span<TxPacket> tx, const StreamEvent& event) {
@@ -38,9 +42,20 @@ concept Drivable = requires(Driven shard, Instant now, std::span<const RxPacket>
   { shard.take_idle_memory() } -> std::same_as<MutableBytes>;
 };
 
-// Runs until `stop` is set (and the ports were woken). `on_news` is called after a turn with news,
-// to tell the owner that there may be events (see Doorbell), and every `application_interval`. The
-// last thing it does is ports.leave().
+// Runs `shard` on the calling thread until `stop` is true. Each iteration receives datagrams,
+// delivers stream events, polls the shard, and sends its output. The loop then sleeps until I/O
+// arrives or the shard's next deadline.
+//
+// - `shard` and `transport` belong to the calling thread until the function returns. Other threads
+//   may still use the transport's thread-safe functions.
+// - `stop` may be set by any thread, which must then call `transport.wake()`.
+// - `on_events` takes no arguments and runs on the calling thread, so it must not block. It is
+//   called after each poll that sets PollResult::events_ready, and at least every
+//   `options.application_interval` if that is set. It typically rings a Doorbell.
+//
+// The loop passes the shard's idle memory to MappedMemory::release_pages(). Before it returns, it
+// gives back all borrowed buffers and calls `transport.leave()`, so the transport cannot be run
+// again. It does not make the member leave the cluster.
 template <Drivable Driven, class OnNews>
 void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& stop, OnNews&& on_news,
                RunOptions options = {}) {
@@ -55,8 +70,8 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
   StreamTransport& streams = transport.streams();
   std::array<RxPacket, Shard::burst_wanted> rx;
   std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx;
-  std::size_t held = 0;  // received and not yet taken by the shard
-  std::size_t lent = 0;  // blanks at hand
+  std::size_t held = 0;  // packets received and not yet consumed by the shard
+  std::size_t lent = 0;  // transmit buffers borrowed and not yet sent
   Instant busy_at = MonotonicClock::now();
   const bool asked_to_call = options.application_interval > Duration::zero();
   const Duration application_interval =
@@ -68,9 +83,9 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
     held += datagrams.receive(std::span(rx).subspan(held));
     lent += datagrams.borrow(std::span(tx).subspan(lent));
 
-    const Instant now = MonotonicClock::now();  // the only clock read of a turn with work
+    const Instant now = MonotonicClock::now();  // the loop's only clock read per iteration
     ToShard sink(shard, now);
-    // What streams bring may be for other shards: it waits while those have no room.
+    // Stream input can be destined for other shards, so it waits while their queues are full.
     const std::size_t delivered = shard.wants_streams() ? streams.deliver(sink) : 0;
     const PollResult turn = shard.poll(now, std::span(rx).first(held), std::span(tx).first(lent));
     const std::span<const StreamOp> ops = shard.take_stream_ops();
@@ -81,7 +96,7 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
     datagrams.send(std::span(tx).first(turn.tx_count));
     datagrams.release(std::span(rx).first(turn.rx_consumed));
     if (turn.shards_to_wake != 0 && options.bells != nullptr)
-      options.bells->ring(turn.shards_to_wake);
+      options.bells->wake(turn.shards_to_wake);
     if (turn.events_ready || now >= application_due) {
       on_news();
       if (asked_to_call) application_due = now + application_interval;

@@ -1,9 +1,8 @@
-// ShardGroup: the threads of one node, a shard each, until they are stopped.
+// ShardGroup: runs every shard of an engine on its own thread until stopped.
 //
-// Shard i gets ports i; shard 0's have the streams. Pages of an engine's memory that a shard
-// touches first lie near its core, because the system places them where they are first written. The
-// owner starts and stops the group; engine and ports belong to the threads in between and outlive
-// it.
+// The kernel allocates a page on the NUMA node that first writes it, so engine memory that a shard
+// touches first is local to that shard's core. The application starts and stops the group; its
+// functions are not thread-safe.
 #pragma once
 
 #include <expected>
@@ -21,25 +20,40 @@ namespace starling::io {
 
 class ShardGroup {
  public:
+  // Settings for start().
   struct Options {
-    // Shard i to the i-th physical core that we may use, starting over when there are fewer.
+    // Pins shard i to core i of the CoreMap, wrapping around if there are fewer cores than shards.
+    // Best effort; see pin_error().
     bool pin = false;
+    // Loop settings for every shard. With several shards, the group sets `wakeups` and `shard`.
     RunOptions run = {};
   };
-  // `on_news` is called by a thread after a turn that has news for the owner. As many ports as the
-  // engine has shards. The error says which thread could not be started, and why.
+  // Starts one thread per shard of `engine` and returns the running group.
+  //
+  // - `transport[i]` serves shard i, and there must be exactly one per shard; see
+  //   open_shard_transport(). The span is copied, but the transports are not owned.
+  // - The engine and the transports must outlive the group. The shards and transports belong to the
+  //   threads until stop() returns.
+  // - `on_events` is copied to each thread and called as run_shard() describes. Several threads can
+  //   call it at the same time.
+  //
+  // If a thread cannot be created, the threads already started are stopped, and the error names the
+  // shard and the cause.
   static std::expected<std::unique_ptr<ShardGroup>, std::string> start(
       Engine& engine, std::span<Transport* const> transport, std::function<void()> on_news,
       const Options& options);
 
+  // Calls stop().
   ~ShardGroup() { stop(); }
   ShardGroup(const ShardGroup&) = delete;
   ShardGroup& operator=(const ShardGroup&) = delete;
 
-  // Returns when all threads have ended. Idempotent.
+  // Stops and joins all threads; see ShardThread::stop(). Idempotent. Must not be called from
+  // `on_events`.
   void stop();
 
-  // Why a shard is not bound to its core; empty when all are, or none was to be.
+  // Returns the error of the first shard that could not be pinned. Returns an empty string if all
+  // shards are pinned or pinning was not requested.
   std::string bind_problem() const;
 
  private:

@@ -11,12 +11,13 @@ namespace starling::io {
 
 namespace {
 
-// Empty when the thread is bound.
+// Pins `thread` to `core`. Returns an error message, or an empty string on success.
 std::string bind_to_core(pthread_t thread, unsigned core) {
   const CoreMap cores;
   const hwloc_obj_t object = cores.at(core);
   if (object == nullptr) {
-    return "core " + std::to_string(core) + ": we may use " + std::to_string(cores.count());
+    return "bind to core " + std::to_string(core) + ": only " + std::to_string(cores.count()) +
+           " cores are available";
   }
   if (hwloc_set_thread_cpubind(cores.topology(), thread, object->cpuset, 0) != 0) {
     return "bind to core " + std::to_string(core) + ": " + errno_text(errno);

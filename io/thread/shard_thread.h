@@ -1,7 +1,7 @@
-// ShardThread: a thread that runs one shard until it is stopped.
+// ShardThread: a thread that calls run_shard() for one shard until stopped.
 //
-// The owner starts and stops it; shard and ports belong to the thread in between and must outlive
-// it.
+// The application starts and stops the thread; the functions of this class are not thread-safe. Use
+// ShardGroup to run all shards of an engine.
 #pragma once
 
 #include <expected>
@@ -16,15 +16,18 @@ namespace starling::io {
 
 class ShardThread {
  public:
+  // Settings for start().
   struct Options {
-    std::string name = "shard";  // the system shows the first 15 bytes
-    // Number of a core in CoreMap; nothing: any. A wish: see bind_problem().
+    std::string name = "shard";  // thread name, truncated to 15 bytes
+    // The CoreMap index of the core to pin the thread to, or nullopt for no pinning. Best effort;
+    // see pin_error().
     std::optional<unsigned> core = std::nullopt;
-    RunOptions run = {};
+    RunOptions run = {};  // passed to run_shard()
   };
 
-  // `on_news` is called by the new thread after a turn with news for the owner. The error says why
-  // there is no thread.
+  // Starts the thread. `shard` and `transport` must outlive the returned object, and belong to the
+  // thread until stop() returns. The new thread calls `on_events` as run_shard() describes. Returns
+  // an error if the thread cannot be created; a failure to pin it is not an error.
   template <Drivable Driven>
   static std::expected<std::unique_ptr<ShardThread>, std::string> start(
       Driven& shard, Transport& transport, std::function<void()> on_news, const Options& options) {
@@ -38,14 +41,17 @@ class ShardThread {
     return thread;
   }
 
+  // Calls stop().
   ~ShardThread() { stop(); }
   ShardThread(const ShardThread&) = delete;
   ShardThread& operator=(const ShardThread&) = delete;
 
-  // Why the thread is not bound to its core, but runs wherever the system likes; else empty.
+  // Returns why the thread could not be pinned to `Options::core`; it then runs unpinned. Returns
+  // an empty string if the thread is pinned or pinning was not requested.
   const std::string& bind_problem() const { return bind_problem_; }
 
-  // Returns when the thread has ended. What the shard had still to say is lost: let it leave first.
+  // Stops the loop and joins the thread. Idempotent. Must not be called from `on_events`. Messages
+  // that the shard has not sent yet are lost, so complete a graceful leave first.
   void stop();
 
  private:

@@ -1,9 +1,10 @@
-// ShardWakeups: wakes the shards of a node that sleep while another has sent them mail.
+// ShardWakeups: wakes a sleeping shard when another shard of the node sends it a message.
 //
-// A shard that sends mail must not pay a system call for a neighbour that is awake anyway, and a
-// shard that lies down must not miss what was sent a moment before. So a shard says that it lies
-// down, looks at its mail once more, and only then sleeps; a sender puts the mail into the ring,
-// and then looks who lies. Shared by the threads of one node's shards.
+// A sender should not pay for a system call if the receiver is awake, and a receiver must not sleep
+// through a message that was just sent. The receiver therefore sets its sleep flag, checks its
+// queues once more, and then sleeps. The sender enqueues the message and then reads the flag.
+//
+// Shared by the shard threads of one node. run_shard() makes all the calls.
 #pragma once
 
 #include <atomic>
@@ -20,13 +21,17 @@ namespace starling::io {
 
 class ShardWakeups {
  public:
-  // `ports` by shard; they outlive the bells.
+  // `transport[i]` is the transport of shard i. The transports are not owned and must outlive this
+  // object.
   explicit ShardWakeups(std::vector<Transport*> transport)
       : transport_(std::move(transport)), beds_(std::make_unique<Bed[]>(transport_.size())) {}
 
-  // By the sender, after its turn: `shards` is the mask that the turn has returned.
-  void ring(std::uint32_t shards) {
-    // Pairs with the fence in lie_down(): either we see the sleeper, or it sees the mail.
+  // Wakes the sleeping shards among `shards`, a bit mask in which bit i stands for shard i. Only
+  // bits of existing shards may be set. The sender's thread calls it after each poll, with
+  // PollResult::shards_to_wake.
+  void wake(std::uint32_t shards) {
+    // Pairs with the fence in prepare_sleep(): either the sender sees the flag, or the receiver
+    // sees the message.
     std::atomic_thread_fence(std::memory_order_seq_cst);
     for (; shards != 0; shards &= shards - 1) {
       const auto shard = static_cast<std::size_t>(std::countr_zero(shards));
@@ -34,12 +39,14 @@ class ShardWakeups {
     }
   }
 
-  // By the shard: look at the mail after this, and sleep only if there is none.
+  // Sets the sleep flag of `shard`, on that shard's thread. The caller must then check for shard
+  // messages, and sleep only if there are none.
   void lie_down(std::size_t shard) {
     beds_[shard].taken.store(true, std::memory_order_relaxed);
-    // Pairs with the fence in ring().
+    // Pairs with the fence in wake().
     std::atomic_thread_fence(std::memory_order_seq_cst);
   }
+  // Clears the sleep flag of `shard`, on that shard's thread. Call it after each prepare_sleep().
   void get_up(std::size_t shard) { beds_[shard].taken.store(false, std::memory_order_relaxed); }
 
  private:

@@ -21,9 +21,9 @@ std::expected<Thread, std::string> Thread::start(std::function<void()> body) {
   auto kept = std::make_unique<std::function<void()>>(std::move(body));
   Thread thread;
   if (const int error = ::pthread_create(&thread.thread_, nullptr, run_body, kept.get())) {
-    return std::unexpected("no thread: " + errno_text(error));
+    return std::unexpected("create thread: " + errno_text(error));
   }
-  static_cast<void>(kept.release());  // the thread's
+  static_cast<void>(kept.release());  // the new thread owns the body now
   thread.running_ = true;
   return thread;
 }

@@ -1,5 +1,7 @@
-// Thread: a thread that may not come to be. A machine that has run out of threads is no reason for
-// a node to end, so whoever asked gets an error; std::thread would throw.
+// Thread: a move-only, joining thread whose creation returns an error where std::thread would
+// throw. A node must keep running when the system is out of threads.
+//
+// The functions of one Thread object must not be called concurrently.
 #pragma once
 
 #include <pthread.h>
@@ -12,20 +14,26 @@ namespace starling::io {
 
 class Thread {
  public:
-  // The error is a sentence: "no thread: resource temporarily unavailable".
+  // Runs `body` on a new thread, which owns and destroys it. On failure, `body` is not called, and
+  // the error gives the cause: "create thread: resource temporarily unavailable".
   static std::expected<Thread, std::string> start(std::function<void()> body);
 
-  Thread() = default;  // none
-  // Joins.
+  // Creates an object without a thread.
+  Thread() = default;
+  // Calls join().
   ~Thread() { join(); }
+  // Moving leaves `other` without a thread. Assignment first joins the current thread.
   Thread(Thread&& other) noexcept;
   Thread& operator=(Thread&& other) noexcept;
 
-  bool running() const { return running_; }  // not joined yet
-  // Returns when the body has. Without a thread at once.
+  // Returns true until join() or detach() is called, even if the body has already returned.
+  bool running() const { return running_; }
+  // Blocks until the body returns. Returns immediately if running() is false. Must not be called
+  // by the thread itself.
   void join();
-  // It ends when it likes, nobody waits for it.
+  // Lets the thread run on without this object. Does nothing if running() is false.
   void detach();
+  // Returns the pthread handle, which is valid only while running() is true.
   pthread_t handle() const { return thread_; }
 
  private:

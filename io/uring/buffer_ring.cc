@@ -10,15 +10,15 @@ namespace starling::io {
 
 namespace {
 
-constexpr std::size_t buffers_max = 32'768;  // the kernel's bound
-constexpr std::size_t buffers_min = 16;      // below this a short limit is an error
+constexpr std::size_t buffers_max = 32'768;  // the kernel's limit
+constexpr std::size_t buffers_min = 16;      // ENOMEM at this size is an error
 
 }  // namespace
 
 std::expected<BufferRing, std::string> BufferRing::create(Ring& ring, const Options& options) {
   BufferRing made;
   made.buffer_bytes_ = options.buffer_bytes;
-  // Not a power of two, so that the buffers' beginnings do not share a few cache sets.
+  // The stride is not a power of two, so that the buffers start in different cache sets.
   made.stride_ = (options.buffer_bytes + 63) / 64 * 64 + 3 * 64;
   for (std::size_t buffers = std::bit_ceil(std::min(options.buffers, buffers_max));; buffers /= 2) {
     auto entries = MappedMemory::map({.bytes = buffers * sizeof(io_uring_buf)});

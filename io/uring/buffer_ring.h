@@ -1,7 +1,9 @@
-// BufferRing: buffers lent to the kernel, which fills them as data arrives and says which.
+// BufferRing: an io_uring provided-buffer ring. The kernel picks a buffer when data arrives and
+// reports its index in the completion.
 //
-// Belongs to one Ring under a group number. Created and destroyed by any thread while the ring is
-// not started; give() by the ring's owner.
+// Registered with one Ring under a group id, and must outlive the Ring's use of the buffers. Any
+// thread may create or destroy it while the Ring is not running. Only the Ring's owner calls
+// give().
 #pragma once
 
 #include <liburing.h>
@@ -16,23 +18,30 @@ namespace starling::io {
 
 class BufferRing {
  public:
+  // Settings for create().
   struct Options {
-    std::uint16_t group = 0;
-    std::size_t buffers = 0;  // rounded up to a power of two; fewer where locked memory is short
-    std::size_t buffer_bytes = 0;
+    std::uint16_t group = 0;  // buffer group id, unique within the Ring
+    // Number of buffers. Rounded up to a power of two and capped at 32768. Halved, down to 16,
+    // while locked memory is short.
+    std::size_t buffers = 0;
+    std::size_t buffer_bytes = 0;  // size of each buffer
   };
+  // Maps the buffers, registers them with `ring`, and provides all of them to the kernel. Returns
+  // an error if mapping or registration fails.
   static std::expected<BufferRing, std::string> create(Ring& ring, const Options& options);
 
+  // Returns the actual number of buffers.
   std::size_t buffers() const { return buffers_; }
+  // Returns the memory of `buffer`, which must be less than buffers().
   MutableBytes at(std::size_t buffer) {
     DCHECK(buffer < buffers_);
     return memory_.bytes().subspan(buffer * stride_, buffer_bytes_);
   }
-  // The buffer that a completion with IORING_CQE_F_BUFFER carries.
+  // Returns the buffer index from the flags of a completion that has IORING_CQE_F_BUFFER set.
   static std::size_t of(unsigned completion_flags) {
     return completion_flags >> IORING_CQE_BUFFER_SHIFT;
   }
-  // Back to the kernel.
+  // Provides `buffer` to the kernel again. The caller must no longer use its contents.
   void give(std::size_t buffer);
 
  private:

@@ -8,7 +8,7 @@ namespace starling::io {
 
 namespace {
 
-// Room for either family's address in front of the payload, keeping that aligned.
+// Space for an IPv4 or IPv6 address before the payload, sized to keep the payload aligned.
 constexpr std::size_t name_bytes = 32;
 constexpr std::size_t header_bytes = sizeof(io_uring_recvmsg_out) + name_bytes;
 
@@ -74,7 +74,7 @@ std::size_t UringDatagrams::receive(std::span<RxPacket> burst) {
   return received;
 }
 
-// False when the datagram did not fit.
+// Returns false if the datagram was truncated.
 bool UringDatagrams::unpack(const Arrival& arrival, RxPacket& packet) {
   const Bytes record = buffers_.at(arrival.buffer).first(arrival.bytes);
   io_uring_recvmsg_out out;
@@ -108,7 +108,7 @@ void UringDatagrams::send(std::span<const TxPacket> filled) {
   ++send_serial_;
   for (std::size_t at = 0; at < filled.size();) {
     const std::size_t run = segmentation_.run(filled.subspan(at));
-    // Each borrowed packet is in one run of at least two, so there is always room.
+    // A run has at least two borrowed packets, so the capacity of runs_ always suffices.
     if (run > 1) {
       prepare_run(filled.subspan(at, run), at);
     } else if (filled[at].bytes > 0) {
@@ -169,7 +169,7 @@ void UringDatagrams::submit_batch() {
 }
 
 void UringDatagrams::on_run_failed(RingTag tag, int result) {
-  // A completion that comes after its send() has nothing left to send again.
+  // The packets of an earlier send() are gone and cannot be resent.
   if (tag.serial != send_serial_) return count(counters_->datagrams_send_failed);
   Run& run = runs_[tag.slot];
   if (!Segmentation::is_refusal(-result)) {

@@ -1,10 +1,11 @@
-// UringDatagrams: UDP by one multishot receive into a buffer ring, and sends in batches.
+// UringDatagrams: UDP with one multishot receive into a buffer ring, and batched sends.
 //
-// The receive stays armed: each datagram costs a completion, no system call. Sends carry
-// MSG_DONTWAIT, so the kernel is through with their buffers when submit() returns, and report only
-// failures. Runs of datagrams to one peer leave as one send (segmentation.h). No zero-copy: at the
-// size of a gossip packet it costs more than it saves (measured).
-// Owned by UringTransport; the shard's thread calls it.
+// The receive stays armed, so each datagram costs a completion but no system call. Sends use
+// MSG_DONTWAIT, so the kernel is done with their buffers when submit() returns, and only failed
+// sends produce a completion. A run of datagrams to one peer is one send (segmentation.h).
+// Zero-copy is not used: measurements show that it is slower at the size of a gossip packet.
+//
+// Owned by UringTransport and used only by the shard's thread.
 #pragma once
 
 #include <sys/socket.h>
@@ -22,43 +23,54 @@ namespace starling::io {
 
 class UringDatagrams {
  public:
-  static constexpr std::uint16_t buffer_group = 0;
-  static constexpr int registered_file = 0;  // the index of the socket among the ring's files
+  static constexpr std::uint16_t buffer_group = 0;  // id of the receive buffer group
+  static constexpr int registered_file = 0;         // the UDP socket's fixed-file index in the ring
 
+  // Allocates the buffers. `family` is the address family of the socket, which the caller registers
+  // with `ring`. `ring` and `counters` are not owned. Returns an error if the buffers cannot be
+  // mapped or registered.
   static std::expected<std::unique_ptr<UringDatagrams>, std::string> create(
       const TransportOptions& options, Ring& ring, int family, TransportCounters& counters);
 
-  // As DatagramTransport says. The caller takes the ring's completions before.
+  // These implement DatagramTransport. The caller processes the ring's completions before
+  // receive().
   std::size_t receive(std::span<RxPacket> burst);
   void release(std::span<const RxPacket> burst);
   std::size_t borrow(std::span<TxPacket> tx_buffers);
-  // Submits all. What failed is known when the completions were taken; then comes finish_send(),
-  // with the same packets, which submits again what must go one by one and gives the buffers back.
-  // True when it submitted something.
+  // Submits all packets. The caller then processes the completions, which report the failures, and
+  // calls finish_send().
   void send(std::span<const TxPacket> filled);
+  // Resubmits the packets of rejected runs individually and takes back all buffers. `filled` must
+  // be the span given to send(). Returns true if it resubmitted anything; the caller then processes
+  // the completions again.
   bool finish_send(std::span<const TxPacket> filled);
-  // Counts what was sent since the last call, when all completions were taken.
+  // Updates the send counters. Call it after all completions of a send() have been processed.
   void count_sent();
 
+  // Prepares the multishot receive. The caller submits the ring.
   void arm();
-  // True when a receive must be armed again and can be.
+  // Returns true if the receive has ended and a buffer is free, so arm() should be called.
   bool wants_arming() const { return !armed_ && held_ + pending() < buffers_.buffers(); }
+  // Handlers for completions of the kinds `receive`, `send` and `send_run`, in that order.
   void on_received(int result, unsigned flags);
   void on_send_failed() { ++failed_; }
   void on_run_failed(RingTag tag, int result);
+  // Returns true if datagrams are waiting for receive().
   bool received() const { return pending() > 0; }
+  // Returns the number of receive buffers.
   std::size_t buffers() const { return buffers_.buffers(); }
 
  private:
   struct Arrival {
     std::uint32_t buffer;
-    std::uint32_t bytes;  // of the whole record in the buffer
+    std::uint32_t bytes;  // size of the whole record: header, address and payload
   };
-  // Sends of one submission; what they point to must live until it is made.
+  // Maximum sends per submission. Their addresses and vectors must stay valid until it is
+  // submitted.
   static constexpr std::size_t batch_max = 64;
   static constexpr std::size_t vectors_max = 4 * batch_max;
   struct Run {
-    std::uint32_t first;  // the index among the packets of this send()
+    std::uint32_t first;  // index of the run's first packet in the current send()
     std::uint32_t packets;
     bool refused;
   };
@@ -79,11 +91,11 @@ class UringDatagrams {
   TransportCounters* counters_;
   msghdr receive_header_{};
   bool armed_ = false;
-  std::size_t held_ = 0;           // buffers handed out and not yet released
-  std::vector<Arrival> arrivals_;  // a ring: each entry holds one of the buffers
+  std::size_t held_ = 0;           // buffers returned by receive() and not yet released
+  std::vector<Arrival> arrivals_;  // circular queue; each entry holds one buffer
   std::size_t arrived_ = 0;
   std::size_t taken_ = 0;
-  // Of the send() under way, in datagrams.
+  // State of the current send(). The counts are in datagrams.
   std::uint32_t send_serial_ = 0;
   std::size_t submitted_ = 0;
   std::size_t failed_ = 0;
@@ -91,7 +103,7 @@ class UringDatagrams {
   bool any_refused_ = false;
   int refusal_ = 0;
   Segmentation segmentation_;
-  // Of the submission that is being prepared.
+  // State of the submission that is being prepared.
   std::size_t in_batch_ = 0;
   std::size_t vectors_used_ = 0;
   std::array<SocketAddress, batch_max> addresses_{};

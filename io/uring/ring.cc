@@ -21,12 +21,12 @@ struct Size {
   unsigned submissions;
   unsigned completions;
 };
-// The first that the limit on locked memory allows.
+// Tried in order until one fits the limit on locked memory.
 constexpr std::array<Size, 4> sizes{{{256, 8192}, {256, 2048}, {128, 512}, {32, 128}}};
 
 std::string setup_failed(int error_number) {
   std::string text = "io_uring_setup: " + errno_text(error_number);
-  if (error_number == EPERM) text += " (switched off by the system or the container)";
+  if (error_number == EPERM) text += " (disabled by the system or the container)";
   if (error_number == EINVAL) text += " (needs Linux 6.1)";
   if (error_number == ENOMEM) text += " (limit on locked memory)";
   return text;
@@ -70,10 +70,10 @@ Ring::~Ring() {
 }
 
 void Ring::start() {
-  // By hand: liburing 2.3 declares io_uring_enable_rings() but its library does not have it.
+  // A raw system call: liburing 2.3 declares io_uring_enable_rings() but does not export it.
   CHECK(::syscall(__NR_io_uring_register, ring_.ring_fd, IORING_REGISTER_ENABLE_RINGS, nullptr,
                   0) == 0);
-  // Saves a look-up in each system call; a kernel that refuses works as well without.
+  // Saves a descriptor lookup per system call. The ring also works if registration fails.
   io_uring_register_ring_fd(&ring_);
   owner_ = ::gettid();
   started_ = true;
@@ -90,13 +90,13 @@ io_uring_sqe* Ring::prepare(RingTag tag) {
     sqe = io_uring_get_sqe(&ring_);
     CHECK(sqe != nullptr);
   }
-  // The preparing calls of liburing leave user_data alone.
+  // liburing's io_uring_prep_* functions do not overwrite user_data.
   io_uring_sqe_set_data64(sqe, tag.packed());
   return sqe;
 }
 
 void Ring::refresh() {
-  // The kernel writes the flags; a stale value is seen right in the next turn.
+  // The kernel writes these flags. If the value is stale, the next poll sees the update.
   const unsigned flags = IO_URING_READ_ONCE(*ring_.sq.kflags);
   if (unsubmitted() || (flags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0) submit();
 }
@@ -119,7 +119,7 @@ bool Ring::next(io_uring_cqe*& cqe) {
 }
 
 void Ring::cancel_all() {
-  submit();  // what is only prepared would begin after the cancellation, and hold its socket
+  submit();  // otherwise prepared entries would start after the cancellation and hold their sockets
   io_uring_sync_cancel_reg cancel{};
   cancel.fd = -1;
   cancel.flags = IORING_ASYNC_CANCEL_ANY | IORING_ASYNC_CANCEL_ALL;

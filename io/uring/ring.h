@@ -1,9 +1,10 @@
-// Ring: one io_uring, owned by one thread, with completions named by tags.
+// Ring: one io_uring instance, owned by one thread. Tags identify its completions.
 //
-// Set up as SINGLE_ISSUER and DEFER_TASKRUN: the thread that first calls start() owns it, the
-// kernel does its part of the work only inside that thread's own calls, and nothing runs behind its
-// back. No SQPOLL: a kernel thread that polls takes a core (measured: 20 times slower on two).
-// Created and destroyed by any thread, everything else by the owner.
+// The ring uses SINGLE_ISSUER and DEFER_TASKRUN. The thread that calls start() becomes the owner,
+// and the kernel runs completion work only inside that thread's calls. SQPOLL is not used, because
+// its kernel thread occupies a core (measured: 20 times slower on two cores).
+//
+// Any thread may create and destroy a Ring. After start(), only the owner may operate on it.
 #pragma once
 
 #include <liburing.h>
@@ -18,16 +19,16 @@
 
 namespace starling::io {
 
-// What a completion belongs to.
+// Identifies the operation that a completion belongs to. Stored in the entry's `user_data`.
 struct RingTag {
   enum class Kind : std::uint8_t {
-    ignored,
-    wake,
+    ignored,   // a cancellation, whose result is not needed
+    wake,      // the read of the wakeup eventfd
     receive,   // the multishot receive of datagrams
-    send,      // one datagram that was refused
-    send_run,  // slot and serial: which run of datagrams of which send() was refused
-    accept,    // slot: which of the pending accepts
-    connect,   // slot and serial: a stream
+    send,      // a single datagram; completes only on failure
+    send_run,  // a run of datagrams, only on failure; slot: the run; serial: the send() call
+    accept,    // slot: index of the pending accept
+    connect,   // for this and the following kinds, slot: the stream's row; serial: the row's serial
     read,
     write,
     writable,
@@ -36,10 +37,12 @@ struct RingTag {
   std::uint16_t slot = 0;
   std::uint32_t serial = 0;
 
+  // Encodes the tag as `user_data`.
   std::uint64_t packed() const {
     return std::uint64_t{serial} << 32 | std::uint64_t{slot} << 8 |
            static_cast<std::uint64_t>(kind);
   }
+  // Decodes the result of packed().
   static RingTag from(std::uint64_t packed) {
     return {static_cast<Kind>(packed & 0xff), static_cast<std::uint16_t>((packed >> 8) & 0xffff),
             static_cast<std::uint32_t>(packed >> 32)};
@@ -48,37 +51,47 @@ struct RingTag {
 
 class Ring {
  public:
-  // Proves that this process may use io_uring at all, by setting up a small ring and letting one
-  // operation that does nothing through. nullopt, or the call and the system's words.
+  // Checks that this process can use io_uring by running a no-op on a small ring. Returns nullopt
+  // if it can, and otherwise the failed system call and its error. Thread-safe.
   static std::optional<std::string> problem();
 
-  // Takes smaller rings where locked memory is short.
+  // Creates a disabled ring with 256 submission and 8192 completion entries, or fewer if locked
+  // memory is short. The error gives the cause of the io_uring_setup failure.
   static std::expected<std::unique_ptr<Ring>, std::string> create();
   ~Ring();
   Ring(const Ring&) = delete;
   Ring& operator=(const Ring&) = delete;
 
+  // Returns the liburing handle, which this object owns.
   io_uring* get() { return &ring_; }
+  // Return the number of entries in the submission queue and in the completion queue.
   unsigned submissions_max() const { return ring_.sq.ring_entries; }
   unsigned completions_max() const { return ring_.cq.ring_entries; }
 
-  // Makes the calling thread the owner. Operations may be prepared only afterwards.
+  // Enables the ring and makes the calling thread its owner. Call it once, before prepare().
   void start();
+  // Returns true after start().
   bool started() const { return started_; }
+  // Returns true if the calling thread is the one that called start().
   bool owned_by_this_thread() const;
 
-  // An empty operation. Submits what is prepared when the queue is full.
+  // Returns a submission entry tagged with `tag` for the caller to fill in; never null. If the
+  // queue is full, the prepared entries are submitted first.
   io_uring_sqe* prepare(RingTag tag);
+  // Returns true if prepared entries have not been submitted yet.
   bool unsubmitted() { return io_uring_sq_ready(&ring_) > 0; }
-  // One system call: hands over what is prepared and lets the kernel do what it has put off.
+  // Submits the prepared entries and runs the kernel's deferred work, in one system call.
   void submit() { io_uring_submit_and_get_events(&ring_); }
-  // The same, but only when there is something to hand over or put off.
+  // Calls submit() only if entries are prepared, work is deferred, or completions have overflowed.
   void refresh();
-  // Hands over what is prepared, then sleeps until there is a completion.
+  // Submits the prepared entries, then blocks until a completion arrives or `at_most` has elapsed.
+  // `at_most` must not be negative.
   void wait(Duration at_most);
+  // Returns true if completions are waiting for take().
   bool completed() { return io_uring_cq_ready(&ring_) > 0; }
 
-  // Calls on_completion(tag, result, flags) for what has completed; at most one queue's length.
+  // Consumes up to completions_max() completions and calls `on_completion(tag, result, flags)` for
+  // each. A negative `result` is a negated errno value. The callback may prepare new entries.
   template <class OnCompletion>
   void take(OnCompletion&& on_completion) {
     for (unsigned i = 0; i < completions_max(); ++i) {
@@ -92,7 +105,7 @@ class Ring {
     }
   }
 
-  // Ends every operation that is under way; the owner's last call but take().
+  // Cancels all operations and waits for them to end. Afterwards the owner may only call take().
   void cancel_all();
 
  private:

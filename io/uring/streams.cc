@@ -79,8 +79,8 @@ void UringStreams::carry_out_tasks() {
       case StreamRows::Task::Kind::keep_alive:
         keep_alive(links_[row].socket);
         break;
-      case StreamRows::Task::Kind::let_go:
-        let_go(row);
+      case StreamRows::Task::Kind::close_socket:
+        close_socket(row);
         break;
     }
   }
@@ -115,7 +115,7 @@ void UringStreams::prepare_read(std::size_t row) {
   links_[row].reading = true;
 }
 
-void UringStreams::let_go(std::size_t row) {
+void UringStreams::close_socket(std::size_t row) {
   const Link& link = links_[row];
   std::erase(starved_, row);
   give_chunk_back(row);
@@ -161,7 +161,7 @@ void UringStreams::arm_accepts() {
   for (std::size_t which = 0; which < accepts; ++which) {
     Accept& accept = accepts_[which];
     if (accept.under_way) continue;
-    // Each accept under way keeps a row free for its peer.
+    // Each accept in flight reserves one row.
     if (accepts_under_way_ >= rows_.space()) return;
     accept.address.bytes = sizeof accept.address.storage;
     io_uring_sqe* const sqe =
@@ -175,7 +175,7 @@ void UringStreams::arm_accepts() {
 void UringStreams::on_completion(RingTag completed, int result, unsigned flags) {
   if (completed.kind == RingTag::Kind::accept) return on_accept(completed.slot, result);
   const std::size_t row = completed.slot;
-  // A row is given to another stream only after its last completion.
+  // A row is reused only after its last completion.
   CHECK(row < rows_.size() && rows_[row].serial == completed.serial);
   const bool gone = rows_[row].phase == StreamRows::Phase::gone;
   if (completed.kind == RingTag::Kind::connect) on_connect(row, result);
@@ -229,7 +229,7 @@ void UringStreams::on_read(std::size_t row, int result, unsigned flags) {
   if (result == 0) return rows_.peer_ended(row);
   if (result == -EINTR) return prepare_read(row);
   if (result != -ENOBUFS) return rows_.failed(row, -result);
-  // The next buffer that the shard has read feeds it; when it holds none, they are free again.
+  // Retry when the shard returns a buffer, or immediately if it holds none.
   starved_.push_back(row);
   if (chunks_held_ == 0) feed_starved();
 }

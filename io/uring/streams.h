@@ -1,14 +1,15 @@
-// UringStreams: TCP by operations of a ring.
+// UringStreams: performs the TCP operations of StreamRows (io/stream_rows.h) with io_uring.
 //
-// What becomes of a stream is decided in io/stream_rows.h; here are the operations. A row has at
-// most one read, one write and one connect under way. A read takes a buffer of the ring's group
-// only when bytes arrive, and the next read is prepared only after the shard has taken them: that
-// is the back-pressure. A write carries MSG_DONTWAIT, so the kernel touches the shard's bytes only
-// inside a submission; when the peer is slow, the row waits for the socket to be writable and
-// submits the rest. A row whose stream has gone is kept until its last operation has completed, so
-// that a late completion cannot reach the row's next stream.
+// - A row has at most one read, one write and one connect in flight.
+// - A read takes a provided buffer only when bytes arrive. The next read is prepared only after the
+//   shard has consumed them, which provides backpressure.
+// - A write uses MSG_DONTWAIT, so the kernel reads the shard's bytes only during a submission. If
+//   the peer is slow, the row waits until the socket is writable and then submits the rest.
+// - The row of an ended stream is kept until its last operation completes, so that a late
+//   completion cannot affect the row's next stream.
 //
-// Owned by UringTransport; the shard's thread calls it; submit() is not called during deliver().
+// Owned by UringTransport and used only by the shard's thread. Do not call submit() during
+// deliver().
 #pragma once
 
 #include <array>
@@ -26,40 +27,45 @@ namespace starling::io {
 
 class UringStreams {
  public:
-  static constexpr std::uint16_t buffer_group = 1;
-  static constexpr std::size_t chunk_bytes = 65'536;
-  static constexpr std::size_t chunks = 16;
+  static constexpr std::uint16_t buffer_group = 1;    // id of the read buffer group
+  static constexpr std::size_t chunk_bytes = 65'536;  // size of one read buffer
+  static constexpr std::size_t chunks = 16;           // read buffers shared by all streams
 
+  // Allocates the read buffers. `listener` is the listening socket, or -1 to accept no streams. It
+  // is not owned, nor are `ring` and `counters`. Returns an error if the buffers cannot be mapped
+  // or registered.
   static std::expected<std::unique_ptr<UringStreams>, std::string> create(
       const TransportOptions& options, Ring& ring, int listener, TransportCounters& counters);
 
-  // As StreamTransport says. The caller submits the ring afterwards, and takes its completions
-  // before deliver().
+  // These implement StreamTransport. The caller submits the ring after submit(), and processes the
+  // ring's completions before deliver().
   void submit(std::span<const StreamOp> ops);
   std::size_t deliver(StreamTransport::Sink& sink);
 
-  // Prepares accepts for the rows that are free.
+  // Prepares up to four accepts, as far as the stream limit allows. Does nothing during a backoff.
   void arm_accepts();
+  // Handles a completion of the kind `accept`, `connect`, `read`, `write` or `writable`.
   void on_completion(RingTag tag, int result, unsigned flags);
-  // True once after a completion prepared a write: its bytes belong to the shard and may not wait.
+  // Returns true, once, if a completion prepared a write. The caller must then submit the ring
+  // before it calls the shard, which owns the bytes.
   bool take_urgent() { return std::exchange(urgent_, false); }
 
-  // True when deliver() has something to say at once.
+  // Returns true if deliver() may have events now.
   bool due() const { return rows_.due(); }
-  // When deliver() must be called even if nothing completes.
+  // Returns when deliver() must be called even without a completion, or Instant::max() for never.
   Instant next_due() const { return std::min(rows_.next_due(), accept_pause_.until()); }
 
  private:
-  // The ring's part of a row.
+  // The io_uring state of a row.
   struct Link {
     File socket;
     SocketAddress address;  // the kernel reads it when the connect is submitted
     bool connecting = false;
     bool reading = false;
-    bool writing = false;            // a write or the wait for room
-    bool waiting_for_space = false;  // which of the two
+    bool writing = false;            // a write or a poll for POLLOUT is in flight
+    bool waiting_for_space = false;  // the operation in flight is the poll
     bool has_chunk = false;
-    std::size_t chunk = 0;  // the buffer that holds the row's chunk
+    std::size_t chunk = 0;  // index of the buffer that holds the row's chunk
 
     bool idle() const { return !connecting && !reading && !writing; }
   };
@@ -76,7 +82,7 @@ class UringStreams {
   void connect(std::size_t row);
   void prepare_read(std::size_t row);
   void prepare_write(std::size_t row);
-  void let_go(std::size_t row);
+  void close_socket(std::size_t row);
   void free_if_idle(std::size_t row);
   void cancel(RingTag target);
   void give_chunk_back(std::size_t row);
@@ -95,8 +101,8 @@ class UringStreams {
   BufferRing buffers_;
   TransportCounters* counters_;
   StreamRows rows_;
-  std::vector<Link> links_;           // of each row
-  std::size_t chunks_held_ = 0;       // buffers that wait for the shard
+  std::vector<Link> links_;           // indexed by row
+  std::size_t chunks_held_ = 0;       // buffers whose input is not yet delivered
   std::vector<std::size_t> starved_;  // rows whose read found no buffer
   std::array<Accept, accepts> accepts_;
   std::size_t accepts_under_way_ = 0;

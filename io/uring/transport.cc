@@ -13,7 +13,7 @@ namespace starling::io {
 
 namespace {
 
-// The ring waits for a socket by itself; a non-blocking one would make it give up at once.
+// io_uring waits for readiness itself. With O_NONBLOCK, operations would fail immediately instead.
 void set_blocking(const File& file) {
   const int flags = ::fcntl(file.descriptor(), F_GETFL);
   ::fcntl(file.descriptor(), F_SETFL, flags & ~O_NONBLOCK);
@@ -28,7 +28,8 @@ std::expected<std::unique_ptr<UringTransport>, std::string> UringTransport::crea
   auto ring = Ring::create();
   if (!ring) return std::unexpected(std::move(ring.error()));
   transport->ring_ = std::move(*ring);
-  // Blocking: the ring reads it. A write blocks only after 2^64 - 2 unread wakes.
+  // The eventfd is blocking because the ring reads it. A write blocks only after 2^64 - 2 unread
+  // wakeups.
   transport->wake_ = File(::eventfd(0, EFD_CLOEXEC));
   if (!transport->wake_.open()) return std::unexpected("open eventfd: " + errno_text(errno));
 
@@ -56,9 +57,9 @@ UringTransport::~UringTransport() {
 }
 
 std::string UringTransport::size_text() const {
-  return "ring of " + std::to_string(ring_->submissions_max()) + " and " +
-         std::to_string(ring_->completions_max()) + ", " + std::to_string(datagrams_->buffers()) +
-         " receive buffers";
+  return std::to_string(ring_->submissions_max()) + " submission entries, " +
+         std::to_string(ring_->completions_max()) + " completion entries, " +
+         std::to_string(datagrams_->buffers()) + " receive buffers";
 }
 
 void UringTransport::start() {
@@ -79,10 +80,10 @@ void UringTransport::leave() {
   if (left_ || !ring_->started()) return;
   CHECK(ring_->owned_by_this_thread());
   left_ = true;
-  // What the ring holds would keep the addresses for a while after the ring has gone.
+  // Pending operations would keep the address bound for a while after the ring is destroyed.
   ring_->cancel_all();
   ring_->take([](RingTag tag, int result, unsigned) {
-    // A peer that the shard never heard of; it sees us go.
+    // Close connections that were accepted but never reported to the shard.
     if (tag.kind == RingTag::Kind::accept && result >= 0) File(result).close();
   });
   io_uring_unregister_files(ring_->get());
@@ -98,9 +99,9 @@ void UringTransport::gather() {
 }
 
 void UringTransport::take_completions() {
-  // A write that a completion makes possible reads the shard's bytes, so it is submitted before the
-  // shard is called again; its own completion may make another one possible. Bounded: each round
-  // fills a socket's buffer, and what is left over comes with the next turn's poll.
+  // A completion can prepare a write of the shard's bytes, which must be submitted before the shard
+  // is called again. That write's completion can prepare another. The loop is bounded: each round
+  // fills a socket buffer, and the next poll handles the rest.
   constexpr int rounds_max = 8;
   for (int round = 0; round < rounds_max; ++round) {
     ring_->take([&](RingTag tag, int result, unsigned flags) {

@@ -1,7 +1,8 @@
-// UringTransport: datagrams and streams on one io_uring, one system call per turn under load.
+// UringTransport: datagrams and streams on one io_uring, with one system call per poll under load.
+// Requires Linux 6.1 and a system that allows io_uring.
 //
-// Opened by any thread; the first that calls anything but wake() becomes the only one. Needs Linux
-// 6.1 and a system that allows io_uring.
+// Any thread may create it. The first thread that performs I/O or calls wait() becomes the owner of
+// the ring, and no other thread may do so afterwards. io/transport.h documents the overrides.
 #pragma once
 
 #include "io/uring/datagrams.h"
@@ -11,9 +12,12 @@ namespace starling::io {
 
 class UringTransport final : public Transport {
  public:
-  // Takes the sockets only when it succeeds, so that another kind of port can have them else.
+  // Creates the transport on `sockets`, from bind_sockets(). Moves from `sockets` only on success,
+  // so that the caller can fall back to another transport. Returns an error if io_uring is
+  // unavailable or a resource cannot be allocated.
   static std::expected<std::unique_ptr<UringTransport>, std::string> create(
       const TransportOptions& options, BoundSockets& sockets);
+  // Calls leave() if the calling thread owns the ring.
   ~UringTransport() override;
 
   DatagramTransport& datagrams() override { return datagram_side_; }
@@ -25,11 +29,12 @@ class UringTransport final : public Transport {
   const TransportCounters& counters() const override { return counters_; }
   void leave() override;
 
-  // "ring of 256 and 8192, 512 receive buffers": what the limits allowed.
+  // Describes the sizes that the system's limits allowed, for the startup log: "256 submission
+  // entries, 8192 completion entries, 512 receive buffers".
   std::string size_text() const;
 
  private:
-  // Both take the ring's completions first.
+  // Adapters that process the ring's completions around each call.
   class DatagramSide final : public DatagramTransport {
    public:
     explicit DatagramSide(UringTransport& transport) : transport_(&transport) {}
@@ -54,17 +59,17 @@ class UringTransport final : public Transport {
   UringTransport() : datagram_side_(*this), stream_side_(*this) {}
   void start();
   void arm_wake();
-  // Refreshes the ring and hands each completion to its owner.
+  // Refreshes the ring and dispatches each completion to its handler.
   void gather();
   void take_completions();
 
   TransportCounters counters_;
   BoundSockets sockets_;
   File wake_;
-  std::uint64_t wakes_ = 0;  // the kernel's read of wake_ ends here
+  std::uint64_t wakes_ = 0;  // target of the pending read of wake_
   bool woken_ = false;
   bool left_ = false;
-  // The buffers go after the ring that knows them, hence in this order.
+  // Declared before ring_, so that the buffers are destroyed after the ring that refers to them.
   std::unique_ptr<UringDatagrams> datagrams_;
   std::unique_ptr<UringStreams> streams_;
   std::unique_ptr<Ring> ring_;

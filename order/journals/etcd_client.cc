@@ -13,13 +13,13 @@ namespace {
 
 using Json = nlohmann::json;
 
-// An answer that is longer is none of ours.
+// No legitimate response is longer.
 constexpr std::size_t answer_bytes_max = 64u << 20;
 constexpr long connect_ms = 500;
 
 std::size_t take_answer(char* data, std::size_t, std::size_t size, void* to) {
   std::string& answer = *static_cast<std::string*>(to);
-  if (answer.size() + size > answer_bytes_max) return 0;  // ends the transfer
+  if (answer.size() + size > answer_bytes_max) return 0;  // aborts the transfer
   answer.append(data, size);
   return size;
 }
@@ -32,7 +32,7 @@ int look_whether_to_end(void* interrupted, curl_off_t, curl_off_t, curl_off_t, c
 }  // namespace
 
 std::string to_base64(Bytes bytes) {
-  std::string text(4 * ((bytes.size() + 2) / 3) + 1, '\0');  // and a zero behind it
+  std::string text(4 * ((bytes.size() + 2) / 3) + 1, '\0');  // plus a terminating zero
   const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
                                    reinterpret_cast<const unsigned char*>(bytes.data()),
                                    static_cast<int>(bytes.size()));
@@ -107,7 +107,7 @@ std::expected<Json, EtcdClient::Error> EtcdClient::call(std::string_view path, c
   CURL* const easy = handle_->easy;
   curl_easy_setopt(easy, CURLOPT_URL, address.c_str());
   curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
-  curl_easy_setopt(easy, CURLOPT_PROXY, "");  // none, whatever the environment says
+  curl_easy_setopt(easy, CURLOPT_PROXY, "");  // ignore proxy variables
   curl_easy_setopt(easy, CURLOPT_HTTPHEADER, handle_->headers);
   curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
   curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body.data());
@@ -128,7 +128,7 @@ std::expected<Json, EtcdClient::Error> EtcdClient::call(std::string_view path, c
   Json read = Json::parse(answer, nullptr, false);
   if (read.is_discarded()) {
     ++server_;
-    return std::unexpected(Error{.text = address + ": the answer is not JSON"});
+    return std::unexpected(Error{.text = address + ": the response is not JSON"});
   }
   long status = 0;
   curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);

@@ -1,7 +1,7 @@
-// EtcdClient: requests to a cluster of etcd servers, through their HTTP door that speaks JSON.
+// A client for etcd's HTTP/JSON gateway.
 //
-// Any server will do: when one does not answer, the next is asked. Plain HTTP; etcd belongs on a
-// protected network. Blocks its thread; only interrupt() is for others.
+// Fails over to the next server after an error. Uses plain HTTP, so etcd must be on a protected
+// network. Calls block; only interrupt() may be called from other threads.
 #pragma once
 
 #include <atomic>
@@ -21,24 +21,24 @@ namespace starling::order {
 // Keys and values are base64 in etcd's JSON.
 std::string to_base64(Bytes bytes);
 std::string to_base64(std::string_view text);
-// Empty for what is none.
+// Returns an empty vector for invalid input.
 std::vector<std::byte> from_base64(std::string_view text);
 
-// A member of a JSON object, as text. etcd writes 64-bit numbers as text, and leaves out zeros.
+// Read a JSON object's member. etcd encodes 64-bit numbers as strings and omits zeros.
 std::string_view text_at(const nlohmann::json& object, const char* name);
 std::uint64_t number_at(const nlohmann::json& object, const char* name);
-// null where there is none.
+// Returns null if the member is absent.
 const nlohmann::json& member_at(const nlohmann::json& object, const char* name);
 
 class EtcdClient {
  public:
   struct Error {
-    // What etcd's own code says, or 0 when no server has answered: then it may have been done.
+    // etcd's error code, or 0 if no server responded; the request may then have been applied.
     int code = 0;
     std::string text;
   };
   static constexpr int not_found = 5;
-  static constexpr int resource_exhausted = 8;  // no room, or too large
+  static constexpr int resource_exhausted = 8;  // out of space, or request too large
 
   // Servers as "http://HOST:PORT".
   explicit EtcdClient(std::vector<std::string> servers);
@@ -46,10 +46,10 @@ class EtcdClient {
   EtcdClient(const EtcdClient&) = delete;
   EtcdClient& operator=(const EtcdClient&) = delete;
 
-  // Asks one server, for at most so long; after an error the next call asks the next one.
+  // Sends one request with a timeout. After an error, the next call uses the next server.
   std::expected<nlohmann::json, Error> call(std::string_view path, const nlohmann::json& request,
                                             Duration at_most = std::chrono::seconds(2));
-  // Ends the call under way, and all that follow. Any thread.
+  // Aborts the current call and all later ones. Thread-safe.
   void interrupt() { interrupted_.store(true, std::memory_order_relaxed); }
   bool interrupted() const { return interrupted_.load(std::memory_order_relaxed); }
   void resume() { interrupted_.store(false, std::memory_order_relaxed); }
@@ -59,7 +59,7 @@ class EtcdClient {
   std::vector<std::string> servers_;
   std::size_t server_ = 0;
   std::unique_ptr<Handle> handle_;
-  std::atomic<bool> interrupted_ = false;  // nothing is published by it
+  std::atomic<bool> interrupted_ = false;  // relaxed: it publishes no other data
 };
 
 }  // namespace starling::order

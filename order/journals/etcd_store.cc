@@ -18,7 +18,7 @@ using Json = nlohmann::json;
 constexpr Duration compact_interval = std::chrono::minutes(1);
 constexpr Duration pause_between_tries = std::chrono::milliseconds(50);
 constexpr Duration release_at_most = std::chrono::milliseconds(300);
-// A page of batches at the start should have about so many bytes.
+// The target size of a page when reading the journal at startup.
 constexpr std::size_t page_bytes = 1u << 20;
 constexpr std::size_t page_batches_min = 16, page_batches_max = 512;
 
@@ -32,7 +32,7 @@ Json put_request(const std::string& key, const std::string& value) {
   return {{"request_put", {{"key", key}, {"value", value}}}};
 }
 
-// Lists are spelled out: in braces the library takes some of them for objects.
+// Arrays are explicit, because the library would parse some braced lists as objects.
 Json transaction(Json condition, Json then, const std::string& otherwise_read) {
   const Json range = {{"request_range", {{"key", otherwise_read}}}};
   return {{"compare", Json::array({std::move(condition)})},
@@ -40,7 +40,7 @@ Json transaction(Json condition, Json then, const std::string& otherwise_read) {
           {"failure", Json::array({range})}};
 }
 
-// What a transaction has found at the writer's key.
+// The value of the writer key, as read by a failed transaction.
 std::string writer_in(const Json& answer) {
   const Json& responses = member_at(answer, "responses");
   if (!responses.is_array() || responses.empty()) return {};
@@ -49,7 +49,7 @@ std::string writer_in(const Json& answer) {
   return std::string(text_at(found[0], "value"));
 }
 
-// Its value is the nonce and the member's name.
+// The value is the nonce and the member's name.
 std::string value_of_writer(const EtcdStore::Options& options) {
   return to_base64(sixteen_digits(options.nonce) + " " + options.writer);
 }
@@ -61,7 +61,7 @@ std::string name_of_writer(const std::string& value) {
 
 std::string why_not_writer(const Json& answer) {
   const std::string name = name_of_writer(writer_in(answer));
-  return name.empty() ? "the lease has run out" : name + " has taken over";
+  return name.empty() ? "the lease has expired" : name + " has taken over";
 }
 
 bool succeeded(const Json& answer) {
@@ -85,12 +85,12 @@ EtcdStore::~EtcdStore() {
 
 void EtcdStore::close() {
   if (lease_.empty()) return;
-  // The key goes with its lease, whichever of our values it has.
+  // Revoking the lease deletes the key, whichever value it has.
   for (std::size_t i = 0; i < options_.servers.size(); ++i) {
     const auto revoked = client_.call("/v3/kv/lease/revoke", {{"ID", lease_}}, release_at_most);
     if (revoked || revoked.error().code == EtcdClient::not_found) break;
   }
-  lease_.clear();  // if nobody has answered, it runs out
+  lease_.clear();  // if no server responded, the lease expires
 }
 
 std::string EtcdStore::batch_key(Hlc first) const {
@@ -119,9 +119,9 @@ bool EtcdStore::renew_lease(std::string& why) {
         lease_ends_ = asked + options_.lease;
         return true;
       }
-      lease_.clear();  // it has run out
+      lease_.clear();  // expired
     } else if (asked < lease_ends_) {
-      return true;  // as far as we know
+      return true;  // presumably still valid
     } else {
       why = kept.error().text;
       return false;
@@ -152,17 +152,17 @@ std::expected<std::string, std::string> EtcdStore::take_over() {
     const auto replaced = client_.call(
         "/v3/kv/txn", transaction(writer_is(former_value_), Json::array({put}), writer_key_));
     if (!replaced) return std::unexpected(replaced.error().text);
-    if (!succeeded(*replaced)) return std::unexpected("the writer has changed just now");
+    if (!succeeded(*replaced)) return std::unexpected("the writer changed concurrently");
     return std::string();
   }
-  // An earlier attempt has succeeded, and its answer was lost.
+  // An earlier attempt succeeded, and its response was lost.
   if (value == writer_value_) return std::string();
   const std::string name = name_of_writer(value);
   return name.empty() ? "another sequencer" : name;
 }
 
-// An attempt to append may still wait in a server. Once open() has read what is there, it must not
-// count.
+// Changes the writer value. An append may still be pending in a server, and must not be applied
+// after open() has read the journal.
 void EtcdStore::end_tenure() {
   ++options_.nonce;
   former_value_ = std::exchange(writer_value_, value_of_writer(options_));
@@ -187,14 +187,14 @@ Store::Opened EtcdStore::open() {
 
 void EtcdStore::keep() {
   if (lease_.empty()) return;
-  std::string why;  // the next append tells
+  std::string why;  // the next append reports the error
   renew_lease(why);
   compact();
 }
 
 // ---- batches ------------------------------------------------------------------------------------
 
-// What is read is read by a transaction that also writes, so it is not from the past.
+// Reads within transactions that also write, so that the result is not stale.
 std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Content>& kept) {
   kept_.clear();
   kept_bytes_ = 0;
@@ -202,7 +202,7 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
   const std::string end = to_base64(prefix_ + "batch0");  // '0' follows '/'
   std::size_t limit = page_batches_min;
   for (bool more = true; more;) {
-    // A long journal takes longer to read than a lease lasts.
+    // Reading a long journal can outlast the lease.
     const bool renew = lease_ends_ - io::MonotonicClock::now() < Duration(options_.lease) * 3 / 4;
     if (std::string why; renew && !renew_lease(why)) return std::unexpected(why);
     Json put = put_request(writer_key_, writer_value_);
@@ -215,7 +215,7 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
     if (!succeeded(*answer)) return std::unexpected(why_not_writer(*answer));
     const Json& responses = member_at(*answer, "responses");
     if (!responses.is_array() || responses.size() != 2) {
-      return std::unexpected("etcd's answer lacks the batches");
+      return std::unexpected("etcd's response lacks the batches");
     }
     const Json& page = member_at(responses[1], "response_range");
     std::size_t bytes = 0, count = 0;
@@ -233,7 +233,7 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
       ++count;
       kept.push_back(std::move(content));
     }
-    from.push_back('\0');  // the next key there can be
+    from.push_back('\0');  // the smallest following key
     const Json& has_more = member_at(page, "more");
     more = count > 0 && has_more.is_boolean() && has_more.get<bool>();
     limit = std::clamp(limit * page_bytes / std::max<std::size_t>(bytes, 1), page_batches_min,
@@ -242,14 +242,14 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
   return {};
 }
 
-// Until a server says yes or no.
+// Retries until a server gives a definite result.
 EtcdStore::Answer EtcdStore::repeat_if_writer(const Json& then) {
   const Instant end = io::MonotonicClock::now() + options_.give_up;
   bool unanswered = false;
   for (;;) {
     Answer answer = if_writer(then, std::chrono::seconds(2));
     if (answer) return answer;
-    // Only a refusal of the first attempt says for certain that nothing was written.
+    // Only a rejection of the first attempt proves that nothing was written.
     const bool full = answer.error().code == EtcdClient::resource_exhausted &&
                       answer.error().text.contains("space");
     if (full && !unanswered) return answer;
@@ -264,7 +264,7 @@ EtcdStore::Answer EtcdStore::repeat_if_writer(const Json& then) {
 
 std::string EtcdStore::drop_until(Hlc needed) {
   std::size_t bytes = kept_bytes_, count = kept_.size();
-  // Some more at once, so that not every append has to.
+  // Drop down to 7/8 of the limits, so that not every append has to delete.
   if (bytes <= options_.bytes_max && count <= options_.batches_max) return {};
   std::string until;
   for (const Kept& batch : kept_) {
@@ -307,15 +307,15 @@ Store::Appended EtcdStore::append(const Journal::Batch& batch) {
   return {.result = Journal::Result::durable};
 }
 
-// etcd keeps old versions of all keys until it is told not to. That holds for the keys of others,
-// too, whose watches and paged reads need a moment of history: it keeps the last interval.
+// etcd keeps old revisions until they are compacted. Compaction affects other applications' keys
+// too, whose watches and paged reads need some history, so the last interval is kept.
 void EtcdStore::compact() {
   const Instant now = io::MonotonicClock::now();
   if (now < compact_next_ || revision_ == 0) return;
   compact_next_ = now + compact_interval;
   const std::uint64_t old = std::exchange(revision_to_compact_, revision_);
   if (old == 0) return;
-  // A failure is of no account: the next one does the same.
+  // A failure is harmless: the next compaction covers it.
   static_cast<void>(client_.call("/v3/kv/compaction", {{"revision", std::to_string(old)}}));
 }
 

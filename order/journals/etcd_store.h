@@ -1,15 +1,14 @@
-// EtcdStore: a journal in a cluster of etcd servers, for several sequencers of which one writes.
+// A journal in etcd, shared by several sequencers of which one is the writer.
 //
-// Below /starling/GROUP/ lies `writer`, the present one, and a key for each batch, named by its
-// first mark. Every append is one transaction: if `writer` is still mine, put the batch. So a
-// writer that was paused, cut off or replaced can write nothing, whatever it believes.
+// /starling/GROUP/ holds the key `writer` and one key per batch, named by its first id. Every
+// append is a transaction conditional on `writer`, which fences a paused, partitioned or deposed
+// writer.
 //
-// The rule of this adapter: decide only by transactions that also write. etcd 3.4 can answer a
-// plain read from the past, lose what is watched, and take leases away too early; none of that
-// matters here. The lease of `writer` only says when others may try, and no watch and no revision
-// decides anything.
+// All decisions use transactions that also write. etcd 3.4 can serve stale reads, lose watch events
+// and expire leases early; none of that affects safety here. The lease on `writer` only determines
+// when a standby may try to take over.
 //
-// One thread, but for interrupt().
+// Single-threaded, except for interrupt().
 #pragma once
 
 #include <deque>
@@ -28,16 +27,16 @@ class EtcdStore final : public Store {
   struct Options {
     std::vector<std::string> servers;  // "http://HOST:PORT"
     std::string group = "all";         // sequencers of one group replace each other
-    std::string writer;                // this member's name, for the others
-    std::uint64_t nonce = 0;           // drawn at the start: tells two lives of a member apart
+    std::string writer;                // this member's name, shown to other sequencers
+    std::uint64_t nonce = 0;           // random; distinguishes runs of one member
     std::uint64_t bytes_max = 16u << 20;
     std::size_t batches_max = 20'000;
-    // How long a writer that is gone holds up the next one. etcd takes at least two seconds.
+    // How long a dead writer blocks the next one. etcd's minimum is two seconds.
     std::chrono::seconds lease{5};
-    Duration give_up = std::chrono::seconds(10);  // an append that no server answers
+    Duration give_up = std::chrono::seconds(10);  // retry timeout of an append
   };
   explicit EtcdStore(Options options);
-  // Makes room for the next writer at once.
+  // Releases the journal to the next writer immediately.
   ~EtcdStore() override;
 
   Opened open() override;
@@ -56,25 +55,25 @@ class EtcdStore final : public Store {
   using Answer = std::expected<Json, EtcdClient::Error>;
 
   std::string batch_key(Hlc first) const;
-  Json writer_is(const std::string& value) const;  // a condition
-  // If the writer is still this one, does `then`; otherwise the answer says who is.
+  Json writer_is(const std::string& value) const;  // a transaction condition
+  // Runs `then` if this store is still the writer. Otherwise the response names the writer.
   Answer if_writer(Json then, Duration at_most);
   Answer repeat_if_writer(const Json& then);
   bool renew_lease(std::string& why);
-  std::expected<std::string, std::string> take_over();  // the writer's name, if it is another one
+  std::expected<std::string, std::string> take_over();  // returns the other writer's name, if any
   void end_tenure();
   std::expected<void, std::string> read_all(std::vector<Journal::Content>& kept);
-  // Those that are too many, as the end of a range of keys; empty: none.
+  // The end of the key range to delete in order to meet the limits, or empty.
   std::string drop_until(Hlc needed);
   void compact();
 
   Options options_;
   std::string prefix_;      // of all keys
-  std::string writer_key_;  // base64, as the following
+  std::string writer_key_;  // base64, like the next two
   std::string writer_value_;
-  std::string former_value_;  // ours before the last append that failed
+  std::string former_value_;  // the value before the last failed append
   EtcdClient client_;
-  std::string lease_;  // its number; empty: none
+  std::string lease_;  // lease id; empty: none
   Instant lease_ends_{};
   Instant compact_next_{};
   std::uint64_t revision_ = 0, revision_to_compact_ = 0;

@@ -53,7 +53,7 @@ std::expected<std::vector<std::byte>, int> read_file(int descriptor) {
   return bytes;
 }
 
-// A line for each member that has opened the directory.
+// The lock file has one line per member that has opened the directory.
 constexpr std::size_t writers_max = 8;
 
 std::vector<std::string> names_in(const io::File& lock) {
@@ -114,10 +114,10 @@ std::expected<bool, std::string> FileStore::lock(Opened& opened) {
     if (errno != EWOULDBLOCK) return std::unexpected(journal_error("lock", directory, errno));
     const std::vector<std::string> names = names_in(file);
     if (!names.empty()) opened.writer = names.back();
-    opened.why = "another agent writes the journal in " + directory;
+    opened.why = "another agent is writing the journal in " + directory;
     return false;
   }
-  // Only for others to read: a name that is missing does no harm.
+  // Informational only, so write errors are ignored.
   std::vector<std::string> names = names_in(file);
   std::erase(names, options_.writer);
   names.push_back(options_.writer);
@@ -158,14 +158,14 @@ FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
         (scan.end == SegmentScan::End::interrupted && !is_last)) {
       return std::unexpected("the journal is damaged: " + path(name) + " at byte " +
                              std::to_string(scan.whole) +
-                             "; without this file the agent starts, and forgets what it held");
+                             "; remove this file to start without the events in it");
     }
     for (const SegmentBatch& batch : scan.batches) {
       kept.push_back(std::make_shared<const std::vector<std::byte>>(batch.content.begin(),
                                                                     batch.content.end()));
       last = batch.last;
     }
-    if (scan.whole == 0) {  // it was begun, and no more
+    if (scan.whole == 0) {  // created, but holds no complete batch
       if (unlink(path(name).c_str()) != 0) {
         return std::unexpected(journal_error("remove", path(name), errno));
       }
@@ -179,7 +179,7 @@ FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
     }
     file_ = std::move(file);
   }
-  // What a process has left that was killed may only be in memory yet.
+  // Data written by a killed process may still be only in the page cache.
   if ((file_.open() && fdatasync(file_.descriptor()) != 0) || fsync(directory_.descriptor()) != 0) {
     return std::unexpected(journal_error("sync", options_.directory, errno));
   }
@@ -203,7 +203,7 @@ int FileStore::write_batch(const Journal::Batch& batch) {
   for (std::size_t at = 0; at < size;) {
     const std::size_t of_head = std::min(at, head.size());
     const std::size_t of_content = at - of_head;
-    // The system's structure has no const.
+    // iovec is not const-qualified.
     const std::array<iovec, 2> pieces{
         iovec{const_cast<std::byte*>(head.data()) + of_head, head.size() - of_head},
         iovec{const_cast<std::byte*>(content.data()) + of_content, content.size() - of_content}};
@@ -216,7 +216,7 @@ int FileStore::write_batch(const Journal::Batch& batch) {
   return 0;
 }
 
-// An errno, or 0. Then nothing has changed but the time.
+// Returns 0, or an errno after undoing the partial write.
 int FileStore::try_to_write(const Journal::Batch& batch) {
   const bool fresh = segments_.empty() || segments_.back().bytes >= options_.segment_bytes;
   if (const int error = fresh ? begin_segment(batch.first) : 0; error != 0) return error;
@@ -226,7 +226,7 @@ int FileStore::try_to_write(const Journal::Batch& batch) {
     unlink(path(segments_.back().name).c_str());
     segments_.pop_back();
   } else if (ftruncate(file_.descriptor(), static_cast<off_t>(segments_.back().bytes)) != 0) {
-    return EIO;  // half a batch stands where the next one belongs
+    return EIO;  // a partial batch remains at the append position
   }
   return error;
 }
@@ -239,7 +239,7 @@ Store::Appended FileStore::append(const Journal::Batch& batch) {
     if (!drop_oldest(batch.needed)) return {.result = Journal::Result::full, .why = why};
   }
   Segment& segment = segments_.back();
-  // A file that has no name after a crash keeps nothing.
+  // A new segment's directory entry must be durable too.
   if (fdatasync(file_.descriptor()) != 0 ||
       (segment.bytes == 0 && fsync(directory_.descriptor()) != 0)) {
     return fail(journal_error("sync", path(segment.name), errno));
@@ -262,7 +262,7 @@ bool FileStore::drop_oldest(Hlc needed) {
 }
 
 Store::Appended FileStore::fail(std::string why) {
-  if (failure_.empty()) failure_ = why + "; the agent must be started anew to use the journal";
+  if (failure_.empty()) failure_ = why + "; restart the agent to use the journal again";
   return {.result = Journal::Result::failed, .why = std::move(why)};
 }
 

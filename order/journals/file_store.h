@@ -1,14 +1,14 @@
-// FileStore: a journal in a directory of this machine.
+// A journal in a local directory.
 //
-// Segments of some megabytes (order/journals/segment.h), named by their first mark; a batch is
-// durable when one fdatasync has returned. The oldest segments go when there are too many bytes, or
-// when the disk is full. A batch whose writing was interrupted is cut off at the next start; any
-// other damage is named, and a person must look at it. One process writes a directory at a time.
+// It consists of segments of a few megabytes (order/journals/segment.h), named by their first id. A
+// batch is durable after one fdatasync. The oldest segments are deleted at the size limit or when
+// the disk is full. A torn final batch is truncated at startup; other damage is reported and needs
+// an operator. One process writes a directory at a time.
 //
-// A failed fdatasync ends the writer until the process starts anew: the kernel may have dropped
-// what it could not write, and would report success the next time.
+// A failed fdatasync disables the writer until the process restarts, because the kernel may have
+// dropped the dirty pages and would report success next time.
 //
-// Every call may block on the disk. One thread.
+// Every call may block. Single-threaded.
 #pragma once
 
 #include <deque>
@@ -24,14 +24,14 @@ namespace starling::order {
 class FileStore final : public Store {
  public:
   struct Options {
-    std::string directory;  // made if it is not there
-    std::string writer;     // this member's name, for others that want to write
+    std::string directory;  // created if missing
+    std::string writer;     // this member's name, shown to other would-be writers
     std::uint64_t bytes_max = 64u << 20;
     std::uint64_t segment_bytes = 4u << 20;
   };
   explicit FileStore(Options options) : options_(std::move(options)) {}
 
-  // The last members that have opened the directory, the last one last.
+  // The members that most recently opened the directory, oldest first.
   static std::vector<std::string> writers(const std::string& directory);
 
   Opened open() override;
@@ -44,10 +44,10 @@ class FileStore final : public Store {
     Hlc last{};
     std::uint64_t bytes = 0;
   };
-  using Result = std::expected<void, std::string>;  // the error is a sentence
+  using Result = std::expected<void, std::string>;  // the error is user-facing
 
   std::string path(const std::string& name) const { return options_.directory + "/" + name; }
-  // False: another process has the directory; `opened` then says who.
+  // Returns false if another process holds the lock; `opened` then names it.
   std::expected<bool, std::string> lock(Opened& opened);
   Result read_all(std::vector<Journal::Content>& kept);
   // These return an errno, or 0.
@@ -62,7 +62,7 @@ class FileStore final : public Store {
   io::File file_;  // the last segment
   std::deque<Segment> segments_;
   std::uint64_t bytes_ = 0;
-  std::string failure_;  // for good
+  std::string failure_;  // permanent
 };
 
 }  // namespace starling::order

@@ -61,12 +61,12 @@ void JournalThread::start_thread() {
   if (started) {
     thread_ = std::move(*started);
   } else {
-    tell([why = started.error()](User& user) { user.on_waiting("", why); });
+    post_to_user([why = started.error()](User& user) { user.on_waiting("", why); });
   }
 }
 
 void JournalThread::run() {
-  constexpr Instant at_once{};  // long past, and far enough from the clock's ends to count from
+  constexpr Instant at_once{};  // in the past, and safe from overflow
   Instant next_open = at_once;
   Instant next_keep = io::MonotonicClock::now() + keep_interval;
   for (;;) {
@@ -93,7 +93,7 @@ void JournalThread::run() {
         const std::lock_guard lock(mutex_);
         batch_.reset();
       }
-      tell([appended = std::move(appended)](User& user) {
+      post_to_user([appended = std::move(appended)](User& user) {
         user.on_appended(appended.result, appended.why);
       });
       next_open = at_once;
@@ -119,16 +119,17 @@ void JournalThread::try_to_open() {
     }
     said_writer_.clear();
     said_why_.clear();
-    tell([kept = std::move(opened.kept)](User& user) { user.on_open(kept); });
+    post_to_user([kept = std::move(opened.kept)](User& user) { user.on_open(kept); });
     return;
   }
   if (opened.writer == said_writer_ && opened.why == said_why_) return;
   said_writer_ = opened.writer;
   said_why_ = opened.why;
-  tell([opened = std::move(opened)](User& user) { user.on_waiting(opened.writer, opened.why); });
+  post_to_user(
+      [opened = std::move(opened)](User& user) { user.on_waiting(opened.writer, opened.why); });
 }
 
-void JournalThread::tell(std::function<void(User&)> what) {
+void JournalThread::post_to_user(std::function<void(User&)> what) {
   to_application_([shared = std::weak_ptr(shared_), what = std::move(what)] {
     if (const auto there = shared.lock()) what(*there->user);
   });

@@ -1,8 +1,8 @@
-// JournalThread: a journal whose work is done by a thread of its own, so that a slow disk or
-// network holds up nobody.
+// A Journal that runs a blocking Store on its own thread, so that a slow disk or network does not
+// block the application.
 //
-// Answers go through the owner's event loop. Owned by whoever owns the sequencer, and destroyed
-// right after it; used by that thread.
+// Results are delivered through the application's event loop. Use it from the sequencer's thread,
+// and destroy it right after the sequencer.
 #pragma once
 
 #include <condition_variable>
@@ -20,15 +20,15 @@ namespace starling::order {
 
 class JournalThread final : public Journal {
  public:
-  // Has the owner's thread do something soon, and then give the sequencer a turn. Called by any
+  // Posts a function to the application's thread, which then polls the sequencer. Called from any
   // thread.
   using ToApplication = std::function<void(std::function<void()>)>;
 
-  // How long after an attempt to open the store comes the next.
+  // The interval between attempts to open the store.
   static constexpr Duration open_again = std::chrono::milliseconds(500);
 
   JournalThread(std::unique_ptr<Store> store, ToApplication to_application);
-  // Returns when what is being done has ended. Nothing is answered after that.
+  // Waits for the current operation. No callbacks run afterwards.
   ~JournalThread() override;
   JournalThread(const JournalThread&) = delete;
   JournalThread& operator=(const JournalThread&) = delete;
@@ -38,27 +38,27 @@ class JournalThread final : public Journal {
   void close() override;
 
  private:
-  // The owner's side; it dies with the journal, so late answers find nobody.
+  // Application-side state. It is destroyed with the journal, so late results are dropped.
   struct Shared {
     User* user = nullptr;
   };
   void start_thread();
   void run();
   void try_to_open();
-  void tell(std::function<void(User&)> what);
+  void post_to_user(std::function<void(User&)> what);
 
-  std::unique_ptr<Store> store_;  // the thread's, but for interrupt()
+  std::unique_ptr<Store> store_;  // journal thread only, except interrupt()
   ToApplication to_application_;
   std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
-  std::string said_writer_, said_why_;  // the thread's: what it has told last
+  std::string said_writer_, said_why_;  // journal thread only: last reported status
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  bool wanted_ = false;  // guarded by mutex_, as are the following
+  bool wanted_ = false;  // open is requested; mutex_ guards this and the next three
   std::optional<Batch> batch_;
   bool closing_ = false;
   bool stopping_ = false;
-  io::Thread thread_;  // last: it uses the rest
+  io::Thread thread_;  // declared last: it uses the other members
 };
 
 }  // namespace starling::order

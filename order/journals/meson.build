@@ -1,4 +1,4 @@
-# Where sequencers keep what they have marked: these have threads, files and connections.
+# Sequencer journals. Unlike the rest of order/, these use threads, files and connections.
 libcurl = dependency('libcurl')
 order_json = dependency('nlohmann_json')
 journals_lib = static_library('starling_journals', files(

@@ -17,7 +17,7 @@ struct Head {
   std::uint32_t sum = 0;
 };
 
-// nullopt: here no batch begins.
+// Returns nullopt if no valid header starts here.
 std::optional<Head> read_head(Bytes file) {
   Reader in(file);
   if (in.u32() != segment_magic) return std::nullopt;
@@ -31,7 +31,7 @@ std::optional<Head> read_head(Bytes file) {
   return head;
 }
 
-// Whether a batch begins anywhere in here.
+// Whether a valid header starts anywhere in `file`.
 bool holds_head(Bytes file) {
   constexpr std::array<std::byte, 4> magic{std::byte{'s'}, std::byte{'j'}, std::byte{'b'},
                                            std::byte{'1'}};

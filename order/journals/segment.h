@@ -1,15 +1,14 @@
-// Segments: the files of a journal on disk, as bytes. Batches one behind the other:
+// The on-disk format of a journal segment: a sequence of batches.
 //
 //   magic   u32  "sjb1"
 //   size    u32  of the content
-//   first   u64  marks, see Journal::Batch
+//   first   u64  ids, see Journal::Batch
 //   last    u64
 //   sum     u32  CRC-32 of the content
-//   sum     u32  CRC-32 of the 28 bytes before
+//   sum     u32  CRC-32 of the preceding 28 bytes
 //   content
 //
-// The two sums tell a batch whose writing was interrupted from damage: an interrupted one has
-// nothing behind it. Pure functions.
+// The two checksums distinguish a torn write from corruption: no valid batch follows a torn one.
 #pragma once
 
 #include <optional>
@@ -31,10 +30,10 @@ struct SegmentBatch {
 };
 struct SegmentScan {
   std::vector<SegmentBatch> batches;
-  std::size_t whole = 0;  // bytes of the batches that are whole
+  std::size_t whole = 0;  // bytes of complete batches
   enum class End : std::uint8_t { whole, interrupted, damaged } end = End::whole;
 };
-// Marks must be greater than `before`, and grow.
+// Ids must be increasing and greater than `before`.
 SegmentScan scan_segment(Bytes file, Hlc before);
 
 }  // namespace starling::order

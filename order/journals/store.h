@@ -1,4 +1,4 @@
-// Store: the blocking half of a journal. JournalThread calls it from a thread of its own.
+// The blocking backend of a journal. JournalThread calls it on a dedicated thread.
 #pragma once
 
 #include <string>
@@ -12,8 +12,8 @@ class Store {
  public:
   struct Opened {
     bool open = false;
-    std::vector<Journal::Content> kept;  // in their order
-    // While it is not open: who writes, if somebody does, and what is wrong, if something is.
+    std::vector<Journal::Content> kept;  // in order
+    // If not open: the current writer and the error, each possibly empty.
     std::string writer;
     std::string why;
   };
@@ -23,14 +23,14 @@ class Store {
   };
 
   virtual ~Store() = default;
-  // Tries to become the writer. Called again after a while if it did not.
+  // Tries to become the writer. Called again periodically until it succeeds.
   virtual Opened open() = 0;
   virtual Appended append(const Journal::Batch& batch) = 0;
-  // Another one may become the writer, until open() is called again.
+  // Releases the journal to another writer until the next open().
   virtual void close() {}
-  // About every second, open or not.
+  // Maintenance, called about once a second whether open or not.
   virtual void keep() {}
-  // From another thread: whatever is being done should end soon.
+  // Asks the current operation to end soon. Called from another thread.
   virtual void interrupt() {}
 };
 

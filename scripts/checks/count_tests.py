@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Adds up a meson test run: prints "PASSED FAILED SKIPPED", and what failed tests have said on standard error.
+"""Sums up a meson test run: prints "PASSED FAILED SKIPPED" to stdout and the output of failed tests to stderr.
 
     scripts/checks/count_tests.py BUILD/meson-logs/testlog.json
 
@@ -26,19 +26,19 @@ def count(test):
         if good and ran:
             return int(ran[1]), 0, 0
         return (1, 0, 0) if good else (0, 1, 0)
-    # A program may pass its cases and still fail, as when a sanitizer speaks at exit.
+    # A program may pass its cases and still fail, for example when a sanitizer reports a leak at exit.
     failed = numbers["failed"] if good else max(1, numbers["failed"])
     return numbers["passed"], failed, numbers["skipped"]
 
 
 def failed_cases(output, lines_max=30):
-    """What the failed cases of a GoogleTest program have said, which the end of its output no longer shows."""
-    said = []
+    """Returns the output lines of the failed cases of a GoogleTest program."""
+    lines = []
     for case in re.split(r"^(?=\[ RUN      \] )", output, flags=re.M)[1:]:
         end = re.search(r"^\[ +(OK|SKIPPED|FAILED) +\] .*", case, re.M)
         if end and end[1] == "FAILED":
-            said += case[:end.end()].splitlines()[:lines_max]
-    return said
+            lines += case[:end.end()].splitlines()[:lines_max]
+    return lines
 
 
 def main():

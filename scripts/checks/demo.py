@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Shows a small mixed cluster on loopback: it forms, passes an event and a tag, puts events in order, and notices a kill.
+"""Runs the demo: a small mixed cluster forms, spreads an event and a tag, orders events, and detects killed agents.
 
-Started by scripts/demo, which names the program in STARLING. Starling agents and, when the Debian package is there, real serf agents run as processes of this
-program on addresses 127.A.B.1 and up, chosen at random. Every process is ended at the end, also after an interrupt.
+scripts/demo starts this script and passes the program in STARLING. The starling agents, and Serf agents if Serf is installed,
+run as child processes on random loopback addresses 127.A.B.1 and up. All are stopped on exit, including after an interrupt.
 """
 import json
 import os
@@ -20,7 +20,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 STARLING = os.environ.get("STARLING", str(ROOT / "build/agent/starling"))
 SERF = os.environ.get("SERF", shutil.which("serf") or "")
-COLOUR = sys.stdout.isatty() and "NO_COLOR" not in os.environ
+COLOR = sys.stdout.isatty() and "NO_COLOR" not in os.environ
 
 FAILED = re.compile(r"EventMemberFailed: (\S+)")
 LEFT = re.compile(r"EventMemberLeave: (\S+)")
@@ -29,7 +29,7 @@ UPDATED = re.compile(r"EventMemberUpdate: (\S+)")
 
 
 def paint(code, text):
-    return f"\033[{code}m{text}\033[0m" if COLOUR else text
+    return f"\033[{code}m{text}\033[0m" if COLOR else text
 
 
 def headline(text):
@@ -41,7 +41,7 @@ def named(agent):
 
 
 class Agent:
-    """One agent process; remembers when which event stood in its log."""
+    """One agent process. Records when each event first appeared in its log."""
 
     def __init__(self, name, program, address, directory, options=()):
         self.name, self.program, self.address, self.options = name, program, address, options
@@ -95,11 +95,11 @@ def wait_for(condition, seconds, what):
         if condition():
             return
         time.sleep(0.05)
-    raise SystemExit(f"demo: after {seconds} s still not so: {what}")
+    raise SystemExit(f"demo: timed out after {seconds} s waiting for {what}")
 
 
 def watch(agents, key, since, verb, seconds):
-    """A line for each agent as soon as `key` stands in its log; returns the delays in seconds."""
+    """Prints a line for each agent when `key` appears in its log. Returns the delays in seconds."""
     waiting, delays = list(agents), []
     deadline = since + seconds
     while waiting:
@@ -108,122 +108,126 @@ def watch(agents, key, since, verb, seconds):
             delays.append(agent.seen[key] - since)
             print(f"   {named(agent)} {verb} after {delays[-1]:6.3f} s", flush=True)
         if time.monotonic() > deadline:
-            raise SystemExit(f"demo: after {seconds} s still not so: {', '.join(a.name for a in waiting)} {verb}")
+            raise SystemExit(f"demo: timed out after {seconds} s waiting for {', '.join(a.name for a in waiting)} to log: {' '.join(key)}")
         time.sleep(0.01)
     return delays
 
 
 def run_cli(agent, *words):
-    """Shows a command, runs it against an agent, and prints what it says."""
+    """Prints a command, runs it against an agent, and prints its output."""
     print(paint("2", f"   $ starling {' '.join(words)}"), flush=True)
     done = subprocess.run([STARLING, words[0], f"-rpc-addr={agent.rpc}", *words[1:]], text=True, timeout=20,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     for line in done.stdout.splitlines():
-        for status, colour in (("alive", "32"), ("failed", "31"), ("left", "33")):
-            line = re.sub(rf"(?<=\s){status}(?=\s)", paint(colour, status), line)
+        for status, color in (("alive", "32"), ("failed", "31"), ("left", "33")):
+            line = re.sub(rf"(?<=\s){status}(?=\s)", paint(color, status), line)
         print(f"   {line}")
     if done.returncode != 0:
         raise SystemExit(f"demo: starling {words[0]} failed")
 
 
 def show_order(publishers, readers):
-    """Three events at once, and in which order each of the readers is told of them."""
+    """Publishes three events concurrently and prints the order in which each reader delivers them."""
     commands = []
     for number, agent in enumerate((*publishers, publishers[0]), 1):
         words = ["-order", "total", "charge", f"{number}0"]
         print(f"   {named(agent)}", paint("2", f"$ starling event {' '.join(words)}"), flush=True)
         commands.append(subprocess.Popen([STARLING, "event", f"-rpc-addr={agent.rpc}", *words], stdout=subprocess.DEVNULL))
     if any([command.wait(timeout=20) for command in commands]):
-        raise SystemExit("demo: the sequencer has not answered")
+        raise SystemExit("demo: the sequencer did not acknowledge the events")
     for agent in readers:
-        told = subprocess.run([STARLING, "follow", f"-rpc-addr={agent.rpc}", "-after=1", "-count=3", "-format=json"],
+        delivered = subprocess.run([STARLING, "follow", f"-rpc-addr={agent.rpc}", "-after=1", "-count=3", "-format=json"],
                               capture_output=True, text=True, timeout=20).stdout
-        print(f"   {named(agent)} is told", ", ".join(json.loads(line)["payload"] for line in told.splitlines()), flush=True)
+        print(f"   {named(agent)} delivered", ", ".join(json.loads(line)["payload"] for line in delivered.splitlines()), flush=True)
 
 
 def kill(victim, survivors):
     print(paint("2", f"   $ kill -9 {victim.process.pid}"), flush=True)
     since = time.monotonic()
     victim.process.kill()
-    return watch(survivors, ("failed", victim.name), since, "noticed", 45)
+    return watch(survivors, ("failed", victim.name), since, "detected the failure", 45)
 
 
-def play(agents):
+def run_demo(agents):
     first = agents[0]
     real = sum(agent.program != STARLING for agent in agents)
-    headline(f"a cluster forms: {len(agents) - real} starling agents" + (f" and {real} of the real serf" if real else ""))
+    headline(f"Form a cluster of {len(agents) - real} starling agents" + (f" and {real} Serf agents" if real else ""))
     for agent in agents:
         agent.start(join=None if agent is first else first.address)
         print(f"   {named(agent)} starts at {agent.address}", flush=True)
         if agent is first:
-            wait_for(lambda: first.members(), 10, "the first agent answers")
+            wait_for(lambda: first.members(), 10, "the first agent to respond")
     began = time.monotonic()
-    everybody = {agent.name for agent in agents}
-    wait_for(lambda: all(set(name for name, member in agent.members().items() if member["status"] == "alive") == everybody
-                         for agent in agents), 20, "every agent sees every agent")
+    all_names = {agent.name for agent in agents}
+    wait_for(lambda: all(set(name for name, member in agent.members().items() if member["status"] == "alive") == all_names
+                         for agent in agents), 20, "the cluster to converge")
     converged = time.monotonic() - began
-    print(f"   each sees all {len(agents)}, {converged:.1f} s after the last start")
+    print(f"   All {len(agents)} agents see each other {converged:.1f} s after the last one started.")
 
-    headline("an event reaches everybody")
+    headline("Broadcast an event")
     since = time.monotonic()
     run_cli(first, "event", "-coalesce=false", "deploy", "v42")
-    events = watch(agents, ("event", "deploy"), since, "received it", 10)
+    events = watch(agents, ("event", "deploy"), since, "received the event", 10)
 
-    # The sequencer says by a tag of its own that it serves: that change is not the one to be watched.
+    # The sequencer announces itself with a tag. Wait for that update first, so that it is not mistaken for the one
+    # timed below.
     wait_for(lambda: all("sequencer" in (agent.members().get(first.name) or {}).get("tags", {}) for agent in agents), 60,
-             "every agent knows who keeps the order")
+             "the sequencer's tag to reach all agents")
     time.sleep(0.2)
     for agent in agents:
         agent.seen.pop(("updated", first.name), None)
-    headline(f"{first.name} gets a tag")
+    headline(f"Set a tag on {first.name}")
     since = time.monotonic()
     run_cli(first, "tags", "-set", "release=42")
-    # In one of some thousand times gossip misses a member, which then hears of it by a push/pull, every 30 s.
-    watch([agent for agent in agents if agent is not first], ("updated", first.name), since, "saw it", 90)
+    # About once in a few thousand runs, gossip misses a member. It then gets the update by push/pull, which runs every
+    # 30 s.
+    watch([agent for agent in agents if agent is not first], ("updated", first.name), since, "received the update", 90)
 
     starlings = [agent for agent in agents if agent.program == STARLING]
-    headline(f"three events at once get one order for all, which {first.name} keeps")
+    headline(f"Publish three concurrent events in total order ({first.name} is the sequencer)")
     show_order(starlings[1:3], starlings)
 
     victim = agents[1]
     survivors = [agent for agent in agents if agent is not victim]
-    headline(f"{victim.name}, started with -detect 1s, is killed; the others find out by themselves")
-    kills = kill(victim, survivors)
+    headline(f"Kill {victim.name}, which uses fast failure detection (-detect 1s)")
+    fast_delays = kill(victim, survivors)
 
-    headline("why is it failed?")
+    headline(f"Explain why {victim.name} was marked as failed")
     run_cli(first, "explain", victim.name)
 
-    patient = agents[-2]
-    survivors.remove(patient)
-    headline(f"{patient.name}, which did not ask for that, is killed as well: it is missed as soon as by Serf")
-    slow_kills = kill(patient, survivors)
+    slow_victim = agents[-2]
+    survivors.remove(slow_victim)
+    headline(f"Kill {slow_victim.name}, which uses Serf's default failure detection")
+    slow_delays = kill(slow_victim, survivors)
 
     leaver = agents[-1]
-    stayers = [agent for agent in survivors if agent is not leaver]
-    headline(f"{leaver.name} leaves, which is no failure")
+    remaining = [agent for agent in survivors if agent is not leaver]
+    headline(f"Stop {leaver.name} gracefully: it is listed as left, not failed")
     leaver.process.send_signal(signal.SIGINT)
-    wait_for(lambda: all((agent.members().get(leaver.name) or {}).get("status") == "left" for agent in stayers), 20,
-             "the leave is seen as a leave")
+    wait_for(lambda: all((agent.members().get(leaver.name) or {}).get("status") == "left" for agent in remaining), 20,
+             "all agents to see the leave")
     run_cli(first, "members")
 
-    headline("in short")
-    print(f"   the cluster formed in {converged:.1f} s, an event was everywhere in {max(events):.2f} s,")
-    print(f"   and a kill was known to all after {max(kills) * 1000:.0f} ms with -detect, and after {max(slow_kills):.1f} s without")
+    headline("Summary")
+    print(f"   Cluster formed                    {converged:6.3f} s")
+    print(f"   Event reached all members         {max(events):6.3f} s")
+    print(f"   Failure detected with -detect     {max(fast_delays):6.3f} s")
+    print(f"   Failure detected without -detect  {max(slow_delays):6.3f} s")
     try:
         program = pathlib.Path(STARLING).relative_to(ROOT)
     except ValueError:
         program = STARLING
-    headline("your turn")
-    print("   scripts/demo --keep       leaves this cluster up, with its page for your browser")
-    print("   scripts/demo --million    a million members in one process")
+    headline("Next steps")
+    print("   scripts/demo --keep       keep this cluster running and explore its web page")
+    print("   scripts/demo --million    run a million members in one process")
     print(f"   {program} agent -node me -bind 127.0.0.1 -http-addr 127.0.0.1:7380")
-    print("                             an agent of your own; its page is at http://127.0.0.1:7380/\n", flush=True)
+    print("                             start your own agent, with its web page at http://127.0.0.1:7380/\n", flush=True)
 
 
 def keep(agents, page):
-    headline("the cluster stays up until you press Ctrl-C")
-    print(f"   {page}    its page: the members, who is missing, and why")
-    print(f"   {STARLING} members -rpc-addr={agents[0].rpc}\n", flush=True)
+    headline("The cluster keeps running until you press Ctrl-C")
+    print(f"   Web page:      {page}")
+    print(f"   Command line:  {STARLING} members -rpc-addr={agents[0].rpc}\n", flush=True)
     signal.pause()
 
 
@@ -231,7 +235,7 @@ def main():
     net = f"127.{random.randint(2, 250)}.{random.randint(0, 250)}"
     programs = [("starling", STARLING)] * 2 + [("serf", SERF)] * 2 + [("starling", STARLING)]
     if not SERF:
-        print("the Debian package serf is not installed: only starling agents take part")
+        print("demo: Serf is not installed (Debian package serf), so only starling agents will run")
         programs = [("starling", STARLING)] * 4
     directory = pathlib.Path(tempfile.mkdtemp(prefix="starling-demo-"))
     counts = {}
@@ -244,7 +248,7 @@ def main():
         agents.append(Agent(f"{kind}-{counts[kind]}", program, f"{net}.{number}", directory, options))
     good = False
     try:
-        play(agents)
+        run_demo(agents)
         good = True
         if "--keep" in sys.argv:
             keep(agents, f"http://{net}.1:7380/")
@@ -254,11 +258,11 @@ def main():
         if good:
             shutil.rmtree(directory)
         else:
-            print(f"the agents' logs are in {directory}", file=sys.stderr)
+            print(f"demo: the agent logs are in {directory}", file=sys.stderr)
 
 
 if __name__ == "__main__":
-    for number in (signal.SIGTERM, signal.SIGHUP):  # the agents end as after an interrupt
+    for number in (signal.SIGTERM, signal.SIGHUP):  # stop the agents, as after an interrupt
         signal.signal(number, lambda number, frame: sys.exit(128 + number))
     try:
         main()

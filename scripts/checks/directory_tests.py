@@ -3,8 +3,8 @@
 
     scripts/checks/directory_tests.py BUILD DIRECTORY [FILTER]
 
-BUILD is a configured build directory. What belongs to DIRECTORY is read from it: the test programs that meson knows, and the
-sources of each. A program of several directories runs only the tests whose source lies in DIRECTORY.
+BUILD is a configured build directory. Its meson introspection data lists the test programs and their sources. If a program
+covers several directories, only the tests whose source is in DIRECTORY are run.
 """
 import json
 import os
@@ -18,7 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
 def sources_of(target):
-    """The sources of a program as paths from the root of the tree; of several compiled as one, each."""
+    """Yields a target's sources relative to the root of the tree. Unity files are expanded to their sources."""
     for group in target["target_sources"]:
         for source in group.get("sources", []) + group.get("generated_sources", []):
             path = pathlib.Path(source)
@@ -32,7 +32,7 @@ def sources_of(target):
 
 
 def read_programs(build):
-    """(name of the target for ninja, command, sources under tests/) of each test that has some."""
+    """Returns (ninja target, command, sources under tests/) for each test that has such sources."""
     targets = {target["id"]: target for target in json.loads((build / "meson-info/intro-targets.json").read_text())}
     by_file = {os.path.normpath(target["filename"][0]): target for target in targets.values() if target["type"] == "executable"}
     programs = []
@@ -45,12 +45,12 @@ def read_programs(build):
 
 
 def inside(source, directory):
-    """Whether a source of a test belongs to a directory or noun: core/swim, agent, core/swim/rules."""
+    """Whether a test source belongs to a directory or module, such as core/swim, agent or core/swim/rules."""
     return source.startswith(f"tests/{directory}/") or source in (f"tests/{directory}_test.cc", f"tests/{directory}_fuzz.cc")
 
 
 def chosen_tests(command, directory, pattern, build):
-    """GoogleTest's names of the tests of this directory that the pattern takes."""
+    """Yields the GoogleTest names of the tests in this directory that match the pattern."""
     with tempfile.NamedTemporaryFile(suffix=".json") as listed:
         subprocess.run([*command, "--gtest_list_tests", f"--gtest_output=json:{listed.name}", f"--gtest_filter={pattern}"],
                        check=True, stdout=subprocess.DEVNULL, cwd=build)
@@ -68,21 +68,21 @@ def main():
     directory = re.sub(r"(_test|_fuzz)?\.(cc|h)$", "", directory)
     pattern = sys.argv[3] if len(sys.argv) > 3 else "*"
     programs = read_programs(build)
-    wanted = [(target, command) for target, command, sources in programs if any(inside(name, directory) for name in sources)]
-    if not wanted:
+    selected = [(target, command) for target, command, sources in programs if any(inside(name, directory) for name in sources)]
+    if not selected:
         there = sorted({os.path.dirname(name)[len("tests/"):] for _, _, sources in programs for name in sources})
-        print(f"test: no tests in '{directory}'. There are: {' '.join(there)}, and lint and interop", file=sys.stderr)
+        print(f"test: no tests in '{directory}'. Choose from: {' '.join(there)} lint interop", file=sys.stderr)
         return 2
 
-    # Only what failed is worth reading of a build.
-    built = subprocess.run([ROOT / "scripts/build", *dict.fromkeys(target for target, _ in wanted)], text=True,
+    # Show the build output only if the build fails.
+    built = subprocess.run([ROOT / "scripts/build", *dict.fromkeys(target for target, _ in selected)], text=True,
                            env=os.environ | {"BUILD_DIR": str(build)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if built.returncode != 0:
         print("\n".join(line for line in built.stdout.splitlines() if not line.startswith("[")))
         return 1
 
     failed = ran = 0
-    for target, command in wanted:
+    for target, command in selected:
         if target.endswith("_fuzz"):
             ran += 1
             failed += subprocess.run(command, cwd=build).returncode != 0
@@ -91,14 +91,14 @@ def main():
         if not names:
             continue
         ran += len(names)
-        # Names in a file of flags: an argument of the command line has a bound.
+        # Pass the names in a flag file, because the length of a command-line argument is limited.
         with tempfile.NamedTemporaryFile("w", suffix=".flags") as flags:
             flags.write(f"--gtest_filter={':'.join(names)}\n")
             flags.flush()
             brief = [] if pattern != "*" else ["--gtest_brief=1"]
             failed += subprocess.run([*command, f"--gtest_flagfile={flags.name}", *brief], cwd=build).returncode != 0
     if ran == 0:
-        print(f"test: no test in '{directory}' is called '{pattern}'", file=sys.stderr)
+        print(f"test: no test in '{directory}' matches '{pattern}'", file=sys.stderr)
         return 2
     return 1 if failed else 0
 

@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
-"""Every header compiles alone: whoever includes one needs nothing else before it.
+"""Checks that every header is self-contained: it compiles without any other include before it.
 
     scripts/checks/headers.py --cache DIRECTORY [--root ROOT] [--jobs N] [--skip PREFIX]... [--all] [--benchmarks]
 
-A header passes if a file holding only its #include compiles with the project's warnings as errors. One that its own .cc or
-_test.cc includes before anything else is proved by a build of each source alone (scripts/build), and
-is compiled here only with --all. What passed is
-remembered in the cache by the content of the header and of every project header it includes, so that a repeated run costs
-nothing. Headers of the DPDK port are left out where DPDK is not installed.
+A header passes if a file containing only its #include compiles with the project's warnings as errors. A header that is the
+first include of its own .cc or _test.cc is already verified by a non-unity build (scripts/build), and is compiled here only
+with --all. Passing results are cached by the content of the header and of every project header that it includes. The
+headers of the DPDK transport are skipped if DPDK is not installed.
 
-With --benchmarks it looks at the sources of bench/ instead, which no other test builds.
+--benchmarks checks the sources in bench/ instead, which no other test compiles.
 """
 import argparse
 import concurrent.futures
@@ -23,13 +22,13 @@ import sys
 DIRECTORIES = ["wire", "core", "io", "order", "sim", "agent", "tests", "bench"]
 FLAGS = ["-std=c++23", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
          "-Wno-missing-field-initializers", "-Werror", "-fsyntax-only",
-         # What the build defines for some targets.
+         # Macros that the build defines for some targets.
          '-DSTARLING_VERSION="0"', '-DSTARLING_SOURCE_DIR="/"']
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 
 
 def closure(root, header, texts):
-    """The header and every project file it includes, directly or not."""
+    """Returns the header and every project file that it includes, directly or indirectly."""
     found, todo = set(), [header]
     while todo:
         name = todo.pop()
@@ -43,7 +42,7 @@ def closure(root, header, texts):
     return sorted(found)
 
 
-def proved_by_build(root, header):
+def verified_by_build(root, header):
     """Whether the header's own source or test includes it first."""
     stem = header[:-len(".h")]
     for source in (root / f"{stem}.cc", root / "tests" / f"{stem}_test.cc"):
@@ -63,9 +62,9 @@ def main():
     parser.add_argument("--root", default=str(pathlib.Path(__file__).parents[2]))
     parser.add_argument("--cache", required=True)
     parser.add_argument("--jobs", type=int, default=2)
-    parser.add_argument("--skip", action="append", default=[], help="leave out headers whose path starts so")
-    parser.add_argument("--all", action="store_true", help="also those that the build proves")
-    parser.add_argument("--benchmarks", action="store_true", help="the sources of bench/ instead")
+    parser.add_argument("--skip", action="append", default=[], help="skip headers whose path starts with this prefix")
+    parser.add_argument("--all", action="store_true", help="also compile the headers that the build verifies")
+    parser.add_argument("--benchmarks", action="store_true", help="check the sources in bench/ instead")
     options = parser.parse_args()
     root = pathlib.Path(options.root).resolve()
     cache = pathlib.Path(options.cache)
@@ -82,12 +81,12 @@ def main():
     headers = sorted(path.relative_to(root).as_posix() for directory in DIRECTORIES for path in (root / directory).rglob("*.h"))
     if options.benchmarks:
         options.all = True
-        options.skip.append("bench/dpdk_")  # wants DPDK's own flags
+        options.skip.append("bench/dpdk_")  # needs DPDK's compiler flags
         headers = sorted(path.relative_to(root).as_posix() for path in (root / "bench").glob("*.cc"))
     headers = [name for name in headers if not any(name.startswith(prefix) for prefix in options.skip)]
     everything = len(headers)
     if not options.all:
-        headers = [name for name in headers if not proved_by_build(root, name)]
+        headers = [name for name in headers if not verified_by_build(root, name)]
 
     def check(name):
         key = hashlib.sha256((version + " ".join(FLAGS)).encode())
@@ -96,7 +95,7 @@ def main():
         passed = cache / key.hexdigest()
         if passed.exists():
             return name, None, True
-        source = f'#include "{name}"\n#include "{name}"  // twice: needs its guard\n'
+        source = f'#include "{name}"\n#include "{name}"  // included twice to test the include guard\n'
         if options.benchmarks:
             source = texts[name]
         run = subprocess.run([compiler, *FLAGS, f"-I{root}", "-xc++", "-"], input=source, capture_output=True,
@@ -113,7 +112,7 @@ def main():
             if error is not None:
                 failed += 1
                 print(f"{name} does not compile alone:\n" + "\n".join(error.splitlines()[:12]))
-    print(f"{everything} {'sources' if options.benchmarks else 'headers'}, {everything - len(headers)} proved by the build, {cached} known from before, "
+    print(f"{everything} {'sources' if options.benchmarks else 'headers'}, {everything - len(headers)} verified by the build, {cached} cached, "
           f"{failed} do not compile alone")
     return 1 if failed else 0
 

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""Every include points down.
+"""Checks the layering: includes may only refer to the same or a lower layer.
 
-A file belongs to the layer whose directory is the longest prefix of its path. It may include its own layer and every layer
-listed above it here; never a layer below it in this list, nor a neighbour on the same line unless the pair is allowed.
+A file belongs to the layer whose directory is the longest prefix of its path. It may include files of its own layer and of
+layers earlier in LAYERS. It may include a sibling layer, one on the same line, only if the pair is in SIBLINGS_ALLOWED.
 
-    scripts/checks/layers.py [ROOT]     exit 1 and one line per offending include
+    scripts/checks/layers.py [ROOT]     prints one line per violation and exits with status 1
 """
 import pathlib
 import re
 import sys
 
-# Bottom first. Directories on one line are neighbours.
+# Lowest layer first. Directories on the same line are siblings.
 LAYERS = [
     "wire/base",
     "wire",
@@ -51,29 +51,29 @@ LAYERS = [
     "tests bench examples",
 ]
 RANK = {directory: rank for rank, row in enumerate(LAYERS) for directory in row.split()}
-NEIGHBOURS_ALLOWED = {
+SIBLINGS_ALLOWED = {
     ("core/serf", "core/swim"),
     ("core/stream", "core/digest"),
     ("core/engine", "core"),
     ("core", "core/engine"),
 }
-# A file that picks among what stands above it, and why that is right.
-MAY_LOOK_UP = {
-    ("io/open.cc", "io/sockets"): "decides which ports to open",
-    ("io/open.cc", "io/uring"): "decides which ports to open",
-    ("io/open.cc", "io/dpdk"): "decides which ports to open",
-    ("io/open.cc", "io/memory"): "the same",
+# (file, higher layer) pairs that are allowed, with the reason.
+UPWARD_INCLUDES_ALLOWED = {
+    ("io/open.cc", "io/sockets"): "selects the transport to open",
+    ("io/open.cc", "io/uring"): "selects the transport to open",
+    ("io/open.cc", "io/dpdk"): "selects the transport to open",
+    ("io/open.cc", "io/memory"): "selects the transport to open",
 }
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
 
 def layer_of(path):
-    """The directory in LAYERS that holds this path, or None."""
+    """Returns the directory in LAYERS that contains this path, or None."""
     return max((directory for directory in RANK if path.startswith(directory + "/")), key=len, default=None)
 
 
 def violations(root):
-    """Yields (file, line, message) for each include that points up or sideways."""
+    """Yields (file, line, message) for each include of a higher or sibling layer."""
     for directory in sorted({name.split("/")[0] for name in RANK}):
         for file in sorted((root / directory).rglob("*")):
             if file.suffix not in {".h", ".cc", ".def"}:
@@ -88,18 +88,18 @@ def violations(root):
                 there = layer_of(target)
                 if there is None:
                     if "/" in target and target.split("/")[0] in {f.split("/")[0] for f in RANK}:
-                        yield name, number, f"{target} is on no layer; add its directory to LAYERS"
+                        yield name, number, f"{target} belongs to no layer; add its directory to LAYERS"
                     elif target.startswith("../") or not (root / target).is_file():
                         yield name, number, f'"{target}" is not a path from the root of the tree'
                     continue
-                if (name, there) in MAY_LOOK_UP:
+                if (name, there) in UPWARD_INCLUDES_ALLOWED:
                     continue
                 if RANK[there] > RANK[here]:
-                    yield name, number, f"{here} must not include {target}: it stands above"
+                    yield name, number, f"{here} must not include {target}: it is in a higher layer"
                 elif (RANK[there] == RANK[here] and there != here
-                      and (here, there) not in NEIGHBOURS_ALLOWED
+                      and (here, there) not in SIBLINGS_ALLOWED
                       and RANK[here] != len(LAYERS) - 1):
-                    yield name, number, f"{here} must not include its neighbour {target}"
+                    yield name, number, f"{here} must not include {target}: it is in a sibling layer"
 
 
 def main():
@@ -109,7 +109,7 @@ def main():
         print(f"{name}:{number}: {message}")
         bad += 1
     if bad:
-        print(f"{bad} includes do not point down")
+        print(f"{bad} includes violate the layering")
     return 1 if bad else 0
 
 

@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
-"""What pages and comments name exists.
+"""Checks that references in the documentation and in comments resolve.
 
-    scripts/checks/pages.py [ROOT]     exit 1 and one line per name that leads nowhere
+    scripts/checks/pages.py [ROOT]     prints one line per broken reference and exits with status 1
 
-Looked at are
-  * sections of docs/protocol, in comments and pages: `protocol/memberlist section 10.2`, `protocol/serf sections 8 and 9`, and `section 10.2`
-    alone, which means a document that the same file names, if it names one;
+It checks:
+  * sections of docs/protocol, in comments and pages: `protocol/memberlist section 10.2`, `protocol/serf sections 8 and 9`, and a
+    bare `section 10.2`, which refers to a document cited in the same file, if there is one;
   * paths from the root of the tree, in comments and in the code spans, code blocks and links of pages; `*` and `{h,cc}` work as in a shell;
-  * files without a directory, and names of the code, in the code spans of pages: `shard.h`, `Shard::poll`, `budget_of()`, `packet_bytes`;
-  * `core/engine/shard.h: poll`: that this file has this name;
-  * tests: `Suite.Name`, `Suite.*`;
-  * code blocks that begin with `// FILE`: the rest stands in that file, word by word;
-  * tables: a row with more cells than its head loses them; a bar inside a cell is written `\\|`;
-  * headings that links lead to; and every heading of docs/decisions has a link in its index.
+  * file names and identifiers in the code spans of pages: `shard.h`, `Shard::poll`, `budget_of()`, `packet_bytes`;
+  * `core/engine/shard.h: poll`: the file must contain the identifier;
+  * test names: `Suite.Name`, `Suite.*`;
+  * code blocks that begin with `// FILE`: the rest must appear verbatim in that file;
+  * tables: every row must have as many cells as the header; write a bar inside a cell as `\\|`;
+  * link anchors, which must match a heading; every heading in docs/decisions must be linked from its index.
 """
 import functools
 import pathlib
@@ -20,20 +20,20 @@ import re
 import sys
 
 SOURCES = {".h", ".cc", ".def", ".py", ".build", ".go"}
-# What a build or a checkout may leave at the root.
-NOT_OURS = re.compile(r"\.|build|shared$|__pycache__$")
-THIS_CHECKS_TEST = "tests/lint/pages_test.py"  # full of names that lead nowhere
+# Top-level directories that a build or a checkout may create.
+IGNORED_DIRECTORIES = re.compile(r"\.|build|shared$|__pycache__$")
+OWN_TEST = "tests/lint/pages_test.py"  # contains broken references on purpose
 PROTOCOLS = ["memberlist", "serf"]
 
-GAP = r"(?:\s+(?:(?://|#)\s+)?)"  # also from one line of a comment to the next
+GAP = r"(?:\s+(?:(?://|#)\s+)?)"  # whitespace, including a line break inside a comment
 NUMBER = r"\d+(?:\.\d+)*(?: step \d+)?"
 NUMBERS = rf"({NUMBER}(?:(?:,|-|,?{GAP}(?:and|to|or)){GAP}?{NUMBER})*)"
 SECTION = re.compile(rf"(?:protocol/({'|'.join(PROTOCOLS)})(?:\.md)?,?{GAP}(?:sections?{GAP})?|(RFC \d+,?{GAP})?\b[Ss]ections?{GAP}|§){NUMBERS}")
 
-# Names that pages use and the code does not have, and why that is right.
+# Identifiers that appear in pages but not in the code, with the reason.
 FOREIGN_NAMES = {
-    "functions_and_variables": "STYLE.md shows how names are written",
-    "private_members_": "the same",
+    "functions_and_variables": "a naming example in STYLE.md",
+    "private_members_": "a naming example in STYLE.md",
 }
 
 
@@ -41,12 +41,12 @@ def walk(root):
     for path in sorted(root.iterdir()):
         if path.is_file():
             yield path
-        elif path.is_dir() and not path.is_symlink() and not NOT_OURS.match(path.name):
+        elif path.is_dir() and not path.is_symlink() and not IGNORED_DIRECTORIES.match(path.name):
             yield from (found for found in sorted(path.rglob("*")) if found.is_file() and "__pycache__" not in found.parts)
 
 
 def slug(heading):
-    """The anchor that a heading gets."""
+    """Returns the anchor of a Markdown heading."""
     return re.sub(r"\s", "-", re.sub(r"[^\w\s-]", "", heading.strip().lower()))
 
 
@@ -55,21 +55,21 @@ class Tree:
         self.root = root
         self.texts = {path.relative_to(root).as_posix(): path.read_text(errors="replace") for path in walk(root)
                       if path.suffix in SOURCES | {".md"} or path.parent.name == "scripts"}
-        self.texts.pop(THIS_CHECKS_TEST, None)
+        self.texts.pop(OWN_TEST, None)
         self.file_names = {path.name for path in walk(root)}
-        tops = sorted(path.name for path in root.iterdir() if path.is_dir() and not NOT_OURS.match(path.name))
+        tops = sorted(path.name for path in root.iterdir() if path.is_dir() and not IGNORED_DIRECTORIES.match(path.name))
         self.path = re.compile(rf"(?<![\w/.~$:-])(?:{'|'.join(map(re.escape, tops)) or '(?!)'})/[\w./*{{}},-]*[\w*}}/]")
         self.sections = {name: set(re.findall(r"^#+ (\d+(?:\.\d+)*)\.? ", self.texts.get(f"docs/protocol/{name}.md", ""), re.MULTILINE))
                          for name in PROTOCOLS}
 
     @functools.cached_property
     def words(self):
-        """Every word of the sources."""
+        """The set of all words in the sources."""
         return {word for name, text in self.texts.items() if not name.endswith(".md") for word in re.findall(r"\w+", text)}
 
     @functools.cached_property
     def tests(self):
-        """Names of GoogleTest, `Suite.Name` and `Suite.*`."""
+        """The GoogleTest names, as `Suite.Name` and `Suite.*`."""
         found = {match for text in self.texts.values() for match in re.findall(r"^TEST\w*\((\w+),\s*(\w+)\)", text, re.MULTILINE)}
         return {f"{suite}.{name}" for suite, name in found} | {f"{suite}.*" for suite, _ in found}
 
@@ -78,7 +78,7 @@ class Tree:
         return "\n".join(word for word in self.words if "_" in word)
 
     def has_name(self, name):
-        """A name with underscores may be part of a longer one, and its N any number."""
+        """Whether the sources contain `name`. A name with underscores may be part of a longer one; a final _N is ignored."""
         return name in self.words or name in FOREIGN_NAMES or ("_" in name and name.removesuffix("_N") in self.long_words)
 
     @functools.lru_cache(maxsize=None)
@@ -86,16 +86,16 @@ class Tree:
         braces = re.search(r"\{([^{}]*)\}", path)
         if braces:
             return all(self.exists(path[:braces.start()] + choice + path[braces.end():]) for choice in braces[1].split(","))
-        if "/bin/" in path or "NAME" in path:  # what a script of the tree builds there; any name
+        if "/bin/" in path or "NAME" in path:  # generated by a script, or a placeholder
             return True
-        if any(self.root.glob(path)) or any(self.root.glob(path + ".*")):  # a noun is named without its ending
+        if any(self.root.glob(path)) or any(self.root.glob(path + ".*")):  # a module may be named without its extension
             return True
         directory, _, program = path.rpartition("/")
         return f"executable('{program}'" in self.texts.get(f"{directory}/meson.build", "")
 
 
 def sections(tree, name, text):
-    """Yields (offset, complaint)."""
+    """Yields (offset, error) for each reference to a missing protocol section."""
     own = re.fullmatch(r"docs/protocol/(\w+)\.md", name)
     cited = [own[1]] if own else [match[1] for match in SECTION.finditer(text) if match[1]] or PROTOCOLS
     for match in SECTION.finditer(text):
@@ -111,30 +111,30 @@ def sections(tree, name, text):
 def paths(tree, text, start=0):
     for match in tree.path.finditer(text):
         if not tree.exists(match[0]):
-            yield start + match.start(), f"there is no {match[0]}"
+            yield start + match.start(), f"no such path: {match[0]}"
 
 
 def comments(text, suffix):
-    mark = "//" if suffix in {".h", ".cc", ".def", ".go"} else "#"
-    return re.finditer(rf"(?:^|\s){mark} .*", text)
+    marker = "//" if suffix in {".h", ".cc", ".def", ".go"} else "#"
+    return re.finditer(rf"(?:^|\s){marker} .*", text)
 
 
 def span(tree, code):
-    """What is wrong with the code span of a page, or nothing."""
-    place = re.fullmatch(r"([\w./-]+\.\w+): ([\w:~, ]+)(?:\(\))?", code)
-    if place and "/" in place[1]:
-        known = set(re.findall(r"\w+", tree.texts.get(place[1], "")))
-        for word in re.findall(r"\w+", place[2]):
+    """Returns the error for a code span of a page, or an empty string."""
+    location = re.fullmatch(r"([\w./-]+\.\w+): ([\w:~, ]+)(?:\(\))?", code)
+    if location and "/" in location[1]:
+        known = set(re.findall(r"\w+", tree.texts.get(location[1], "")))
+        for word in re.findall(r"\w+", location[2]):
             if word not in known:
-                return f"{place[1]} has no {word}"
+                return f"{location[1]} does not contain {word}"
     elif re.fullmatch(r"[a-zA-Z][\w-]*\.(h|cc|def|py|md)", code):
-        return "" if code in tree.file_names else f"there is no file {code}"
+        return "" if code in tree.file_names else f"no such file: {code}"
     elif re.fullmatch(r"[A-Z]\w*[a-z]\w*\.(\w+|\*)", code):
-        return "" if code in tree.tests else f"there is no test {code}"
+        return "" if code in tree.tests else f"no such test: {code}"
     elif re.fullmatch(r"(\w+::)+~?\w+(\(\))?|\w+\(\)|[a-z]\w*_\w+", code) and not code.startswith("std::"):
         for word in re.findall(r"\w+", code):
             if not tree.has_name(word):
-                return f"the code has no {word}"
+                return f"no such identifier: {word}"
     return ""
 
 
@@ -143,13 +143,13 @@ def anchors(text):
 
 
 def tables(text):
-    """Yields (offset, complaint) for rows that have another number of cells than the first of their table."""
-    wanted = None
+    """Yields (offset, error) for each row whose cell count differs from that of its table's first row."""
+    expected = None
     for match in re.finditer(r".*\n?", text):
         bars = len(re.findall(r"(?<!\\)\|", match[0])) if match[0].startswith("|") else None
-        if bars and wanted and bars != wanted:
-            yield match.start(), f"this row has {bars - 1} cells, its table {wanted - 1}"
-        wanted = bars and (wanted or bars)
+        if bars and expected and bars != expected:
+            yield match.start(), f"table row has {bars - 1} cells, expected {expected - 1}"
+        expected = bars and (expected or bars)
 
 
 def page(tree, name, text):
@@ -158,29 +158,29 @@ def page(tree, name, text):
         yield from paths(tree, text[start:end], start)
         quoted = re.match(r"```\w*\n// (\S+/\S+)\n(.*)```", text[start:end], re.DOTALL)
         if quoted and quoted[2] not in tree.texts.get(quoted[1], ""):
-            yield start, f"{quoted[1]} has no such lines"
+            yield start, f"{quoted[1]} does not contain the quoted lines"
     for start, end in fences:
         text = text[:start] + re.sub(r"[^\n]", " ", text[start:end]) + text[end:]
     yield from tables(text)
     for match in re.finditer(r"`([^`\n]+)`", text):
         yield from paths(tree, match[1], match.start(1))
-        # The protocols speak of names in other programs.
-        complaint = "" if name.startswith("docs/protocol/") else span(tree, match[1])
-        if complaint:
-            yield match.start(), complaint
+        # The protocol documents refer to identifiers in other programs.
+        error = "" if name.startswith("docs/protocol/") else span(tree, match[1])
+        if error:
+            yield match.start(), error
     for match in re.finditer(r"\]\(([^)\s]*)\)", text):
         target, _, anchor = match[1].partition("#")
         if ":" in target:
             continue
         file = (tree.root / name).parent / target if target else tree.root / name
         if not file.exists():
-            yield match.start(), f"the link {match[1]} leads nowhere"
+            yield match.start(), f"broken link: {match[1]}"
         elif anchor and anchor not in anchors(file.read_text()):
             yield match.start(), f"{match[1]}: no such heading"
 
 
 def index(tree):
-    """Yields (file, offset, complaint) for each decision that the index lacks."""
+    """Yields (file, offset, error) for each decision that is missing from the index."""
     links = tree.texts.get("docs/decisions/README.md", "")
     for name, text in tree.texts.items():
         if name.startswith("docs/decisions/") and not name.endswith("README.md"):
@@ -194,17 +194,17 @@ def main():
     bad = 0
     missing = list(index(tree))
     for name, text in tree.texts.items():
-        found = list(sections(tree, name, text)) + [(offset, complaint) for file, offset, complaint in missing if file == name]
+        found = list(sections(tree, name, text)) + [(offset, error) for file, offset, error in missing if file == name]
         if name.endswith(".md"):
             found += page(tree, name, text)
         else:
             for comment in comments(text, pathlib.PurePath(name).suffix):
                 found += paths(tree, comment[0], comment.start())
-        for offset, complaint in sorted(found):
-            print(f"{name}:{text.count(chr(10), 0, offset) + 1}: {complaint}")
+        for offset, error in sorted(found):
+            print(f"{name}:{text.count(chr(10), 0, offset) + 1}: {error}")
             bad += 1
     if bad:
-        print(f"{bad} names lead nowhere")
+        print(f"{bad} broken references")
     return 1 if bad else 0
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""What STYLE.md asks and a script can see, beyond formatting and include direction.
+"""Checks the rules of STYLE.md other than formatting, include direction and wording.
 
-    scripts/checks/tidy.py [ROOT]     exit 1 and one line per offence
+    scripts/checks/tidy.py [ROOT]     prints one line per violation and exits with status 1
 """
 import pathlib
 import re
@@ -13,7 +13,7 @@ TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", "
 TAB_SUFFIXES = {".go"}
 SHARD_LINES_MAX = 400
 
-# What | pattern in code (comments and literals removed) | directories where it is banned | paths excepted, with the reason.
+# Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths with reasons.
 BANNED = [
     ("a clock", r"\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b",
      ["wire", "core", "sim", "order"], {}),
@@ -23,34 +23,34 @@ BANNED = [
     ("an exception", r"\b(throw|try|catch)\b", ["wire", "core", "io", "sim"], {}),
     ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", ["wire", "core", "sim"], {}),
     ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", ["wire", "core", "io", "sim"],
-     {"wire/base/check.cc": "says its last words before it stops the program",
-      "sim/main.cc": "a program, whose output this is", "sim/order_check.cc": "the same"}),
+     {"wire/base/check.cc": "prints the failed check before it aborts",
+      "sim/main.cc": "a command-line program", "sim/order_check.cc": "a command-line program"}),
     ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], {}),
     ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "order", "sim", "agent", "tests", "bench"],
-     {"io/dpdk/": "the one place that knows DPDK", "tests/io/dpdk/": "its tests", "bench/": "compares with it"}),
+     {"io/dpdk/": "the DPDK transport", "tests/io/dpdk/": "tests of the DPDK transport", "bench/": "DPDK benchmarks"}),
 ]
 
-# Sources without a test at the mirrored path, and why that is right.
+# Sources that need no test at the mirrored path, with the reason.
 UNTESTED = {
-    "sim/main.cc": "prints what the campaign and the probes return; the smoke campaign runs the program",
-    "sim/order_check.cc": "gives lines to a reader that has a test, and prints what the checker says",
+    "sim/main.cc": "only prints results; the smoke campaign runs the program",
+    "sim/order_check.cc": "only connects a parser and a checker, which have tests",
     "agent/cli/main.cc": "one call; the interop suite runs the program",
-    "agent/http/no_server.cc": "one sentence, in builds without libmicrohttpd",
-    "agent/render/no_template.cc": "one sentence, in builds without mustache",
+    "agent/http/no_server.cc": "only returns an error, in builds without libmicrohttpd",
+    "agent/render/no_template.cc": "only returns an error, in builds without mustache",
 }
 
 
-# Members of Node that belong to a file or two, and to which, besides Node itself.
-NODE_PARTS = {
+# Fields of ShardState that only the listed files, and ShardState itself, may access.
+PRIVATE_FIELDS = {
     "probing": ["core/node/probe_index", "core/rounds/probe", "core/shard/shard_impl"],
     "gossiping": ["core/node/send", "core/rounds/gossip"],
-    "pace": ["core/node/overload", "core/node/send", "core/rounds/probe", "core/shard/shard_impl"],
+    "overload": ["core/node/overload", "core/node/send", "core/rounds/probe", "core/shard/shard_impl"],
     "reaping": ["core/node/remove", "core/rounds/reap"],
     "merging": ["core/exchange/merge"],
-    "image": ["core/exchange/local_state_gather", "core/exchange/local_state"],
-    "talking": ["core/exchange/event_fetch", "core/rounds/event_gossip"],
+    "local_state_gather": ["core/exchange/local_state_gather", "core/exchange/local_state"],
+    "event_gossip": ["core/exchange/event_fetch", "core/rounds/event_gossip"],
     "ordered": ["core/members/user_events", "core/shard/commands_in"],
-    "rumour_round": ["core/rounds/event_gossip"],
+    "event_round": ["core/rounds/event_gossip"],
     "event_lists": ["core/exchange/event_fetch"],
     "event_tracing": ["core/exchange/event_trace"],
     "event_repair": ["core/exchange/event_repair", "core/members/user_events"],
@@ -61,9 +61,9 @@ NODE_PARTS = {
     "commands": ["core/shard/commands_in", "core/shard/shard_messages_in"],
     "keyring": ["core/shard/rekey"],
     "quorum_probes": ["core/rounds/quorum_probe", "core/rounds/suspicion_timeout"],
-    "tethers": ["core/exchange/liveness_accept", "core/rounds/liveness_dial"],
-    "wanted_events": ["core/exchange/event_fetch", "core/members/user_events"],
-    "wanted_members": ["core/exchange/member_fetch", "core/members/alive"],
+    "liveness_connections": ["core/exchange/liveness_accept", "core/rounds/liveness_dial"],
+    "event_wants": ["core/exchange/event_fetch", "core/members/user_events"],
+    "member_wants": ["core/exchange/member_fetch", "core/members/alive"],
     "open_queries": ["core/shard/queries"],
     "answerable": ["core/shard/queries"],
     "waiters": ["core/shard/commands_in", "core/shard/leave"],
@@ -71,16 +71,17 @@ NODE_PARTS = {
     "coordinate_payload": ["core/node/coordinate_update"],
 }
 SOURCE_LINES_MAX = 500
-# Longer sources and tests, and why they are not divided.
+# Files that may exceed the limit, with the reason.
 LONG = {"agent/config/options.h": "a table with a row for each option",
-        "agent/http/server.cc": "one class that the library calls back, and nothing else is to know the library"}
+        "agent/http/server.cc": "one class that hides libmicrohttpd from the rest of the agent"}
+
+COMMENT_OR_LITERAL = re.compile(
+    r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])+\'', re.S)
 
 
 def code_only(text):
-    """The text with comments and literals blanked, line numbers kept."""
-    pattern = re.compile(
-        r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])+\'', re.S)
-    return pattern.sub(lambda match: re.sub(r"[^\n]", " ", match[0]), text)
+    """Replaces comments and literals with spaces, preserving line numbers."""
+    return COMMENT_OR_LITERAL.sub(lambda match: re.sub(r"[^\n]", " ", match[0]), text)
 
 
 def sources(root, directories, suffixes):
@@ -136,7 +137,7 @@ def built_sources(root):
 
 
 def walk(root):
-    """Every text file of the tree, leaving out what git ignores."""
+    """Yields every file of the tree except build output and caches."""
     for path in sorted(root.iterdir()):
         if path.name.startswith((".git", "build", ".cache", "__pycache__")) and path.name != ".gitignore":
             continue
@@ -153,7 +154,7 @@ def clean_text(root):
             continue
         name = path.relative_to(root).as_posix()
         data = path.read_bytes()
-        allowed = {9, 10} if path.suffix in TAB_SUFFIXES or name == "debian/rules" else {10}  # make wants tabs
+        allowed = {9, 10} if path.suffix in TAB_SUFFIXES or name == "debian/rules" else {10}  # make requires tabs
         for number, line in enumerate(data.split(b"\n"), 1):
             for byte in line:
                 if (byte < 32 and byte not in allowed) or byte == 127:
@@ -182,36 +183,41 @@ def short_shard(root):
             yield f"core/shard/shard_impl.cc: {lines} lines; composition stays under {SHARD_LINES_MAX}"
 
 
-def parts_of_node(root):
-    """One file does not touch what another remembers."""
-    member = re.compile(r"\bnode_?\.(" + "|".join(NODE_PARTS) + r")\b")
+def private_fields(root):
+    """Only the files listed in PRIVATE_FIELDS may access a field."""
+    header = root / "core/node/shard_state.h"
+    if header.exists():
+        declared = set(re.findall(r"(\w+);", code_only(header.read_text())))
+        for field in sorted(set(PRIVATE_FIELDS) - declared):
+            yield f"core/node/shard_state.h: no field {field}; update PRIVATE_FIELDS"
+    member = re.compile(r"\bshard_?\.(" + "|".join(PRIVATE_FIELDS) + r")\b")
     for name, path in sources(root, ["core"], {".h", ".cc"}):
         if name.startswith("core/node/shard_state."):
             continue
         code = code_only(path.read_text(errors="replace"))
         for match in member.finditer(code):
-            if name.rsplit(".", 1)[0] not in NODE_PARTS[match[1]]:
+            if name.rsplit(".", 1)[0] not in PRIVATE_FIELDS[match[1]]:
                 line = code.count("\n", 0, match.start()) + 1
-                yield f"{name}:{line}: node.{match[1]} belongs to {' and '.join(NODE_PARTS[match[1]])}"
+                yield f"{name}:{line}: shard.{match[1]} belongs to {' and '.join(PRIVATE_FIELDS[match[1]])}"
 
 
 def short_sources(root):
     for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".h", ".cc", ".py"}):
         lines = path.read_text(errors="replace").count("\n")
         if lines > SOURCE_LINES_MAX and name not in LONG:
-            yield f"{name}: {lines} lines; divide it, or say in LONG why not"
+            yield f"{name}: {lines} lines; split it, or add it to LONG with a reason"
 
 
 def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2]).resolve()
     bad = 0
     for rule in (banned_words, tests_beside_sources, built_sources, clean_text, one_title, short_shard,
-                 parts_of_node, short_sources):
-        for offence in rule(root):
-            print(offence)
+                 private_fields, short_sources):
+        for violation in rule(root):
+            print(violation)
             bad += 1
     if bad:
-        print(f"{bad} offences")
+        print(f"{bad} violations")
     return 1 if bad else 0
 
 

@@ -1,8 +1,8 @@
-// Calendar: what is due at which tick, for millions of small things at a time.
+// A timing wheel (Varghese, Lauck 1987) for millions of small items.
 //
-// A ring of ticks, each with a chain of chunks. Within a tick the order is arbitrary, and the same
-// in every run. Chunks are used again, so the memory is that of the most that were due at once.
-// Owned by one run of the model; one thread.
+// Each tick of the ring has a list of chunks. The order within a tick is arbitrary but
+// deterministic. Chunks are reused, so memory is proportional to the peak number of pending items.
+// Owned by one run of the model; single-threaded.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@ namespace starling::sim::lab {
 template <class Item>
 class Calendar {
  public:
-  // Nothing is ever due more than `farthest` ticks ahead.
+  // `farthest` is the maximum number of ticks by which an item may be scheduled ahead.
   explicit Calendar(std::uint32_t farthest) : ring_(std::bit_ceil(farthest + 1u)) {}
 
   std::uint64_t now() const { return now_; }
@@ -33,8 +33,8 @@ class Calendar {
     ++size_;
   }
 
-  // Goes to the next tick at which something is due, and hands all of it to `take`, which may put
-  // more. There has to be something.
+  // Advances to the next tick that has items and passes each to `take`, which may schedule more.
+  // The calendar must not be empty.
   template <class Take>
   void advance(Take&& take) {
     CHECK(size_ > 0);

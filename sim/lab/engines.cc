@@ -15,11 +15,11 @@
 namespace starling::sim::lab {
 namespace {
 
-constexpr std::uint32_t event_bytes_max = 1'000;  // more fits into no datagram
-constexpr std::uint32_t probes_waited_for = 60;   // by each member: who lacks it then, lacks it
+constexpr std::uint32_t event_bytes_max = 1'000;  // a larger event does not fit into a datagram
+constexpr std::uint32_t probes_waited_for = 60;   // probe intervals until a member counts as missed
 constexpr EnvelopeLimits limits{.inflated_bytes_max = 1 << 12, .nesting_max = 2, .parts_max = 128};
 
-// Adds up what is sent about one event.
+// Counts the traffic that one event causes.
 class Tally {
  public:
   explicit Tally(std::size_t members)
@@ -39,7 +39,7 @@ class Tally {
       bytes += part.size() + compound_part_overhead_bytes;
     }
     if (messages == 0) return;
-    // Whatever else there is in the packet would have been sent anyway.
+    // Any other message in the packet would have been sent anyway.
     const bool alone = messages == parts.size();
     outcome_.packets += alone ? 1 : 0;
     outcome_.bytes += alone ? packet_bytes(static_cast<std::uint32_t>(datagram.size())) : bytes;
@@ -53,7 +53,7 @@ class Tally {
   std::size_t arrivals() const { return outcome_.arrivals_us.size(); }
 
   Outcome outcome() && {
-    outcome_.judged = static_cast<std::uint32_t>(found_.size());
+    outcome_.eligible = static_cast<std::uint32_t>(found_.size());
     std::ranges::sort(outcome_.arrivals_us);
     return std::move(outcome_);
   }
@@ -66,10 +66,10 @@ class Tally {
     }
     Way back() const { return {to, from}; }
   };
-  // What a message has earned an answer for, and whether a probe led to it.
+  // Why a response is expected: because of the stop rule, or because of a probe.
   enum class Asked : std::uint8_t { nothing, by_rule, by_probe };
 
-  // False: it is about something else.
+  // Counts a message. Returns false if it is unrelated to the event.
   bool take(Way way, Bytes message) {
     if (message[0] == std::byte{extension_message_type}) {
       const auto extension = decode_extension(message.subspan(1));
@@ -84,7 +84,7 @@ class Tally {
     if (answers(way) == Asked::nothing) tell(way, Asked::by_rule, 1);
     return true;
   }
-  // Somebody is told without having asked for the event.
+  // Counts an event or id that was sent without a request for the event.
   void tell(Way way, Asked why, std::size_t count) {
     if (why != Asked::by_probe) outcome_.told += count;
     found_[index_of(way.to)] = why == Asked::by_probe;
@@ -109,7 +109,7 @@ class Tally {
     ++outcome_.told;
     return true;
   }
-  // Of checksums that differ one earns a list, by the rule; every other list is a probe's.
+  // A checksum mismatch triggers one id list under the stop rule. Probes trigger all other lists.
   bool on(Way way, const EventChecksumReply& message) {
     if (!message.equal) asked_[way.back().number()] = Asked::by_rule;
     return true;
@@ -129,20 +129,20 @@ class Tally {
   EnvelopeDecoder envelope_decoder_;
   Cipher cipher_{Keyring{}};
   std::array<Bytes, limits.parts_max> parts_;
-  std::unordered_map<std::uint32_t, Asked> asked_;  // by the way of the answer
-  std::vector<bool> found_;                         // told last because of a probe
+  std::unordered_map<std::uint32_t, Asked> asked_;  // by the route of the response
+  std::vector<bool> found_;                         // by node: a probe caused the last announcement
   Outcome outcome_;
 };
 
-// The next seed with which there are exactly as many strangers as the share says.
+// Advances the seed until the number of Serf peers matches the configured share exactly.
 void match_strangers(WorldOptions& options) {
-  const auto wanted = std::lround(options.strangers * static_cast<double>(options.nodes));
+  const auto wanted = std::lround(options.serf_share * static_cast<double>(options.nodes));
   const auto count = [&] {
-    long strangers = 0;
+    long serf_peers = 0;
     for (std::size_t i = 0; i < options.nodes; ++i) {
-      strangers += is_serf_peer(options, NodeId{static_cast<std::uint16_t>(i)}) ? 1 : 0;
+      serf_peers += is_serf_peer(options, NodeId{static_cast<std::uint16_t>(i)}) ? 1 : 0;
     }
-    return strangers;
+    return serf_peers;
   };
   while (count() != wanted) ++options.seed;
 }
@@ -158,8 +158,8 @@ WorldOptions world_options(const Experiment& experiment, std::uint64_t seed) {
   options.serf.user_event_bytes_max =
       std::max<std::size_t>(options.serf.user_event_bytes_max, experiment.event_bytes);
   options.short_polls = 0;
-  options.compress = false;  // the same letter again and again is no event
-  options.strangers = experiment.rule.kind == StopKind::count ? 1 : experiment.strangers;
+  options.compress = false;  // the repetitive payload would compress unrealistically well
+  options.serf_share = experiment.rule.kind == StopKind::count ? 1 : experiment.serf_share;
   options.latency.drawn = [latency = experiment.latency](NodeId from, NodeId to, Random& random) {
     return latency.draw(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), random);
   };
@@ -171,20 +171,20 @@ WorldOptions world_options(const Experiment& experiment, std::uint64_t seed) {
 
 std::optional<std::string> problem_for_engines(const Experiment& experiment) {
   if (experiment.members > nodes_max) {
-    return "engines can be at most " + std::to_string(nodes_max) + " members";
+    return "engines support at most " + std::to_string(nodes_max) + " members";
   }
   if (experiment.event_bytes > event_bytes_max) {
-    return "engines gossip events of at most " + std::to_string(event_bytes_max) + " bytes";
+    return "engines support events of at most " + std::to_string(event_bytes_max) + " bytes";
   }
-  if (experiment.churn > 0) return "members of engines cannot come and go meanwhile";
-  if (experiment.busy) return "engines have nothing else to tell";
+  if (experiment.churn > 0) return "engines do not support -churn";
+  if (experiment.busy) return "engines do not support -busy";
   const bool counts = experiment.rule.kind == StopKind::count;
-  if (!experiment.repair && !counts) return "engines always look for what gossip has missed";
+  if (!experiment.repair && !counts) return "engines support -no-repair only with the rule count";
   return std::nullopt;
 }
 
 std::uint64_t engines_memory(const Experiment& experiment) {
-  // Measured: what an engine has touched, and a row of its table with what the world keeps of it.
+  // Measured: the resident memory of an engine, and of one member row including the checkers' copy.
   constexpr std::uint64_t an_engine = 2u << 20;
   constexpr std::uint64_t a_row = 500;
   return experiment.members * (an_engine + a_row * experiment.members);
@@ -200,7 +200,8 @@ EngineCluster::EngineCluster(const Experiment& experiment, std::uint64_t seed)
   world_.network().conditions().loss = experiment.loss;
 }
 
-// As sim/probe.h does it, but thousands of members are not compared whenever one learns of another.
+// Like settle() in sim/probe.h, but checks convergence only periodically. A check after every
+// change would be too slow for thousands of members.
 void EngineCluster::start() {
   constexpr Duration together = std::chrono::seconds(1);
   constexpr Duration look = std::chrono::milliseconds(200);
@@ -214,11 +215,11 @@ void EngineCluster::start() {
     CHECK(world_.now() < end);
     world_.run_until(world_.now() + look);
   }
-  // What joining has left in the queues.
+  // Let the join traffic drain from the queues.
   world_.run_until(world_.now() + std::chrono::seconds(10));
 }
 
-// As many events as a list names: without them lists would be shorter than they usually are.
+// Sends enough events to fill an id list, so that lists have their usual size.
 void EngineCluster::make_history() {
   for (std::uint32_t i = 0; i < listed_events; ++i) {
     CHECK(world_.send_user_event(draw_sender(), "earlier-" + std::to_string(i), ""));
@@ -227,12 +228,12 @@ void EngineCluster::make_history() {
   world_.run_until(world_.now() + stop_rounds_max * experiment_.timing.event_interval);
 }
 
-// For so long a member may talk about an event after it has learned of it.
+// Returns the maximum time for which a member gossips an event after receiving it.
 Duration EngineCluster::longest_talk(StopRule rule) const {
   const Timing& timing = experiment_.timing;
   const bool counts = rule.kind == StopKind::count;
   GossipProgress progress;
-  while (!next_step(rule, progress, experiment_.members, 0).over) {
+  while (!next_step(rule, progress, experiment_.members, 0).done) {
     ++progress.rounds;
     if (counts) progress.sent = static_cast<std::uint8_t>(progress.sent + timing.gossip_nodes);
   }
@@ -249,7 +250,7 @@ NodeId EngineCluster::draw_sender() {
 
 Outcome EngineCluster::run(StopRule rule) {
   const Timing& timing = experiment_.timing;
-  // Everybody's timers are at another phase each time.
+  // Vary the phase of the nodes' timers between runs.
   world_.run_until(world_.now() + random_.between(Duration::zero(),
                                                   timing.probe_interval + timing.gossip_interval));
   Tally tally(experiment_.members);
@@ -258,8 +259,8 @@ Outcome EngineCluster::run(StopRule rule) {
   const std::string payload(
       experiment_.event_bytes - std::min<std::size_t>(name.size(), experiment_.event_bytes), 'x');
   world_.set_event_hook([&](Instant now, NodeId node, const Event& event) {
-    const auto* const told = event.as<events::User>();
-    if (told != nullptr && told->name == name) tally.arrival(node, now - begin);
+    const auto* const user = event.as<events::User>();
+    if (user != nullptr && user->name == name) tally.arrival(node, now - begin);
   });
   world_.set_packet_hook([&](NodeId from, const Endpoint& to, Bytes bytes) {
     if (const auto node = node_at(to, experiment_.members)) tally.packet(from, *node, bytes);
@@ -269,8 +270,8 @@ Outcome EngineCluster::run(StopRule rule) {
     world_.run_until(begin + probes_waited_for * timing.probe_interval,
                      [&] { return tally.arrivals() == experiment_.members; });
   }
-  // Serf's members miss what gossip has missed, until much later a push/pull brings it.
-  const bool both = experiment_.strangers > 0;
+  // Only a much later push/pull repairs what gossip missed at Serf peers, so do not wait for that.
+  const bool both = experiment_.serf_share > 0;
   world_.run_until(world_.now() +
                    std::max(longest_talk(rule),
                             both ? longest_talk({.kind = StopKind::count}) : Duration::zero()));

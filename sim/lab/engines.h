@@ -1,8 +1,8 @@
-// Engines: the same experiment as the model's, run by production engines under the virtual clock.
+// Runs the model's experiment on production engines with a virtual clock.
 //
-// Engines take a while to find each other, and then serve one event after the other; between two of
-// them everything comes to rest. What crosses the network is read from the packets,
-// so that an engine need not be believed. Owned by one run; one thread.
+// The cluster forms once and then runs one event after another, becoming idle in between. Traffic
+// is measured from the packets, independently of the engines' counters. Owned by one run;
+// single-threaded.
 #pragma once
 
 #include <optional>
@@ -13,19 +13,19 @@
 
 namespace starling::sim::lab {
 
-// What engines cannot do, as a sentence; nothing when they can run this.
+// Returns an error message if engines cannot run the experiment.
 std::optional<std::string> problem_for_engines(const Experiment& experiment);
 
-// What a cluster takes at the most, about.
+// Returns the approximate peak memory of a cluster in bytes.
 std::uint64_t engines_memory(const Experiment& experiment);
 
 class EngineCluster {
  public:
-  // Everybody starts and finds the others. The experiment must be one that engines can run. Its
-  // rule `count` is memberlist as it is, so then all members act as Serf's.
+  // Starts all nodes and waits for convergence. The experiment must pass validate_for_engines().
+  // The rule `count` is unmodified memberlist, so with that rule all nodes act as Serf peers.
   EngineCluster(const Experiment& experiment, std::uint64_t seed);
 
-  // One event from a random member of our kind, by this rule; not `count` among others.
+  // Sends one event from a random starling peer. `rule` may be `count` only if the experiment's is.
   Outcome run(StopRule rule);
 
  private:

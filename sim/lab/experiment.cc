@@ -6,7 +6,7 @@
 namespace starling::sim::lab {
 namespace {
 
-// A round has room for everything that one message leads to: checksum, list, id, question, event.
+// A round is long enough for a full exchange: checksum, list, id, request and event.
 constexpr Duration message_in_step = std::chrono::milliseconds(1);
 constexpr Duration round_in_step = 8 * message_in_step;
 
@@ -37,8 +37,8 @@ std::uint32_t round_of(Duration arrival) {
 }
 
 std::optional<Duration> Outcome::time_until(double share) const {
-  // 99.9 % of 1 000 are 999, whatever the multiplication says.
-  const auto needed = static_cast<std::size_t>(std::ceil(share * judged - 1e-6));
+  // The epsilon keeps 99.9 % of 1000 at 999 despite floating-point error.
+  const auto needed = static_cast<std::size_t>(std::ceil(share * eligible - 1e-6));
   if (needed > arrivals_us.size() || arrivals_us.empty()) return std::nullopt;
   return std::chrono::microseconds(arrivals_us[std::max<std::size_t>(needed, 1) - 1]);
 }

@@ -1,7 +1,7 @@
-// Experiment: one user event in a cluster where everybody knows everybody, and what came of it.
+// An experiment, in which one user event spreads through a converged cluster, and its outcome.
 //
-// The model and the engines are given the same Experiment and give back the same Outcome, so that
-// they can be compared. Values.
+// The model and the engines take the same Experiment and return the same Outcome, so that they can
+// be compared. Value types.
 #pragma once
 
 #include <cstdint>
@@ -13,13 +13,13 @@
 
 namespace starling::sim::lab {
 
-// How often what runs. `of` has the times that agents have.
+// Protocol intervals. of() returns the values that agents use.
 struct Timing {
-  Duration gossip_interval{};  // memberlist's tick
+  Duration gossip_interval{};  // memberlist's gossip tick
   std::uint32_t gossip_nodes = 3;
   Duration event_interval{};  // between two rounds of an event
   Duration probe_interval{};
-  Duration ask_again{};  // an unanswered question
+  Duration ask_again{};  // timeout before an IWANT is repeated
 
   static Timing of(Profile profile);
 };
@@ -27,41 +27,42 @@ struct Timing {
 struct Experiment {
   StopRule rule;
   std::uint32_t members = 1'000;
-  double loss = 0;  // chance of each message, 0..1
+  double loss = 0;  // probability per message, 0 to 1
   Latency latency = Latency::of(Profile::lan);
   Timing timing = Timing::of(Profile::lan);
-  double strangers = 0;             // share of Serf members
-  double churn = 0;                 // members that end in a second; as many come back
+  double serf_share = 0;            // share of Serf peers
+  double churn = 0;                 // members that stop per second; as many return
   std::uint32_t event_bytes = 100;  // name and payload
-  bool repair = true;               // probes find what gossip missed
-  bool busy = false;                // events wait for the next round, as where there are many
-  // Everybody's rounds begin together, and what is said in one arrives in it: the textbook's model.
+  bool repair = true;               // probes repair what gossip missed
+  bool busy = false;                // events wait for the next round, as under high load
+  // The textbook model: rounds are synchronous, and a message arrives in the round it was sent.
   bool in_step = false;
 
-  // The textbook's model, in which only rounds count: see round_of.
+  // Returns an experiment with synchronous rounds; see round_of().
   static Experiment in_rounds(StopRule rule, std::uint32_t members, double loss);
 };
 
 struct Outcome {
-  // Members that were there all the time, the sender included. Only they are judged.
-  std::uint32_t judged = 0;
-  // When they got it, in microseconds from its sending, sorted. Fewer than `judged` when some never
-  // did.
+  // Number of members that were up throughout, including the sender. Only they are evaluated.
+  std::uint32_t eligible = 0;
+  // Their delivery times in microseconds since the send, sorted. Members that never received the
+  // event have no entry.
   std::vector<std::uint32_t> arrivals_us;
-  std::uint32_t repaired = 0;  // learned of it through a probe
-  // Sent by all together, also what was lost.
-  std::uint64_t told = 0;     // messages that nobody had asked for: what theory counts
-  std::uint64_t copies = 0;   // of the event
-  std::uint64_t ids = 0;      // ids and checksums, but not questions, answers and lists
-  std::uint64_t packets = 0;  // of any kind, without the probes, which run anyway
-  std::uint64_t bytes = 0;    // with the headers of IP and UDP, and what went along with probes
+  std::uint32_t repaired = 0;  // members that received the event through a probe
+  // Totals sent by all members, including lost messages.
+  std::uint64_t told = 0;     // unrequested messages, which the theory counts
+  std::uint64_t copies = 0;   // copies of the event
+  std::uint64_t ids = 0;      // ids and checksums, excluding requests, responses and lists
+  std::uint64_t packets = 0;  // all packets except probes, which are sent anyway
+  std::uint64_t bytes = 0;    // includes IP and UDP headers, and data piggybacked on probes
 
-  double reached() const { return static_cast<double>(arrivals_us.size()) / judged; }
-  // Until so many of the judged had it; nothing when they never did. `share` is above 0, at most 1.
+  double reached() const { return static_cast<double>(arrivals_us.size()) / eligible; }
+  // Returns the time until `share` of the eligible members had the event, or nullopt if they never
+  // did. Requires 0 < share <= 1.
   std::optional<Duration> time_until(double share) const;
 };
 
-// The round in which something arrived in Experiment::in_rounds; the sender's first one is 1.
+// Converts an arrival time under Experiment::in_rounds to a round. The sender's first round is 1.
 std::uint32_t round_of(Duration arrival);
 
 }  // namespace starling::sim::lab

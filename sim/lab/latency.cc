@@ -26,9 +26,9 @@ Line numbers_of(std::string_view text) {
     text.remove_prefix(word.size());
     double number = 0;
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
-    if (error != std::errc() || end != word.data() + word.size()) continue;  // a name
+    if (error != std::errc() || end != word.data() + word.size()) continue;  // a site name
     if (!(number >= 0 && number <= round_trip_ms_max)) {
-      line.problem = std::string(word) + " is no round trip in milliseconds";
+      line.problem = std::string(word) + " is not a valid round-trip time in milliseconds";
       return line;
     }
     line.numbers.push_back(number);
@@ -66,20 +66,21 @@ std::expected<Latency, std::string> Latency::measured(std::string_view text) {
     if (line.problem) return refuse(*line.problem);
     if (line.numbers.empty()) continue;
     if (rows > 0 && line.numbers.size() != columns) {
-      return refuse(std::to_string(line.numbers.size()) + " round trips, " +
-                    std::to_string(columns) + " in the lines before");
+      return refuse("expected " + std::to_string(columns) +
+                    " values as in the previous lines, found " +
+                    std::to_string(line.numbers.size()));
     }
     columns = line.numbers.size();
     ++rows;
     for (const double round_trip : line.numbers) {
       one_way_us.push_back(static_cast<std::uint32_t>(round_trip * 1000 / 2));
     }
-    if (one_way_us.size() > measured_max) return refuse("more than 2048 places");
+    if (one_way_us.size() > measured_max) return refuse("more than 2048 sites");
   }
-  if (rows == 0) return std::unexpected("no round trips in it");
+  if (rows == 0) return std::unexpected("no round-trip times found");
   if (columns > 1 && rows > 1 && rows != columns) {
-    return std::unexpected("a table of " + std::to_string(rows) + " lines and " +
-                           std::to_string(columns) + " columns, it must be square");
+    return std::unexpected("the table must be square, but has " + std::to_string(rows) +
+                           " lines and " + std::to_string(columns) + " columns");
   }
 
   const auto [low, high] = std::ranges::minmax(one_way_us);

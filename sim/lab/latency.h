@@ -1,7 +1,7 @@
-// Latency: how long a message takes from one member to another, drawn or measured.
+// One-way latency between members, from a range or from measurements.
 //
-// A small value; copies share the measured table. Any thread may draw from it, each with randomness
-// of its own.
+// A small value type whose copies share the measured table. Any thread may sample it with its own
+// Random.
 #pragma once
 
 #include <cstdint>
@@ -18,22 +18,22 @@ namespace starling::sim::lab {
 
 class Latency {
  public:
-  // Each message draws its own, evenly between the two.
+  // Uniformly distributed between `low` and `high`, sampled per message.
   static Latency between(Duration low, Duration high);
-  // A data centre: 0.1 to 0.5 ms. Between continents: 20 to 120 ms.
+  // lan: 0.1 to 0.5 ms, as in a data center. wan: 20 to 120 ms, as between continents.
   static Latency of(Profile profile);
-  // Measured round trips in milliseconds, of which a message takes half. Either a square table, a
-  // line for each place, and members live at the places in turn; or a list, from which each message
-  // draws. Blanks, commas or semicolons between the numbers; words are skipped, so places may have
-  // names, and so is what follows a #. The error says what is wrong and in which line.
+  // Parses measured round-trip times in milliseconds; a message takes half of one. The text is
+  // either a square table with one line per site, to which members are assigned round-robin, or a
+  // list that is sampled per message. Spaces, commas or semicolons separate the numbers. Words,
+  // such as site names, and text after a # are ignored. Errors name the line where there is one.
   static std::expected<Latency, std::string> measured(std::string_view text);
 
-  static constexpr std::size_t measured_max = 4u << 20;  // numbers, a table of 2 048 places
+  static constexpr std::size_t measured_max = 4u << 20;  // values: a table of 2048 sites
 
   Duration low() const { return low_; }
   Duration high() const { return high_; }
   Duration mean() const { return mean_; }
-  std::size_t places() const { return places_; }  // 0: no table
+  std::size_t places() const { return places_; }  // number of sites; 0: no table
 
   Duration draw(std::uint32_t from, std::uint32_t to, Random& random) const {
     if (one_way_us_ == nullptr) return random.between(low_, high_);
@@ -46,7 +46,7 @@ class Latency {
  private:
   Duration low_{}, high_{}, mean_{};
   std::size_t places_ = 0;
-  std::shared_ptr<const std::vector<std::uint32_t>> one_way_us_;  // empty: nothing was measured
+  std::shared_ptr<const std::vector<std::uint32_t>> one_way_us_;  // null without measurements
 };
 
 }  // namespace starling::sim::lab

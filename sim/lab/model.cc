@@ -13,12 +13,12 @@
 namespace starling::sim::lab {
 namespace {
 
-constexpr std::uint32_t questions_max = 8;  // about one event, then the next id asks again
-// Probes are drawn for a slice of all members at a time.
+constexpr std::uint32_t questions_max = 8;  // consecutive requests; the next id starts over
+// Probes are generated for one slice of the members at a time.
 constexpr std::uint32_t slices = 64;
-// A member that ends is missed by the others, and is back, after so many probe intervals.
+// A stopped member returns after this many probe intervals.
 constexpr std::uint32_t away_intervals = 5;
-// More than an hour between continents, and still fewer microseconds than 32 bits count.
+// Time limit of a run: over an hour with wan timing, yet below 2^32 microseconds.
 constexpr std::uint32_t patience_intervals = 800;
 
 class Model {
@@ -27,7 +27,7 @@ class Model {
   Outcome run();
 
  private:
-  // Flags of a member, apart from its State: they are looked up for each message.
+  // Member flags. They are stored apart from State because every message reads them.
   enum Flag : std::uint8_t { has = 1, away = 2, passing = 4 };
 
   std::uint32_t ticks(Duration time) const {
@@ -36,7 +36,7 @@ class Model {
   std::uint32_t until_round(std::uint32_t interval);
   bool is(Member member, Flag flag) const { return (flags_[member] & flag) != 0; }
   bool is_starling_peer(Member member) const { return member < starling_peers_; }
-  // Among the first `count` members, but `member`.
+  // Picks one of the first `count` members other than `member`.
   Member other_of(Member member, std::uint32_t count) {
     const auto drawn = static_cast<Member>(random_.below(count - (member < count ? 1 : 0)));
     return drawn >= member ? drawn + 1 : drawn;
@@ -46,7 +46,7 @@ class Model {
   bool over() const;
   void take(const Message& message);
   std::uint32_t size_of(Kind kind) const;
-  // `told`: nobody has asked for it.
+  // The flag is true for a message that was not requested.
   void send(const Message& message, bool told = false);
   void deliver(const Message& message) {
     if (experiment_.loss > 0 && random_.chance(experiment_.loss)) return;
@@ -73,7 +73,7 @@ class Model {
   void count_effect(State& state) const;
   void gossip(Member member);
   bool queued(Member member) const {
-    return gossips_ && is(member, has) && !queue_[states_[member].gossiped].over;
+    return gossips_ && is(member, has) && !queue_[states_[member].gossiped].done;
   }
   bool fetch(Member from, Member to);
   bool take_along(Member from, Member to);
@@ -85,20 +85,19 @@ class Model {
   const Experiment& experiment_;
   const Duration tick_;
   const std::uint32_t members_;
-  const std::uint32_t
-      starling_peers_;  // of our kind, the first ones; their number counts for the rule
+  const std::uint32_t starling_peers_;  // they come first; the rule scales by this count
   const StopRule rule_;
-  const std::uint32_t told_;    // members in a round
-  const std::uint32_t window_;  // ticks of a slice
+  const std::uint32_t told_;    // peers per round
+  const std::uint32_t window_;  // ticks per slice
   const bool heard_counts_;
-  const bool gossips_;  // memberlist's queue has a part in it
+  const bool gossips_;  // memberlist's queue carries the event
   const WireSizes sizes_;
   const Walks walks_;
   Random random_;
   Calendar<Message> calendar_;
   std::vector<std::uint8_t> flags_;
   std::vector<State> states_;
-  std::array<Step, stop_messages_max + 1> queue_{};  // `count` by messages sent
+  std::array<Step, stop_messages_max + 1> queue_{};  // steps of `count`, by messages sent
   std::vector<Member> targets_;
 
   struct Arrival {
@@ -110,20 +109,19 @@ class Model {
     std::uint64_t at;
     Member member;
   };
-  std::deque<Return> returns_;  // the next one first
-  double leaving_ = 0;          // members, parts included
+  std::deque<Return> returns_;  // earliest first
+  double leaving_ = 0;          // members due to stop, including fractions
   std::uint32_t slice_ = 0;
-  std::uint32_t missing_ = 0;     // judged members of our kind without it
-  std::uint64_t background_ = 0;  // in the calendar, and no reason to go on
+  std::uint32_t missing_ = 0;     // eligible starling peers without the event
+  std::uint64_t background_ = 0;  // scheduled items that do not keep the run going
   Outcome outcome_;
 };
 
 std::uint32_t starling_peers_of(const Experiment& experiment) {
-  const double strangers = experiment.strangers * experiment.members;
-  return experiment.members - static_cast<std::uint32_t>(std::lround(strangers));
+  const double serf_peers = experiment.serf_share * experiment.members;
+  return experiment.members - static_cast<std::uint32_t>(std::lround(serf_peers));
 }
 
-// Fine enough for the latencies, and no finer.
 Duration tick_of(const Experiment& experiment) {
   return std::clamp<Duration>(experiment.latency.low() / 10, std::chrono::microseconds(10),
                               std::chrono::milliseconds(1));
@@ -159,7 +157,7 @@ Model::Model(const Experiment& experiment, std::uint64_t seed)
   missing_ = starling_peers_;
 }
 
-// Rounds that belong to nobody's event are at any time.
+// Returns the ticks until a periodic round, whose phase is random unless rounds are synchronous.
 std::uint32_t Model::until_round(std::uint32_t interval) {
   if (experiment_.in_step) {
     return interval - static_cast<std::uint32_t>(calendar_.now() % interval);
@@ -196,7 +194,7 @@ void Model::send(const Message& message, bool told) {
   if (told) ++outcome_.told;
   if (event) ++outcome_.copies;
   if (message.kind == Kind::id || message.kind == Kind::checksum) ++outcome_.ids;
-  // Most ids reach members that know, which changes nothing.
+  // Most ids reach members that already have the event, so skip their delivery.
   const bool news = message.kind == Kind::event || message.kind == Kind::id;
   if (news && is(message.to, has) && !heard_counts_) return;
   deliver(message);
@@ -226,7 +224,7 @@ void Model::learn(Member member, std::uint8_t hop) {
 
 void Model::on_event(const Message& message) {
   if (!is(message.to, has)) return learn(message.to, message.hop);
-  std::uint8_t& heard = states_[message.to].progress.heard;
+  std::uint8_t& heard = states_[message.to].progress.duplicates;
   if (heard < 255) ++heard;
 }
 
@@ -280,7 +278,7 @@ void Model::on_ping(const Message& message) {
   send({.to = message.from, .from = message.to, .kind = Kind::list, .from_probe = true});
 }
 
-// From a member that has it when we do not, or the other way round.
+// Handles a list. Usually exactly one of the two members has the event.
 void Model::on_list(const Message& message) {
   if (is(message.to, has)) {
     send({.to = message.from,
@@ -292,7 +290,7 @@ void Model::on_list(const Message& message) {
   }
 }
 
-// What the last round brought, for the rules that count rounds without effect.
+// Evaluates the last round, for rules that count rounds without effect.
 void Model::count_effect(State& state) const {
   const bool compares = rule_.kind == StopKind::compare;
   if (state.progress.rounds == 0) return;
@@ -309,13 +307,13 @@ void Model::round(Member member) {
   State& state = states_[member];
   GossipProgress& progress = state.progress;
   count_effect(state);
-  const auto draw = static_cast<std::uint32_t>(random_.next() >> 32);
-  const Step step = next_step(rule_, progress, starling_peers_, draw);
-  if (step.over) return;
-  if (step.say != GossipAction::nothing) {
-    const Kind kind = step.say == GossipAction::event      ? Kind::event
-                      : step.say == GossipAction::checksum ? Kind::checksum
-                                                           : Kind::id;
+  const auto roll = static_cast<std::uint32_t>(random_.next() >> 32);
+  const Step step = next_step(rule_, progress, starling_peers_, roll);
+  if (step.done) return;
+  if (step.action != GossipAction::nothing) {
+    const Kind kind = step.action == GossipAction::event      ? Kind::event
+                      : step.action == GossipAction::checksum ? Kind::checksum
+                                                              : Kind::id;
     draw_targets(member, told_, starling_peers_);
     for (const Member target : targets_) {
       send({.to = target, .from = member, .kind = kind, .hop = next_hop(progress)}, true);
@@ -323,24 +321,22 @@ void Model::round(Member member) {
     progress.sent = static_cast<std::uint8_t>(std::min(progress.sent + told_, 255u));
   }
   ++progress.rounds;
-  // Some rules know one round, and what is over stays over.
-  if (progress.rounds == 1 && next_step(rule_, progress, starling_peers_, 0).over) return;
+  // Some rules end after one round. An ended rule never resumes.
+  if (progress.rounds == 1 && next_step(rule_, progress, starling_peers_, 0).done) return;
   later(ticks(experiment_.timing.event_interval), member, Kind::round);
 }
 
-// Takes the event from memberlist's queue, for one packet. Where it has another rule, members of
-// our kind are left out, but each packet counts. False: it does not go along.
+// Counts a queue transmission. Returns false if none is left, or starling peers use another rule.
 bool Model::fetch(Member from, Member to) {
   if (!queued(from)) return false;
   ++states_[from].gossiped;
   return rule_.kind == StopKind::count || !is_starling_peer(from) || !is_starling_peer(to);
 }
 
-// memberlist's tick.
 void Model::gossip(Member member) {
   const std::uint32_t first = states_[member].gossiped;
   const std::uint32_t packets = std::min(experiment_.timing.gossip_nodes, members_ - 1);
-  // The textbook draws each time anew.
+  // The textbook model picks new targets in each round.
   if (experiment_.in_step) draw_targets(member, packets, members_);
   for (std::uint32_t i = 0; i < packets && queued(member); ++i) {
     const Member target = experiment_.in_step ? targets_[i] : walks_.target(member, first + i);
@@ -349,7 +345,6 @@ void Model::gossip(Member member) {
   if (queued(member)) later(ticks(experiment_.timing.gossip_interval), member, Kind::gossip);
 }
 
-// With a ping or an ack, which is sent anyway.
 bool Model::take_along(Member from, Member to) {
   if (!fetch(from, to)) return false;
   ++outcome_.told;
@@ -365,8 +360,7 @@ void Model::on_probe(const Message& message) {
   deliver({.to = target, .from = prober, .kind = Kind::ping, .hop = 1, .along = along});
 }
 
-// The probes of the next slice of members. Only those matter that can bring the event to somebody,
-// or lead from one of our kind who has it to one who lacks it, or back.
+// Schedules the next slice's probes, except those that can neither spread nor repair the event.
 void Model::sweep() {
   if (experiment_.churn > 0) come_and_go();
   slice_ = (slice_ + 1) % slices;
@@ -394,8 +388,7 @@ void Model::leave(Member member) {
   returns_.push_back({.at = calendar_.now() + length, .member = member});
 }
 
-// A member that comes back has forgotten everything, and joins by a push/pull that brings it what
-// the other knows.
+// Applies churn. A returning member has no state, and has the event if its push/pull peer does.
 void Model::come_and_go() {
   while (!returns_.empty() && returns_.front().at <= calendar_.now()) {
     const Member member = returns_.front().member;
@@ -454,7 +447,7 @@ bool Model::over() const {
 Outcome Model::run() {
   learn(static_cast<Member>(random_.below(starling_peers_ > 0 ? starling_peers_ : members_)), 0);
   if (experiment_.churn > 0) {
-    // As many are away as ever.
+    // Start in the steady state of churn.
     const double away_s =
         std::chrono::duration<double>(experiment_.timing.probe_interval).count() * away_intervals;
     const auto gone = static_cast<std::uint32_t>(experiment_.churn * away_s);
@@ -473,10 +466,10 @@ Outcome Model::run() {
     calendar_.advance([&](const Message& message) { take(message); });
   }
 
-  outcome_.judged = members_;
+  outcome_.eligible = members_;
   if (experiment_.churn > 0) {
     const auto passers = std::ranges::count_if(flags_, [](auto flags) { return flags & passing; });
-    outcome_.judged -= static_cast<std::uint32_t>(passers);
+    outcome_.eligible -= static_cast<std::uint32_t>(passers);
   }
   outcome_.arrivals_us.reserve(arrivals_.size());
   for (const Arrival& arrival : arrivals_) {
@@ -493,10 +486,10 @@ Outcome simulate(const Experiment& experiment, std::uint64_t seed) {
 }
 
 std::uint64_t memory_needed(const Experiment& experiment) {
-  const std::uint64_t told = completed(experiment.rule, experiment.members).fanout;
+  const std::uint64_t fanout = completed(experiment.rule, experiment.members).fanout;
   const std::uint64_t member = sizeof(State) + 1 + 3 * sizeof(std::uint32_t);
-  // Messages to those who know are not kept, so about a quarter is under way at a time.
-  return experiment.members * (member + sizeof(Message) * (told + 4) / 4) + (8u << 20);
+  // Messages to members that have the event are dropped, so about a quarter is in flight.
+  return experiment.members * (member + sizeof(Message) * (fanout + 4) / 4) + (8u << 20);
 }
 
 }  // namespace starling::sim::lab

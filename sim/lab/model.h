@@ -1,14 +1,15 @@
-// The model: one user event among up to ten million members, decided by next_step as in an engine.
+// A model of one user event spreading among up to ten million members. Like an engine, it applies
+// the stop rule with next_step().
 //
-// An engine keeps a table of everybody, so a thousand engines are many. What a stop rule needs to
-// know of a member are the few bytes of its Course. The model keeps those, and the messages that
-// are under way and can still change something: less than a hundred bytes a member, so ten million
-// members fit into a gigabyte, and a million take seconds.
+// Each engine has a full member table, which limits simulations to about a thousand engines. A stop
+// rule needs only a member's GossipProgress. The model stores that, and the messages in flight that
+// can still have an effect: under 100 bytes per member. Ten million members fit into a gigabyte,
+// and a run with a million takes seconds.
 //
-// What happens is what core/rounds does: rounds of the event's rule among members of our kind,
-// memberlist's queue for `count` and towards Serf members, questions that are repeated, and ids
-// exchanged where a probe finds two checksums that differ. Left out are all other news, push/pulls,
-// and packets that are full. A pure function of experiment and seed; any thread.
+// The model reproduces these parts of the engine: event rounds among starling peers, memberlist's
+// queue for `count` and toward Serf peers, repeated requests, and the exchange of ids when a probe
+// finds different checksums. It omits other updates, push/pull and full packets. The outcome is a
+// pure function of experiment and seed, so any thread may call simulate().
 #pragma once
 
 #include "sim/lab/experiment.h"
@@ -19,7 +20,7 @@ inline constexpr std::uint32_t model_members_max = 10'000'000;
 
 Outcome simulate(const Experiment& experiment, std::uint64_t seed);
 
-// What a run takes at the most, about.
+// Returns the approximate peak memory of a run in bytes.
 std::uint64_t memory_needed(const Experiment& experiment);
 
 }  // namespace starling::sim::lab

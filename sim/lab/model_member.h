@@ -1,6 +1,7 @@
-// What a member of the model keeps of the event, and what members say to each other.
+// The model's per-member state and messages.
 //
-// Values, and as small as they can be: there are ten million of them. Only the model uses them.
+// These value types are as small as possible, because the model holds ten million members. Internal
+// to the model.
 #pragma once
 
 #include <algorithm>
@@ -15,47 +16,47 @@ using Member = std::uint32_t;
 enum class Kind : std::uint8_t {
   event,
   id,
-  question,  // asks for the event
-  checksum,  // of `digest`
-  equal,     // an answer to it
-  differs,   // the other answer, which earns a list
-  list,      // all ids that a member has, since its checksum is another
-  ping,      // carries a checksum, perhaps the event
+  question,  // requests the event (IWANT)
+  checksum,  // sent by the rule `digest`
+  equal,     // response: the checksums match
+  differs,   // response: the checksums differ, which triggers a list
+  list,      // all ids that a member has, sent after a checksum mismatch
+  ping,      // carries a checksum, and possibly the event
   ack,       // carries the event
-  // What a member does by itself.
+  // Local timers.
   round,
   gossip,
   ask_again,
-  probe,  // `from`
-  sweep,  // the next slice of all probes, and of those that come and go
+  probe,  // probes the member in `from`
+  sweep,  // schedules the next slice of probes and applies churn
 };
 
 struct Message {
   Member to = 0;
   Member from = 0;
   Kind kind = Kind::event;
-  std::uint8_t hop = 0;     // `event`: hops behind it when it arrives
-  bool from_probe = false;  // `list`, `id`: a probe led to it
-  bool along = false;       // `ping`, `ack`: the event comes with it
+  std::uint8_t hop = 0;     // for `event`: the hop count on arrival
+  bool from_probe = false;  // for `list` and `id`: caused by a probe
+  bool along = false;       // for `ping` and `ack`: the event is piggybacked
 };
 
 struct State {
   GossipProgress progress;
-  std::uint8_t gossiped = 0;   // draws of memberlist's queue
-  std::uint8_t questions = 0;  // asked in a row; 0: none under way
-  std::uint8_t equal = 0;      // peers that had the same checksum in this round
-  bool effect = false;         // somebody lacked it in this round
-  bool found = false;          // a probe led to the question
-  Member announcer = 0;        // who said last that it has it
+  std::uint8_t gossiped = 0;   // transmissions from memberlist's queue
+  std::uint8_t questions = 0;  // consecutive requests; 0: none is pending
+  std::uint8_t equal = 0;      // peers with the same checksum in this round
+  bool effect = false;         // a peer lacked the event in this round
+  bool found = false;          // a probe caused the request
+  Member announcer = 0;        // the peer that last announced the event
 };
 
-// Goes on for ever, or leads to nothing by itself.
+// Returns true for messages that recur forever or have no effect by themselves.
 constexpr bool is_idle(const Message& message) {
   const bool empty_ping = message.kind == Kind::ping && !message.along;
   return empty_ping || message.kind == Kind::probe || message.kind == Kind::sweep;
 }
 
-// Behind the event when it arrives at the next one.
+// Returns the hop count that the event has at the next member.
 constexpr std::uint8_t next_hop(const GossipProgress& progress) {
   return static_cast<std::uint8_t>(std::min(progress.hop + 1, 255));
 }

@@ -6,12 +6,12 @@
 namespace starling::sim::lab {
 namespace {
 
-// Exchanges go on until so many have led as far apart: the smaller a chance, the longer it takes to
-// tell it from an even smaller one (Besag and Clifford, 1991).
+// Permutations stop once this many have reached the observed distance, so smaller p-values get more
+// permutations (Besag and Clifford 1991).
 constexpr std::uint32_t as_far_enough = 20;
 constexpr std::uint32_t exchanges_max = 50'000;
 
-// The largest distance between the mean of the first `count` curves and that of the others.
+// Returns the largest distance between the mean of the first `count` curves and that of the rest.
 double distance(std::span<const Curve* const> curves, std::size_t count) {
   double farthest = 0;
   for (std::size_t at = 0; at < curves[0]->size(); ++at) {
@@ -34,7 +34,7 @@ double missed_share(double messages, double loss) {
 
 double residue(double fanout, double loss) {
   const double told = fanout * (1 - loss);
-  if (told <= 1) return 1;  // it dies out
+  if (told <= 1) return 1;  // the gossip dies out
   double share = 0;
   for (int i = 0; i < 200; ++i) share = std::exp(-told * (1 - share));
   return share;
@@ -62,7 +62,7 @@ double chance_of_difference(const Mean& a, const Mean& b) {
   const double error = std::hypot(a.error, b.error);
   if (apart == 0) return 1;
   if (error == 0) return 0;
-  // Student's distribution by way of the normal one (Abramowitz and Stegun, 26.7.8).
+  // Approximates Student's t distribution by the normal one (Abramowitz and Stegun 26.7.8).
   const double freedom = std::min(a.freedom, b.freedom);
   const double t = apart / error;
   const double z = t * (1 - 1 / (4 * freedom)) / std::sqrt(1 + t * t / (2 * freedom));
@@ -81,13 +81,13 @@ Curve curve_of(const Outcome& outcome, std::span<const std::uint32_t> times_us) 
   for (const std::uint32_t time : times_us) {
     const auto have = std::ranges::upper_bound(outcome.arrivals_us, time);
     curve.push_back(static_cast<float>(have - outcome.arrivals_us.begin()) /
-                    static_cast<float>(outcome.judged));
+                    static_cast<float>(outcome.eligible));
   }
   return curve;
 }
 
 std::vector<std::uint32_t> telling_times(std::span<const Outcome> outcomes, std::size_t count) {
-  // A few of each run are enough.
+  // A few arrivals per run are enough.
   std::vector<std::uint32_t> all;
   for (const Outcome& outcome : outcomes) {
     const std::size_t size = outcome.arrivals_us.size();
@@ -109,7 +109,7 @@ double chance_of_distance(std::span<const Curve> a, std::span<const Curve> b, st
   for (const Curve& curve : b) curves.push_back(&curve);
   const double seen = distance(curves, a.size());
   Random dice(seed);
-  std::uint32_t as_far = 1;  // what was seen is one way to deal the runs
+  std::uint32_t as_far = 1;  // the observed split counts as one permutation
   std::uint32_t dealt = 1;
   while (dealt < exchanges_max && as_far < as_far_enough) {
     dice.shuffle(std::span(curves));

@@ -1,9 +1,9 @@
-// Walks: for each member all others in an order of its own, without remembering any of it.
+// A stateless permutation of the other members for each member.
 //
-// Whoever gossips a thing several times goes first to those who have not had it from him
-// (core/swim/recent_targets.h). A list for each of ten million members would not fit into memory;
-// an arithmetic progression visits everybody once, too, if its stride and the number of the others
-// have no common divisor. A value; any thread.
+// A member that gossips a message several times prefers peers to which it has not yet sent it
+// (core/swim/recent_targets.h). Ten million such lists would not fit into memory. An arithmetic
+// progression also visits every peer once, if its stride is coprime to the number of peers. Value
+// type; any thread may use it.
 #pragma once
 
 #include <array>
@@ -25,8 +25,8 @@ class Walks {
     }
   }
 
-  // Whom `member` goes to as number `step`; of as many steps as there are others no two lead to the
-  // same one.
+  // Returns the target of `member` at `step`. Any members - 1 consecutive steps have distinct
+  // targets.
   std::uint32_t target(std::uint32_t member, std::uint32_t step) const {
     const std::uint64_t own = Random(seed_ ^ member).next();
     const std::uint64_t stride = strides_[own % strides_.size()];

@@ -1,7 +1,5 @@
-// What the messages about an event take on the wire, in bytes, as the engines' own encoders have
-// it.
-//
-// Pure functions.
+// Wire sizes of the messages that spread an event, in bytes, computed with the engine's encoders.
+// All functions are pure.
 #pragma once
 
 #include <cstdint>
@@ -10,25 +8,25 @@
 
 namespace starling::sim::lab {
 
-// A datagram with the headers of IPv4 and UDP. An event that a member tells of its own accord has
-// memberlist's checksum as well; ids and answers have none.
+// Returns the size of a datagram including IPv4 and UDP headers. A pushed event also has
+// memberlist's CRC; ids and responses do not.
 constexpr std::uint32_t packet_bytes(std::uint32_t message) {
   return 28 + message;
 }
 inline constexpr std::uint32_t crc_bytes = 5;
-// What a message adds to a packet that is sent anyway.
+// Overhead of piggybacking a message on another packet.
 inline constexpr std::uint32_t part_bytes = 2;
 
 struct WireSizes {
-  std::uint32_t event = 0;  // with its rule, if that is not the usual one
-  std::uint32_t id = 0;     // of one event; a question is the same
+  std::uint32_t event = 0;  // includes the stop rule, unless that is the default
+  std::uint32_t id = 0;     // an IHAVE or IWANT for one event
   std::uint32_t checksum = 0;
-  std::uint32_t answer = 0;  // to a checksum
-  std::uint32_t list = 0;    // of the newest events, where there have been many
+  std::uint32_t answer = 0;  // the response to a checksum
+  std::uint32_t list = 0;    // a full list of the newest events
 };
 WireSizes wire_sizes(StopRule rule, std::uint32_t name_and_payload);
 
-// The events that a list names, if there are as many.
+// Number of events in a full id list.
 inline constexpr std::uint32_t listed_events = 64;
 
 }  // namespace starling::sim::lab

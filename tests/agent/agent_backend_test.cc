@@ -7,12 +7,12 @@
 namespace starling::agent {
 namespace {
 
-TEST(AgentBackend, ChangesTagsOneByOne) {
+TEST(AgentBackend, ChangeTagsUpdatesOnlyTheGivenKeys) {
   ServiceFixture f("a");
   EXPECT_EQ(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
             "");
   EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"x", "1"}}));
-  // By its own name among the hosted ones it is the same member.
+  // Passing the agent's name as the member changes the local member's tags.
   EXPECT_EQ(f.answer(&Backend::change_member_tags,
                      MemberTagsRequest{.member = "a", .tags = {}, .delete_tags = {"role"}}),
             "");
@@ -26,7 +26,7 @@ TEST(AgentBackend, ChangesTagsOneByOne) {
   EXPECT_EQ(f.service.tags(), (Tags{{"x", "1"}}));
 }
 
-TEST(AgentBackend, KeepsRoomAmongTheTagsForAServiceThatGoesDown) {
+TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
   ServiceFixture f("a");
   f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
   const auto set = [&](const std::string& key, const std::string& value) {
@@ -37,14 +37,14 @@ TEST(AgentBackend, KeepsRoomAmongTheTagsForAServiceThatGoesDown) {
   while (!set("filling", most).empty()) most.pop_back();
   EXPECT_EQ(set("svc.web", "80 down"), "");
 
-  // Also when a reload has brought a longer port, for which there is no room.
+  // This also works after a reload configured a longer port that does not fit.
   f.config.services = {R"({"name": "web", "port": 8080, "check": {"tcp": "127.0.0.1:80"}})"};
   EXPECT_EQ(set("svc.web", "80"), "");
   EXPECT_EQ(set("svc.web", "80 down"), "");
 }
 
-// Others must not send requests to a service that is down because a disk is full.
-TEST(AgentBackend, TellsWhatChecksSayWhereNoFileCanBeWritten) {
+// A full disk must not make peers keep sending requests to a service that is down.
+TEST(AgentBackend, PublishesCheckResultsWhenTagsFileIsUnwritable) {
   ServiceFixture f("a");
   f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
   f.config.tags_file = "/nonexistent/tags";
@@ -56,7 +56,7 @@ TEST(AgentBackend, TellsWhatChecksSayWhereNoFileCanBeWritten) {
   EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"svc.web", "80 down"}}));
 }
 
-TEST(AgentBackend, KeepsInTheFileThatAServiceWithoutACheckIsDrained) {
+TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
   const test::TemporaryDirectory directory;
   ServiceFixture f("a");
   f.config.services = {"web:80"};
@@ -69,7 +69,7 @@ TEST(AgentBackend, KeepsInTheFileThatAServiceWithoutACheckIsDrained) {
   EXPECT_EQ(kept_of("80"), (Tags{{"role", "web"}}));
 }
 
-TEST(AgentBackend, RefusesWhatNoEngineWouldTake) {
+TEST(AgentBackend, RejectsInvalidRequestsWithoutCallingEngine) {
   ServiceFixture f("a");
   EXPECT_EQ(f.answer(&Backend::send_event,
                      EventRequest{.name = "e", .payload = std::string(20'000, 'x')}),
@@ -84,7 +84,7 @@ TEST(AgentBackend, RefusesWhatNoEngineWouldTake) {
   EXPECT_NE(error, "");
 }
 
-TEST(AgentBackend, HostsMembersBesidesItsOwn) {
+TEST(AgentBackend, HostedCountExcludesLocalMember) {
   ServiceFixture f("a");
   EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "h"}), "");
   EXPECT_TRUE(f.service.hosts("h"));
@@ -94,7 +94,7 @@ TEST(AgentBackend, HostsMembersBesidesItsOwn) {
   EXPECT_EQ(f.service.hosted(), 0U);
 }
 
-TEST(AgentBackend, TellsNumbersAndReasons) {
+TEST(AgentBackend, ReturnsStatsAndExplanations) {
   ServiceFixture f("a");
   std::optional<Stats> stats, reasons;
   f.service.stats([&](const Stats& told) { stats = told; });
@@ -103,18 +103,19 @@ TEST(AgentBackend, TellsNumbersAndReasons) {
   EXPECT_EQ((*stats)["agent"]["name"], "a");
   EXPECT_EQ((*stats)["serf"]["members"], "1");
   EXPECT_EQ((*stats)["tags"], (Tags{{"role", "web"}}));
-  EXPECT_EQ((*stats)["starling"]["more"], "7") << "what others add";
+  EXPECT_EQ((*stats)["starling"]["more"], "7") << "added by other components";
   EXPECT_TRUE(reasons->contains("member"));
   std::string error;
   f.service.explain({.node = "b"}, [&](const Stats&, const std::string& why) { error = why; });
   EXPECT_TRUE(f.run_until([&] { return !error.empty(); }));
-  EXPECT_EQ(error, "no member is known by the name \"b\"");
+  EXPECT_EQ(error, "unknown member \"b\"");
 }
 
-// The client is answered first; the second leave is refused, and ends the agent as in Serf.
-TEST(AgentBackend, EndsWhenAClientHasMadeItLeave) {
+// The client gets its response before the agent exits. As in Serf, a second leave is rejected and
+// also stops the agent.
+TEST(AgentBackend, ClientLeaveStopsAgentAfterResponding) {
   std::vector<std::string> answers;
-  // To leave takes a second. If the second request came later than that, all begins anew.
+  // A leave takes a second. Retry if the second request was delayed too long to overlap it.
   for (bool late = true; late;) {
     ServiceFixture f("a");
     answers.clear();
@@ -133,7 +134,7 @@ TEST(AgentBackend, EndsWhenAClientHasMadeItLeave) {
   EXPECT_EQ(answers, (std::vector<std::string>{"Leave already in progress", ""}));
 }
 
-TEST(AgentBackend, LeavesWithoutAnEndForTheAgentItself) {
+TEST(AgentBackend, LeaveClusterDoesNotStopAgent) {
   ServiceFixture f("a");
   bool done = false;
   f.service.leave_cluster([&](const std::string& error) { done = error.empty(); });

@@ -25,7 +25,7 @@
 namespace starling::agent {
 namespace {
 
-// It leaves at the latest when it goes.
+// An agent that leaves the cluster on destruction if it is still running.
 struct RunningAgent : AgentThread {
   explicit RunningAgent(const std::string& name, std::vector<std::string> more = {})
       : AgentThread(arguments_of(name, std::move(more))) {}
@@ -37,7 +37,7 @@ struct RunningAgent : AgentThread {
   std::optional<cli::RpcClient> connect() {
     auto client = cli::RpcClient::connect(rpc, "");
     if (client) return std::move(*client);
-    ADD_FAILURE() << "no RPC at " << rpc << ": " << client.error();
+    ADD_FAILURE() << "cannot connect to RPC at " << rpc << ": " << client.error();
     return std::nullopt;
   }
 
@@ -60,11 +60,11 @@ std::string statuses(cli::RpcClient& client) {
 
 bool becomes(cli::RpcClient& client, const std::string& wanted) {
   const bool right = comes_true([&] { return statuses(client) == wanted; });
-  EXPECT_TRUE(right) << statuses(client) << " is not " << wanted;
+  EXPECT_TRUE(right) << "got " << statuses(client) << ", expected " << wanted;
   return right;
 }
 
-TEST(Agent, TwoFormAClusterAndLeave) {
+TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
   const test::TemporaryDirectory directory;
   const std::string script = directory.write(
       "h.sh", "echo $SERF_EVENT $SERF_USER_EVENT >> " + directory.path("seen") + "\n");
@@ -77,14 +77,14 @@ TEST(Agent, TwoFormAClusterAndLeave) {
   EXPECT_TRUE(becomes(*to_a, "a:alive b:alive"));
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive"));
 
-  // An event sent at one is streamed at the other and runs the first one's handler.
+  // An event sent on a is streamed on b and runs a's handler.
   ASSERT_TRUE(to_b->stream({.type = "user"}));
   ASSERT_TRUE(to_a->event({.name = "now", .payload = "x", .coalesce = false}));
   const auto record = to_b->next_record(-1);
   ASSERT_TRUE(record && *record);
   EXPECT_NE((*record)->body.find("now"), std::string::npos);
 
-  // Tags travel.
+  // Tag changes propagate.
   ASSERT_TRUE(to_a->tags({.tags = {{"x", "1"}}, .delete_tags = {"role"}}));
   EXPECT_TRUE(comes_true([&] {
     bool seen = false;
@@ -128,7 +128,7 @@ TEST(Agent, TwoFormAClusterAndLeave) {
   EXPECT_TRUE(becomes(*to_a, "a:alive b:left"));
 }
 
-TEST(Agent, WrongRequestsAreAnsweredAndTheAgentStays) {
+TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
   RunningAgent a("a");
   auto client = a.connect();
   ASSERT_TRUE(client);
@@ -143,11 +143,11 @@ TEST(Agent, WrongRequestsAreAnsweredAndTheAgentStays) {
   EXPECT_EQ(client->join({.existing = {"127.0.0.1:1"}, .replay = false}).error(),
             "1 error occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: "
             "connection refused\n\n");
-  EXPECT_TRUE(client->force_leave({.node = "nobody", .prune = false}));
+  EXPECT_TRUE(client->force_leave({.node = "unknown", .prune = false}));
   EXPECT_EQ(statuses(*client), "a:alive");
 }
 
-// Every command but `leave`, as a client would send it.
+// Encoders for every RPC command except `leave`.
 std::vector<std::function<void(std::string& out, std::uint64_t sequence)>> all_requests() {
   std::vector<std::function<void(std::string&, std::uint64_t)>> all;
   const auto bare = [&](std::string command) {
@@ -166,9 +166,9 @@ std::vector<std::function<void(std::string& out, std::uint64_t sequence)>> all_r
     with(command, KeyRequestBody{.key = "AAAAAAAAAAAAAAAAAAAAAA=="});
   }
   with("handshake", HandshakeRequest{.version = 1});
-  with("auth", AuthRequest{.key = ""});  // a wrong one would have to wait
+  with("auth", AuthRequest{.key = ""});  // a wrong key would be throttled
   with("event", EventRequest{.name = "e", .payload = "x", .coalesce = true});
-  with("force-leave", ForceLeaveRequest{.node = "nobody", .prune = false});
+  with("force-leave", ForceLeaveRequest{.node = "unknown", .prune = false});
   with("join", JoinRequest{.existing = {"127.0.0.1:1"}, .replay = false});
   with("members-filtered", MembersFilteredRequest{.name = "a", .status = "", .tags = {}});
   with("query", QueryRequest{.name = "q",
@@ -183,7 +183,7 @@ std::vector<std::function<void(std::string& out, std::uint64_t sequence)>> all_r
   with("stop", StopRequest{.stop = 1});
   with("tags", TagsRequest{.tags = {{"t", "1"}}, .delete_tags = {}});
   with("host-member", HostMemberRequest{.name = "h", .tags = {}, .advertise = ""});
-  with("unhost-member", UnhostMemberRequest{.name = "nobody"});  // a leave takes a second
+  with("unhost-member", UnhostMemberRequest{.name = "unknown"});  // a real leave takes 1 s
   with("member-tags", MemberTagsRequest{.member = "h", .tags = {{"t", "1"}}, .delete_tags = {}});
   with("get-coordinate", CoordinateRequest{.node = "a"});
   with("explain", ExplainRequest{.node = "a"});
@@ -192,9 +192,9 @@ std::vector<std::function<void(std::string& out, std::uint64_t sequence)>> all_r
   return all;
 }
 
-// Sent without waiting for an answer, so that each request is begun as soon as the one before it is
-// done; in an order in which every command follows every other, and itself, once.
-TEST(Agent, EveryPairOfRequestsOnOneConnection) {
+// The requests are pipelined, so each starts as soon as the previous one completes. Their order
+// makes every command follow every command, including itself, once.
+TEST(Agent, RespondsToEveryPairOfPipelinedRequests) {
   RunningAgent a("a");
   auto client = a.connect();
   ASSERT_TRUE(client);
@@ -233,7 +233,7 @@ TEST(Agent, EveryPairOfRequestsOnOneConnection) {
   for (std::string_view rest = answers; !rest.empty();) {
     ValueScanner scanner;
     const auto value = scanner.scan(as_bytes(rest));
-    ASSERT_TRUE(value && scanner.complete()) << "the answers break off after " << answered.size();
+    ASSERT_TRUE(value && scanner.complete()) << "truncated response after " << answered.size();
     ResponseHeader header;
     if (rest.starts_with("\x82\xa5"
                          "Error")) {
@@ -243,10 +243,10 @@ TEST(Agent, EveryPairOfRequestsOnOneConnection) {
     rest.remove_prefix(*value);
   }
   EXPECT_EQ(answered.size(), sequence);
-  EXPECT_TRUE(client->stats()) << "the agent has gone";
+  EXPECT_TRUE(client->stats()) << "the agent stopped responding";
 }
 
-TEST(Agent, StartErrorsSayWhatAndWhere) {
+TEST(Agent, StartupErrorsNameTheCause) {
   RunningAgent first("a");
   ASSERT_TRUE(first.connect());
   const auto error_of = [](std::vector<std::string> arguments) {
@@ -284,25 +284,25 @@ TEST(Agent, StartErrorsSayWhatAndWhere) {
             "==> Failed to start the starling agent: failed to open snapshot: open /nope/s: no "
             "such file or directory\n");
   EXPECT_EQ(error_of({"-node", "x-0002", "-bind", other_bind, "-host-members", "x:3"}),
-            "==> Failed to start the starling agent: hosted member \"x-0002\": this is the name of "
-            "the agent itself\n");
+            "==> Failed to start the starling agent: hosted member \"x-0002\": name is "
+            "already used by the agent\n");
   EXPECT_EQ(
       error_of({"-node", "b", "-bind", other_bind, "-host-members", "x:3", "-hosted-max", "3"}),
-      "==> Failed to start the starling agent: hosted_max is 3: too few for 3 hosted members "
-      "and the agent's own\n");
+      "==> Failed to start the starling agent: hosted_max=3 is too small for 3 hosted members "
+      "plus the local member\n");
   EXPECT_EQ(
       error_of({"-node", "b", "-bind", other_bind, "-host-members", "x:30000"}),
-      "==> Failed to start the starling agent: members_max is 16384: too few for 30000 hosted "
-      "members and the agent's own\n");
+      "==> Failed to start the starling agent: members_max=16384 is too small for 30000 hosted "
+      "members plus the local member\n");
   EXPECT_EQ(
       error_of({"-node", "b", "-bind", other_bind, "-rpc-addr", other_rpc, "-join", "127.0.0.1:1"}),
       "==> 1 error occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: "
       "connection refused\n\n\n");
 }
 
-// Hosted members are members to everybody else; they come, change and go one by one, and with the
-// agent.
-TEST(Agent, HostsMembers) {
+// Peers see hosted members as ordinary members. Each can be added, changed and removed
+// individually, and all of them leave with the agent.
+TEST(Agent, PeersSeeHostedMembersJoinChangeAndLeave) {
   const test::TemporaryDirectory directory;
   const std::string file =
       directory.write("hosted", R"([{"name":"h1","tags":{"k":"v"}},{"name":"h2"}])");
@@ -317,7 +317,7 @@ TEST(Agent, HostsMembers) {
   EXPECT_TRUE(to_a->host_member({.name = "h3", .tags = {{"x", "y"}}, .advertise = ""}));
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive h1:alive h2:alive h3:alive"));
   EXPECT_EQ(to_a->host_member({.name = "b", .tags = {}, .advertise = ""}).error(),
-            "another member is alive under this name");
+            "name is in use by another live member");
   EXPECT_TRUE(to_a->member_tags({.member = "h1", .tags = {{"n", "1"}}, .delete_tags = {"k"}}));
   EXPECT_TRUE(to_a->member_tags({.member = "a", .tags = {{"own", "1"}}, .delete_tags = {}}));
   std::vector<std::string> hosted;
@@ -336,8 +336,9 @@ TEST(Agent, HostsMembers) {
   EXPECT_NE(a.finish().find("\n                 Hosted members: 2\n"), std::string::npos);
 }
 
-// To everybody else it has failed, not left, and it is back with the next process.
-TEST(Agent, HostsApplications) {
+// When its process exits, peers see the member as failed, not left. A member with a pid file
+// rejoins with the next process.
+TEST(Agent, HostedMemberFailsWhenItsProcessExits) {
   const test::TemporaryDirectory directory;
   const std::string file =
       directory.write("hosted", R"([{"name":"db","tags":{"k":"v"},"pid_file":")" +
@@ -358,28 +359,29 @@ TEST(Agent, HostsApplications) {
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:failed web:failed"));
   EXPECT_EQ(
       to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = 1U << 31}).error(),
-      "there is no process 2147483648");
+      "no such process: 2147483648");
   const ChildProcess next;
   directory.write("db.pid", std::to_string(next.pid()) + "\n");
   EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:alive web:failed"));
 }
 
-// Through its snapshot alone an agent finds its cluster again, above its earlier incarnation, and
-// does not see an event twice.
-TEST(Agent, ASnapshotSurvivesARestart) {
+// The snapshot alone is enough to rejoin the cluster with a higher incarnation and without
+// delivering an event twice.
+TEST(Agent, RejoinsFromSnapshotAfterRestart) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("snapshot");
   RunningAgent a("a");
   auto to_a = a.connect();
   ASSERT_TRUE(to_a);
-  // Between the two lives somebody else might take a port of 127.0.0.1.
+  // Use a private address: another process could take a port on 127.0.0.1 between the two runs.
   std::string bind = format_endpoint({test::own_address(), 0});
   {
     RunningAgent b("b", {"-snapshot", path, "-join", a.bind, "-bind", bind});
     bind = b.bind;
     auto to_b = b.connect();
     ASSERT_TRUE(to_b);
-    EXPECT_TRUE(becomes(*to_b, "a:alive b:alive"));  // older events would not be shown
+    // events from before the join are not delivered
+    EXPECT_TRUE(becomes(*to_b, "a:alive b:alive"));
     EXPECT_TRUE(becomes(*to_a, "a:alive b:alive"));
     ASSERT_TRUE(to_b->stream({.type = "user"}));
     ASSERT_TRUE(to_a->event({.name = "once", .payload = "x", .coalesce = false}));
@@ -405,16 +407,16 @@ TEST(Agent, ASnapshotSurvivesARestart) {
   EXPECT_EQ(stats->at("starling").at("user_events"), "0");
   EXPECT_EQ(stats->at("serf").at("coordinate_resets"), "0");
 
-  // Both know where they stand.
+  // Both agents have network coordinates.
   EXPECT_TRUE(comes_true([&] {
     const auto coordinate = to_b->coordinate({.node = "a"});
     return coordinate && coordinate->has_value();
   }));
   EXPECT_TRUE(to_b->coordinate({.node = "b"})->has_value());
-  EXPECT_FALSE(to_b->coordinate({.node = "nobody"})->has_value());
+  EXPECT_FALSE(to_b->coordinate({.node = "unknown"})->has_value());
 }
 
-// Whether a shard of this process may not run wherever we may.
+// Returns true if the CPU affinity of any shard thread differs from the calling thread's.
 bool shards_are_bound() {
   cpu_set_t ours;
   EXPECT_EQ(::sched_getaffinity(0, sizeof ours, &ours), 0);
@@ -434,8 +436,8 @@ bool shards_are_bound() {
   return bound;
 }
 
-// Two agents of a machine would bind theirs to the same cores.
-TEST(Agent, BindsShardsToCoresOnlyWhenAsked) {
+// Pinning is opt-in because two agents on one host would pin their shards to the same cores.
+TEST(Agent, PinsShardsOnlyWithPinShardsFlag) {
   {
     RunningAgent a("a", {"-shards", "2"});
     ASSERT_TRUE(a.connect());
@@ -457,7 +459,7 @@ TEST(Agent, TagsFileSurvivesARestart) {
     EXPECT_EQ(client->stats()->at("tags"), (Tags{{"detect", "1s"}, {"k", "v"}}));
   }
   EXPECT_EQ(directory.read("tags.json"), "{\n  \"k\": \"v\"\n}");
-  // What the configuration says is not in the file, so it can change.
+  // Tags derived from the configuration are not stored in the file, so they can change.
   RunningAgent a("a", {"-tags-file", path, "-detect", "2s"});
   auto client = a.connect();
   ASSERT_TRUE(client);

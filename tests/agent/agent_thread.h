@@ -1,4 +1,4 @@
-// An agent on a thread of its own, as the command would run it. For tests.
+// Test helper that runs an agent on its own thread, as `starling agent` would.
 #pragma once
 
 #include <atomic>
@@ -17,7 +17,7 @@
 
 namespace starling::agent {
 
-// What is printed by one thread while another one reads it.
+// An output buffer that one thread can write while another reads it.
 class PrintedText : public std::streambuf {
  public:
   std::string text() const {
@@ -48,19 +48,19 @@ class PrintedText : public std::streambuf {
   std::string text_;  // guarded by mutex_
 };
 
-// Somebody must make it leave, and call finish().
+// The test must make the agent leave and then call finish().
 class AgentThread {
  public:
-  std::string bind, rpc;  // where it listens
-  int status = -1;        // look at it only after finish()
+  std::string bind, rpc;  // listen addresses
+  int status = -1;        // valid only after finish()
 
-  // Returns when it has started, and has joined whom it should.
+  // Blocks until the agent has started and completed its initial join.
   explicit AgentThread(std::vector<std::string> arguments) {
-    // The system chooses: a port that was free a moment ago may be somebody else's by now.
+    // Let the kernel pick the ports: a port that was free a moment ago may be taken by now.
     arguments.insert(arguments.begin(), {"-bind", "127.0.0.1:0", "-rpc-addr", "127.0.0.1:0"});
     thread_ = std::thread([this, arguments = std::move(arguments)] {
-      // With the profile `local` others have a second to answer a join, which a busy machine may
-      // need for itself.
+      // Retry, because the `local` profile gives a join only one second, which a loaded machine can
+      // exceed.
       for (int tries = 0; tries < 5 && !started(); ++tries) {
         printed_.clear();
         run(arguments);
@@ -69,14 +69,14 @@ class AgentThread {
     });
     comes_true([this] { return started() || ended_; });
     EXPECT_TRUE(started()) << printed_.text();
-    bind = shown("Bind addr");
-    rpc = shown("RPC addr");
+    bind = banner_value("Bind addr");
+    rpc = banner_value("RPC addr");
   }
   AgentThread(const AgentThread&) = delete;
   AgentThread& operator=(const AgentThread&) = delete;
 
   bool running() const { return thread_.joinable(); }
-  // Waits for its end; all that it has printed.
+  // Waits for the agent to exit and returns its complete output.
   std::string finish() {
     thread_.join();
     return printed_.text();
@@ -86,8 +86,8 @@ class AgentThread {
   bool started() const {
     return printed_.text().find("Log data will now stream in") != std::string::npos;
   }
-  // What stands in quotes behind the label.
-  std::string shown(std::string_view label) const {
+  // Returns the quoted value that follows `label` in the startup banner.
+  std::string banner_value(std::string_view label) const {
     const std::string text = printed_.text(), start = std::string(label) + ": '";
     const std::size_t at = text.find(start);
     if (at == std::string::npos) return "";
@@ -101,7 +101,7 @@ class AgentThread {
       out << loaded.error().text;
       return;
     }
-    // A test that stands still for a while is no client to be cut off.
+    // Disable RPC timeouts, so that a stalled test is not disconnected.
     loaded->config.rpc_handshake_timeout = {};
     loaded->config.rpc_request_timeout = {};
     loaded->config.rpc_stall_timeout = {};

@@ -1,4 +1,4 @@
-// A process that does nothing until it is ended. For tests.
+// Test helper: a child process that sleeps until it is killed.
 #pragma once
 
 #include <signal.h>
@@ -27,7 +27,7 @@ class ChildProcess {
   ChildProcess& operator=(const ChildProcess&) = delete;
 
   std::uint64_t pid() const { return static_cast<std::uint64_t>(pid_); }
-  // It has ended, and nobody has waited for it.
+  // Kills the process without reaping it.
   void become_zombie() const {
     ::kill(pid_, SIGKILL);
     siginfo_t info{};

@@ -1,4 +1,4 @@
-// A real engine on loopback sockets, for tests of what stands directly above it.
+// A real engine on loopback sockets, for testing the components directly above it.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -9,16 +9,16 @@
 
 namespace starling::agent {
 
-// Members that the engine hosts besides its own.
+// Fixture options, chiefly the members to host in addition to the local member.
 struct HostedByFixture {
   std::vector<HostedSpec> hosted;
   std::uint32_t hosted_max = 64;
   Keyring keyring;
-  // How long queries last whose asker does not say it: a tenth of a second each.
+  // Default query timeout, in units of 100 ms.
   unsigned query_timeout_mult = SerfOptions().query_timeout_mult;
 };
 
-// Gives a desk, or whatever takes some kinds of events, those that it takes.
+// Passes `event` to `receiver` if it has an on_event overload for that event type.
 template <class Taker>
 void hand_to(Taker& taker, const Event& event) {
   std::visit(
@@ -41,7 +41,7 @@ struct EngineFixture {
     options.entropy.fill(std::byte{7});
     options.meta = "\xff\x80";
     options.swim = SwimOptions::of(Profile::local);
-    // An engine whose thread gets no processor for a while has neither failed nor refused anything.
+    // Long timeouts, so that an engine thread starved of CPU does not cause failures.
     options.swim.suspicion_mult = 10;
     options.swim.stream_timeout = std::chrono::seconds(30);
     options.serf.broadcast_timeout = std::chrono::seconds(60);
@@ -71,7 +71,7 @@ struct EngineFixture {
     engine = std::move(*host);
   }
 
-  // Turns the loop until `done()`, for a minute at most.
+  // Runs the loop until `done()` returns true. Returns false if `time` passes first.
   template <class Done>
   bool run_until(Done done, Duration time = std::chrono::minutes(1)) {
     const Instant until = EventLoop::now() + time;

@@ -24,7 +24,7 @@ struct SettingsFixture {
   }
 };
 
-TEST(EngineSettings, SayWhatTheConfigurationSays) {
+TEST(EngineSettings, OptionsReflectConfiguration) {
   SettingsFixture f;
   f.config.shards = "auto";
   f.config.label = "blue";
@@ -46,7 +46,7 @@ TEST(EngineSettings, SayWhatTheConfigurationSays) {
   EXPECT_GE(options->capacity.hosted_max, 2U);
 }
 
-TEST(EngineSettings, GoOnWhereAnEarlierLifeEnded) {
+TEST(EngineSettings, ResumesClocksAndIncarnationFromSnapshot) {
   SettingsFixture f;
   Recovered earlier;
   earlier.clock = 10;
@@ -56,12 +56,13 @@ TEST(EngineSettings, GoOnWhereAnEarlierLifeEnded) {
   const auto options = f.options(&earlier);
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(to_number(options->serf.member_clock), 10U);
-  EXPECT_EQ(to_number(options->serf.event_minimum), 21U) << "what was seen is not shown again";
+  EXPECT_EQ(to_number(options->serf.event_minimum), 21U)
+      << "old events must not be delivered again";
   EXPECT_EQ(to_number(options->serf.query_minimum), 31U);
   EXPECT_EQ(to_number(options->earlier_incarnation), 40U);
 }
 
-TEST(EngineSettings, ErrorsAreSentences) {
+TEST(EngineSettings, InvalidSettingsReturnDescriptiveErrors) {
   const auto error_with = [](auto change) {
     SettingsFixture f;
     change(f);
@@ -75,16 +76,16 @@ TEST(EngineSettings, ErrorsAreSentences) {
               f.config.hosted_max = 1;
               f.files.hosted = {{"h"}};
             }),
-            "hosted_max is 1: too few for 1 hosted members and the agent's own");
+            "hosted_max=1 is too small for 1 hosted members plus the local member");
 }
 
-TEST(EngineSettings, ManyMembersHaveMoreToSay) {
+TEST(EngineSettings, BroadcastTimeoutGrowsWithHostedMembers) {
   Config config;
   EXPECT_EQ(broadcast_timeout(config, 1), config.broadcast_timeout);
   EXPECT_EQ(broadcast_timeout(config, 10'000), 400s);
 }
 
-TEST(NamedFiles, AreReadOrSayWhatIsWrong) {
+TEST(NamedFiles, LoadsFilesOrReturnsError) {
   const test::TemporaryDirectory directory;
   Config config;
   config.tags = {{"k", "v"}};

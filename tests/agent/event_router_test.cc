@@ -10,7 +10,7 @@ namespace {
 using namespace std::chrono_literals;
 
 struct EventRouterFixture : ServiceFixture {
-  std::vector<std::string> heard;
+  std::vector<std::string> delivered;
   std::vector<Endpoint> lost;
   EventRouter router;
 
@@ -23,16 +23,16 @@ struct EventRouterFixture : ServiceFixture {
                 .metrics = metrics,
                 .members = members,
                 .history = history,
-                .desk = service.desk(),
+                .query_manager = service.query_manager(),
                 .name_vote = service.name_vote(),
                 .ordered_broadcast = ordered_broadcast,
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); },
-                .on_lost = [this](const Endpoint& place) { lost.push_back(place); }}) {
+                .on_lost = [this](const Endpoint& endpoint) { lost.push_back(endpoint); }}) {
     router.listen([this](const HandlerEvent& event, bool coalesce) {
-      heard.push_back(std::string(event.kind_text()) + " " +
-                      (event.members.empty() ? event.name : event.members.front().name) +
-                      (coalesce ? " coalesced" : ""));
+      delivered.push_back(std::string(event.kind_text()) + " " +
+                          (event.members.empty() ? event.name : event.members.front().name) +
+                          (coalesce ? " coalesced" : ""));
     });
   }
   const Config& with(std::vector<std::string> handlers, std::string detect_others) {
@@ -50,35 +50,36 @@ Event user_event_named(std::string_view name, bool coalesce) {
   return {.what = events::User{.coalesce = coalesce, .name = name}};
 }
 
-TEST(EventRouter, TellsListenersAndTheLog) {
+TEST(EventRouter, DeliversEventsToListenersAndLog) {
   EventRouterFixture f;
   f.router.on_event(user_event_named("now", false));
-  EXPECT_EQ(f.heard, std::vector<std::string>{"user now"});
+  EXPECT_EQ(f.delivered, std::vector<std::string>{"user now"});
   f.router.on_event(user_event_named("later", true));
   f.router.on_event({.what = joined("b")});
-  EXPECT_EQ(f.heard.size(), 1U) << "what may be told together waits";
-  EXPECT_TRUE(f.members.find("b")) << "the mirror does not";
+  EXPECT_EQ(f.delivered.size(), 1U) << "coalescable events must be buffered";
+  EXPECT_TRUE(f.members.find("b")) << "the mirror must be updated immediately";
   f.router.flush();
-  std::ranges::sort(f.heard);
-  EXPECT_EQ(f.heard,
+  std::ranges::sort(f.delivered);
+  EXPECT_EQ(f.delivered,
             (std::vector<std::string>{"member-join b", "user later coalesced", "user now"}));
   EXPECT_TRUE(f.logged("[INFO] serf: EventMemberJoin: b 127.0.0.1"));
   EXPECT_TRUE(f.logged("[INFO] agent: Received event: user-event: later"));
 }
 
-TEST(EventRouter, OrderedEventsTakeTheirPlaceFirst) {
+TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
   EventRouterFixture f;
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
   encode_stamp({.topic = "web", .sender = "b", .mark = Hlc{5}, .first = Hlc{5}}, out);
   f.router.on_event({.what = events::User{.name = "deploy", .stamp = out.written()}});
-  EXPECT_TRUE(f.heard.empty());
+  EXPECT_TRUE(f.delivered.empty());
   ASSERT_EQ(f.ordered.size(), 1U);
   f.router.on_ordered(f.ordered[0]);
-  EXPECT_EQ(f.heard, std::vector<std::string>{"user deploy"});
-  // Of a newer member, perhaps: better without an order than not at all.
+  EXPECT_EQ(f.delivered, std::vector<std::string>{"user deploy"});
+  // An undecodable stamp may come from a newer version. Deliver the event unordered rather than
+  // drop it.
   f.router.on_event({.what = events::User{.name = "odd", .stamp = as_bytes("?")}});
-  EXPECT_EQ(f.heard.back(), "user odd");
+  EXPECT_EQ(f.delivered.back(), "user odd");
   HandlerEvent gap;
   gap.kind = HandlerEvent::Kind::gap;
   gap.place = EventPosition{.topic = "web"};
@@ -86,7 +87,7 @@ TEST(EventRouter, OrderedEventsTakeTheirPlaceFirst) {
   EXPECT_TRUE(f.logged("[INFO] agent: Received event: gap in topic: web"));
 }
 
-TEST(EventRouter, OnlyFailedMembersAreLost) {
+TEST(EventRouter, OnLostFiresOnlyForReapedFailedMembers) {
   EventRouterFixture f;
   f.router.on_event({.what = joined("b")});
   f.router.on_event({.what = joined("c")});
@@ -97,7 +98,7 @@ TEST(EventRouter, OnlyFailedMembersAreLost) {
   EXPECT_EQ(f.lost, (std::vector<Endpoint>{joined("b").endpoint}));
 }
 
-TEST(EventRouter, UrgentFailuresAreToldSoon) {
+TEST(EventRouter, DetectTagShortensCoalescing) {
   EventRouterFixture f;
   const std::string_view detect =
       "\xff\x81\xa6"
@@ -105,8 +106,8 @@ TEST(EventRouter, UrgentFailuresAreToldSoon) {
       "100ms";
   const std::string_view dry_run =
       "\xff\x81\xa6"
-      "detect\xab"
-      "100ms,trial";
+      "detect\xad"
+      "100ms,dry-run";
   const auto tell = [&](std::string_view name, MemberStatus status, MemberEventKind change,
                         std::string_view meta) {
     events::Member event = member_event(name, status, change);
@@ -115,27 +116,27 @@ TEST(EventRouter, UrgentFailuresAreToldSoon) {
   };
   for (const char* name : {"plain", "tried", "urgent"}) f.router.on_event({.what = joined(name)});
   f.router.flush();
-  f.heard.clear();
+  f.delivered.clear();
   tell("plain", MemberStatus::failed, MemberEventKind::failed, "");
   tell("tried", MemberStatus::failed, MemberEventKind::failed, dry_run);
   tell("urgent", MemberStatus::failed, MemberEventKind::failed, detect);
-  EXPECT_TRUE(f.run_until([&] { return !f.heard.empty(); }));
-  EXPECT_EQ(f.heard.front(), "member-failed urgent");
+  EXPECT_TRUE(f.run_until([&] { return !f.delivered.empty(); }));
+  EXPECT_EQ(f.delivered.front(), "member-failed urgent");
   tell("urgent", MemberStatus::alive, MemberEventKind::join, detect);
-  EXPECT_TRUE(f.run_until([&] { return f.heard.size() == 3; }));
-  std::ranges::sort(f.heard);
-  EXPECT_EQ(f.heard, (std::vector<std::string>{"member-failed plain", "member-failed urgent",
-                                               "member-join urgent"}));
+  EXPECT_TRUE(f.run_until([&] { return f.delivered.size() == 3; }));
+  std::ranges::sort(f.delivered);
+  EXPECT_EQ(f.delivered, (std::vector<std::string>{"member-failed plain", "member-failed urgent",
+                                                   "member-join urgent"}));
 }
 
-TEST(EventRouter, OthersAreAsUrgentAsTheAgentSays) {
+TEST(EventRouter, DetectOthersShortensCoalescing) {
   EventRouterFixture f({}, "20ms");
   f.router.on_event({.what = joined("b")});
   f.router.flush();
   f.router.on_event({.what = joined("late")});
   f.router.on_event({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
-  EXPECT_TRUE(f.run_until([&] { return f.heard.size() == 2; }));
-  EXPECT_EQ(f.heard.back(), "member-failed b");
+  EXPECT_TRUE(f.run_until([&] { return f.delivered.size() == 2; }));
+  EXPECT_EQ(f.delivered.back(), "member-failed b");
 }
 
 TEST(EventRouter, RunsHandlers) {
@@ -147,8 +148,8 @@ TEST(EventRouter, RunsHandlers) {
   EXPECT_EQ(directory.read("seen"), "a web\n");
 }
 
-// A crash of three, of whom one comes back; and a reload that takes the handler away.
-TEST(EventRouter, RunsPatientHandlers) {
+// Three members fail and one recovers. Then a reload removes the handler.
+TEST(EventRouter, DelayedHandlersRunOnlyForMembersStillFailed) {
   const test::TemporaryDirectory directory;
   const std::string handler =
       "member-failed+50ms=(echo $SERF_EVENT; cut -f1) >> " + directory.path("seen");
@@ -163,7 +164,7 @@ TEST(EventRouter, RunsPatientHandlers) {
     f.router.flush();
   };
   fail({"b", "c", "d"});
-  f.router.on_event({.what = joined("c")});  // nobody has been told yet
+  f.router.on_event({.what = joined("c")});  // still buffered for coalescing
   EXPECT_TRUE(f.run_until([&] { return f.logged("agent: Event 'member-failed' script output"); }));
   EXPECT_EQ(directory.read("seen"), "member-failed\nb\nd\n");
   fail({"e"});
@@ -176,7 +177,7 @@ TEST(EventRouter, RunsPatientHandlers) {
   EXPECT_EQ(directory.read("seen"), "member-failed\nb\nd\nmember-failed\nf\n");
 }
 
-TEST(EventRouter, TracesAreLimited) {
+TEST(EventRouter, TraceLogLinesAreRateLimited) {
   EventRouterFixture f;
   LogLimiter limiter;
   f.log.limit_by(&limiter);

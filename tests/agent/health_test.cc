@@ -8,30 +8,30 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Instant start{1000s};
 
-TEST(Health, IsWellWhileShardsAnswer) {
+TEST(Health, HealthyWhileShardsRespond) {
   Health health(start);
   EXPECT_EQ(health.sickness(start + 5s), "");
-  EXPECT_EQ(health.sickness(start + 6s), "a shard has not answered for five seconds");
+  EXPECT_EQ(health.sickness(start + 6s), "a shard has not responded for 5 seconds");
   health.shards_answered(start + 7s);
   EXPECT_EQ(health.sickness(start + 8s), "");
 }
 
-TEST(Health, IsReadyOnceItsJoinsWereTried) {
+TEST(Health, ReadyAfterFirstJoinAttempts) {
   Health health(start);
   EXPECT_EQ(health.unreadiness(start), "starting");
   health.started(start);
-  EXPECT_EQ(health.unreadiness(start), "looking for the cluster");
+  EXPECT_EQ(health.unreadiness(start), "joining the cluster");
   health.joins_tried();
   EXPECT_EQ(health.unreadiness(start), "");
-  EXPECT_EQ(health.unreadiness(start + 6s), "a shard has not answered for five seconds");
+  EXPECT_EQ(health.unreadiness(start + 6s), "a shard has not responded for 5 seconds");
   health.shards_answered(start + 6s);
   health.leaving();
   EXPECT_EQ(health.unreadiness(start + 6s), "leaving the cluster");
   EXPECT_EQ(health.sickness(start + 6s), "");
 }
 
-// Members of a cluster that starts as a whole may each wait for the others.
-TEST(Health, DoesNotWaitForOthersForLong) {
+// When a whole cluster starts at once, its members could otherwise all wait for each other.
+TEST(Health, ReadyAfterTenSecondsEvenIfJoinIsPending) {
   Health health(start);
   health.started(start);
   health.shards_answered(start + 10s);

@@ -1,7 +1,7 @@
-// What has crashed Go's memberlist or Serf, one case each (protocol/memberlist section 21,
-// protocol/serf sections 5 to 7): an engine takes it, goes on answering, counts it, and has a line
-// for the log that an operator sees. That no flood of any of it floods the log is for
-// hostile_peers/log_test.cc.
+// One case for each input that has crashed Go's memberlist or Serf (protocol/memberlist section 21,
+// protocol/serf sections 5 to 7). The engine must keep responding, count the input, and produce a
+// log line that an operator sees. hostile_peers/log_test.cc checks that floods do not flood the
+// log.
 #include <functional>
 #include <string>
 
@@ -25,7 +25,7 @@ namespace {
 using namespace std::chrono_literals;
 using namespace std::string_literals;
 
-// What members of our kind tell each other about events. The rest: ids or marks.
+// Encodes an event gossip extension message. `rest` holds the event ids or references.
 template <class Body>
 std::string extension(const Body& body, const std::string& rest = "",
                       SyncCookie cookie = SyncCookie{1}) {
@@ -38,10 +38,10 @@ std::string id_of_event(std::uint64_t id) {
   return u64(id).substr(1);
 }
 
-// ---- the node, and what it made of a case ----
+// ---- observing how the node handles a case ----
 
 struct Heard {
-  std::uint64_t counted = 0;  // refused packets, messages, streams and states
+  std::uint64_t counted = 0;  // rejected packets, messages, streams and states
   std::vector<agent::TraceLine> lines;
 
   bool says_so() const {
@@ -77,7 +77,7 @@ Heard heard_after(LoneNode& node, const std::function<void()>& attack) {
   return heard;
 }
 
-// Plays a peer that dials, sends all of it in pieces, and closes.
+// Simulates a peer that connects, sends `bytes` in small pieces, and closes.
 void stream(LoneNode& node, std::string_view bytes) {
   static std::uint32_t last = 0;
   const StreamId id{stream_accepted_bit | ++last};
@@ -92,7 +92,7 @@ void stream(LoneNode& node, std::string_view bytes) {
     bytes.remove_prefix(count);
   }
   event(StreamEvent::Kind::closed, {});
-  event(StreamEvent::Kind::written, {});  // of an answer, if there was one
+  event(StreamEvent::Kind::written, {});  // completes the response, if any
 }
 
 struct Case {
@@ -103,8 +103,8 @@ struct Case {
 void expect_survived(LoneNode& node, const Case& one, const Heard& heard,
                      const std::function<ByteVector(Bytes)>& encode_envelope) {
   EXPECT_GE(heard.counted, 1u) << one.name << " is not counted";
-  EXPECT_TRUE(heard.says_so()) << one.name << " is not in the log";
-  EXPECT_TRUE(answers(node, encode_envelope)) << one.name << " silenced the node";
+  EXPECT_TRUE(heard.says_so()) << one.name << " is not logged";
+  EXPECT_TRUE(answers(node, encode_envelope)) << one.name << " made the node unresponsive";
 }
 
 ByteVector plain(Bytes bytes) {
@@ -115,7 +115,7 @@ std::string many(std::size_t count, char byte) {
   return std::string(count, byte);
 }
 
-TEST(HostilePeers, Datagrams) {
+TEST(HostilePeers, MalformedDatagramsAreCountedAndLogged) {
   std::string deep = "\x07\x01\x00\x02\x55\x55"s;
   for (int i = 0; i < 30; ++i) {
     deep =
@@ -146,7 +146,7 @@ TEST(HostilePeers, Datagrams) {
       {"an unknown user message", "\x08\x63"},
       {"a query with an empty filter", query("\x91\xa0")},
       {"a query with a filter that is a number", query("\x91\x05")},
-      {"a query whose time-out is beyond 64 bits", query("\x90", u64(~0ULL))},
+      {"a query whose timeout overflows int64", query("\x90", u64(~0ULL))},
       {"a query of nothing", "\x08\x04"s},
       {"a relay of nothing", "\x08\x09"s},
       {"a relay without a message", serf(SerfType::relay, map({{"DestAddr", nil}}))},
@@ -156,19 +156,21 @@ TEST(HostilePeers, Datagrams) {
       {"a map of four billion", "\x04\xdf\xff\xff\xff\xff"s},
       {"a text of four gigabytes", "\x04\x81\xa4Node\xdb\xff\xff\xff\xff"s},
       {"arrays in arrays", "\x04" + many(1000, '\x91')},
-      {"a rumour of nothing", "\x54"},
-      {"a rumour of another kind", "\x54\x63" + many(12, '\x00')},
+      {"an empty extension message", "\x54"},
+      {"an extension message of unknown kind", "\x54\x63" + many(12, '\x00')},
       {"an id and a half", extension(EventIHave{}, many(12, 'i'))},
-      {"a question for half an id", extension(EventIWant{}, many(4, 'i'))},
-      {"a mark and a half", extension(EventIdList{.to = LamportTime{9}}, many(15, 'm'))},
+      {"an IWANT with half an id", extension(EventIWant{}, many(4, 'i'))},
+      {"one and a half event references",
+       extension(EventIdList{.to = LamportTime{9}}, many(15, 'm'))},
       {"a list that ends before it begins", extension(EventIdList{.from = LamportTime{9}})},
-      {"an answer that is neither yes nor no", "\x54\x04" + many(4, '\x00') + "\x02"},
+      {"a checksum reply with an invalid boolean", "\x54\x04" + many(4, '\x00') + "\x02"},
   };
   for (const Case& one : cases) {
     LoneNode node = quiet_node();
     const Heard heard = heard_after(node, [&] { node.receive(as_bytes(one.bytes)); });
     if (one.name == "a query with an empty filter") {
-      // Nobody it is for; a broken expression is no broken message, and passes on.
+      // It matches no member. An invalid filter does not make the message malformed, so it is
+      // forwarded.
       EXPECT_TRUE(answers(node, plain));
       continue;
     }
@@ -177,8 +179,8 @@ TEST(HostilePeers, Datagrams) {
   }
 }
 
-// Go 0.2.2 ends with a panic on any vector of one to five bytes.
-TEST(HostilePeers, ShortVersions) {
+// memberlist 0.2.2 panics on any version vector of one to five bytes.
+TEST(HostilePeers, ShortVersionVectorsAreRejected) {
   for (std::size_t bytes = 0; bytes < 6; ++bytes) {
     LoneNode node = quiet_node();
     const Heard one =
@@ -194,7 +196,7 @@ TEST(HostilePeers, ShortVersions) {
   }
 }
 
-TEST(HostilePeers, Streams) {
+TEST(HostilePeers, MalformedStreamsAreCountedAndLogged) {
   const std::vector<Case> cases{
       {"an unknown message", "\x63"},
       {"a negative number of nodes", push_pull(i64(-1), u64(0))},
@@ -226,12 +228,12 @@ TEST(HostilePeers, Streams) {
     LoneNode node = quiet_node();
     const Heard heard = heard_after(node, [&] { stream(node, one.bytes); });
     expect_survived(node, one, heard, plain);
-    EXPECT_EQ(node.stats().streams, 0u) << one.name << " keeps its session";
+    EXPECT_EQ(node.stats().streams, 0u) << one.name << " leaks its session";
   }
 }
 
-// A state of an unknown number is passed over.
-TEST(HostilePeers, UnknownStates) {
+// Entries with an unknown state number are skipped.
+TEST(HostilePeers, UnknownMemberStatesAreSkipped) {
   LoneNode node = quiet_node();
   heard_after(node, [&] {
     stream(node, push_pull(u64(2), u64(0),
@@ -242,8 +244,8 @@ TEST(HostilePeers, UnknownStates) {
   EXPECT_EQ(node.stats().streams, 0u);
 }
 
-// What only somebody with the key can send.
-TEST(HostilePeers, KeyHolders) {
+// Malformed input that only a sender with the key can produce.
+TEST(HostilePeers, MalformedEncryptedInputIsCountedAndLogged) {
   const AesKey key = *AesKey::from(to_vector("0123456789abcdef"));
   EngineOptions options = LoneNode::options_named("me");
   ASSERT_TRUE(options.keyring.add(key));
@@ -254,7 +256,7 @@ TEST(HostilePeers, KeyHolders) {
     return out;
   };
   const auto encode_envelope = [&](Bytes inner) { return sealed(inner); };
-  // Version 0 pads; the version is not authenticated, so any padding can be written.
+  // Version 0 uses padding. The version byte is not authenticated, so any padding can be forged.
   const auto padded = [&](char last) {
     ByteVector out = sealed(as_bytes(many(15, 'A') + last));
     out[0] = std::byte{0};
@@ -293,12 +295,12 @@ TEST(HostilePeers, KeyHolders) {
     LoneNode node(options);
     const Heard heard = heard_after(node, [&] { stream(node, one.bytes); });
     expect_survived(node, one, heard, encode_envelope);
-    EXPECT_EQ(node.stats().streams, 0u) << one.name << " keeps its session";
+    EXPECT_EQ(node.stats().streams, 0u) << one.name << " leaks its session";
   }
 }
 
-// Streams that ask for nothing hold their sessions for ten seconds, but not against those that ask.
-TEST(HostilePeers, SilentStreamsMakeBuffer) {
+// An idle stream keeps its session for up to ten seconds, but is evicted to admit a new stream.
+TEST(HostilePeers, IdleStreamsAreEvictedForNewStreams) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.streams_max = 16;
   LoneNode node(options);
@@ -313,7 +315,7 @@ TEST(HostilePeers, SilentStreamsMakeBuffer) {
   for (std::uint32_t i = 0; i < most; ++i) silent(i);
   EXPECT_EQ(node.stats().counters.streams_refused, 0u);
   silent(most);
-  EXPECT_EQ(node.stats().counters.streams_refused, 1u) << "all of them came just now";
+  EXPECT_EQ(node.stats().counters.streams_refused, 1u) << "no session is old enough to evict";
   node.advance(2s);
   const std::uint64_t served = node.stats().counters.push_pulls_served;
   for (int i = 0; i < 4; ++i) stream(node, push_pull(u64(0), u64(0)));
@@ -323,7 +325,8 @@ TEST(HostilePeers, SilentStreamsMakeBuffer) {
   EXPECT_EQ(node.stats().streams, 0u);
   for (std::uint32_t i = 0; i < most; ++i) silent(100 + i);
   node.advance(2s);
-  EXPECT_LT(node.stats().streams, most) << "the last ones have gone although nobody came";
+  EXPECT_LT(node.stats().streams, most)
+      << "some idle sessions must be evicted even without new streams";
   const Heard heard = heard_after(node, [&] {
     for (std::uint32_t i = 1; i <= 4; ++i) silent(most + i);
   });
@@ -331,8 +334,8 @@ TEST(HostilePeers, SilentStreamsMakeBuffer) {
   EXPECT_TRUE(heard.counted > 0 && heard.says_so());
 }
 
-// Ids of events that do not exist: 160 of them in each datagram, and no two datagrams alike.
-TEST(HostilePeers, ForgedIdsOfEvents) {
+// Announces events that do not exist: 160 ids per datagram, all distinct.
+TEST(HostilePeers, ForgedEventIdsCauseBoundedRequests) {
   LoneNode node = quiet_node();
   constexpr std::uint64_t datagrams = 100;
   for (std::uint64_t datagram = 1; datagram <= datagrams; ++datagram) {
@@ -343,19 +346,19 @@ TEST(HostilePeers, ForgedIdsOfEvents) {
   node.advance(1s);
   const std::uint64_t asked = node.stats().counters.user_events_requested;
   EXPECT_GE(asked, 160u);
-  // Each at once, and again those for which there is room.
-  constexpr std::uint64_t again = WantList::events_max * (WantList::asks_max - 1);
+  // Each id is requested once immediately. Only those that fit in the want list are retried.
+  constexpr std::uint64_t again = WantList::events_max * (WantList::requests_max - 1);
   EXPECT_LE(asked, datagrams * 160 + again);
   node.advance(10s);
-  EXPECT_EQ(node.stats().counters.user_events_requested, asked) << "it has to give up";
+  EXPECT_EQ(node.stats().counters.user_events_requested, asked) << "retries must stop";
   node.receive(as_bytes(extension(EventIHave{}, id_of_event(5))));
   EXPECT_EQ(node.stats().counters.user_events_requested, asked + 1)
-      << "there is room for others again";
+      << "the want list must have space again";
   EXPECT_TRUE(answers(node, plain));
 }
 
-// Whoever shows no cookie may have forged the address that the answer goes to.
-TEST(HostilePeers, ForgedQuestionsForEvents) {
+// A sender without a valid cookie may have spoofed the source address.
+TEST(HostilePeers, EventRequestsWithoutCookieAreNotAmplified) {
   LoneNode node = quiet_node();
   std::string ids;
   for (std::uint64_t time = 1; time <= 160; ++time) {
@@ -379,9 +382,10 @@ TEST(HostilePeers, ForgedQuestionsForEvents) {
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   node.receive(as_bytes(extension(EventIWant{}, ids, cookie)));
-  EXPECT_EQ(node.take_messages(MessageType::user).size(), 32u) << "the rest is asked for next";
+  EXPECT_EQ(node.take_messages(MessageType::user).size(), 32u) << "the rest needs another request";
 
-  // Lists of nonsense: the ids that they lack, a question for each that they have, a list of ours.
+  // A bogus list triggers the ids that it lacks, a request for each id in it, and the node's own
+  // list.
   for (std::uint64_t from : {std::uint64_t{0}, std::uint64_t{100}, ~std::uint64_t{0}}) {
     for (std::uint64_t count : {0, 1, 99}) {
       std::string marks;
@@ -395,8 +399,8 @@ TEST(HostilePeers, ForgedQuestionsForEvents) {
   EXPECT_TRUE(answers(node, plain));
 }
 
-// Numbers at the end of their range must not wrap into small ones.
-TEST(HostilePeers, TheEndOfTime) {
+// Lamport times near the maximum must not wrap around.
+TEST(HostilePeers, MaximumLamportTimesDoNotAdvanceClocks) {
   LoneNode node = quiet_node();
   for (const std::uint64_t time : {~0ULL, ~0ULL - 1}) {
     node.receive(as_bytes(serf(SerfType::join, map({{"LTime", u64(time)}, {"Node", text("x")}}))));
@@ -416,7 +420,7 @@ TEST(HostilePeers, TheEndOfTime) {
                                                      {"Timeout", i64(INT64_MAX)}}))));
   }
   const Stats stats = node.stats();
-  EXPECT_LT(stats.member_time, 10u) << "a time that cannot be true moves no clock";
+  EXPECT_LT(stats.member_time, 10u) << "an implausible time must not advance the clock";
   EXPECT_LT(stats.event_time, 10u);
   EXPECT_LT(stats.query_time, 10u);
   node.advance(5s);
@@ -426,7 +430,7 @@ TEST(HostilePeers, TheEndOfTime) {
   EXPECT_TRUE(answers(node, plain));
 }
 
-TEST(HostilePeers, TheLastIncarnation) {
+TEST(HostilePeers, IncarnationWrapsToOneAfterMaximum) {
   LoneNode node = quiet_node();
   const auto accuse = [&](MessageType type, std::uint32_t incarnation) {
     node.receive(as_bytes(message(
@@ -435,11 +439,11 @@ TEST(HostilePeers, TheLastIncarnation) {
   };
   accuse(MessageType::suspect, 0xffffffff);
   accuse(MessageType::dead, 0xffffffff);
-  EXPECT_GE(node.stats().incarnation, 2u) << "an accusation moves it on, whatever it says";
+  EXPECT_GE(node.stats().incarnation, 2u) << "any accusation must raise the incarnation";
   accuse(MessageType::suspect, 0xfffffffe);
   EXPECT_EQ(node.stats().incarnation, 0xffffffffu);
   accuse(MessageType::suspect, 0xffffffff);
-  EXPECT_EQ(node.stats().incarnation, 1u) << "nobody takes in a member that says 0";
+  EXPECT_EQ(node.stats().incarnation, 1u) << "peers reject incarnation 0";
   EXPECT_TRUE(answers(node, plain));
   node.advance(2s);
   EXPECT_TRUE(answers(node, plain));

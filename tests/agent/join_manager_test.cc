@@ -35,7 +35,7 @@ struct JoinManagerFixture : EngineFixture {
   }
 };
 
-TEST(JoinManager, TriesConfiguredPlacesAgain) {
+TEST(JoinManager, RetryJoinReachesConfiguredAddress) {
   JoinManagerFixture other("b");
   JoinManagerFixture f("a");
   f.config.retry_join = {other.place()};
@@ -45,7 +45,7 @@ TEST(JoinManager, TriesConfiguredPlacesAgain) {
   EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
 }
 
-TEST(JoinManager, SaysWhenTheLastTryHasFailed) {
+TEST(JoinManager, ReportsExhaustionAfterLastAttempt) {
   JoinManagerFixture f("a");
   f.config.retry_join = {"127.0.0.1:1"};
   f.config.retry_interval = 10ms;
@@ -56,25 +56,25 @@ TEST(JoinManager, SaysWhenTheLastTryHasFailed) {
   EXPECT_TRUE(f.run_until([&] { return exhausted; }));
 }
 
-// A place that was configured for the start only is looked for again when nobody is left.
-TEST(JoinManager, LooksForTheLost) {
+// An isolated agent also retries addresses that were configured only for the initial join.
+TEST(JoinManager, IsolatedAgentRejoinsThroughStartJoinAddress) {
   JoinManagerFixture other("b");
   JoinManagerFixture f("a");
   f.config.start_join = {other.place()};
   JoinManager join_manager = f.join_manager();
   Instant now = EventLoop::now();
-  for (int second = 0; second < 10; ++second) join_manager.look(now += 1s, 0);
+  for (int second = 0; second < 10; ++second) join_manager.tick(now += 1s, 0);
   EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
 }
 
-TEST(JoinManager, LooksForNobodyWhenItIsToldSo) {
+TEST(JoinManager, DoesNotRejoinWhenAutoRejoinIsDisabled) {
   JoinManagerFixture other("b");
   JoinManagerFixture f("a");
   f.config.start_join = {other.place()};
   f.config.disable_auto_rejoin = true;
   JoinManager join_manager = f.join_manager();
   Instant now = EventLoop::now();
-  for (int second = 0; second < 10; ++second) join_manager.look(now += 1s, 0);
+  for (int second = 0; second < 10; ++second) join_manager.tick(now += 1s, 0);
   const Instant until = EventLoop::now() + 300ms;
   while (EventLoop::now() < until) f.loop.turn(20ms);
   EXPECT_EQ(f.joined.size(), 1U);

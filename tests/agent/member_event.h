@@ -1,4 +1,5 @@
-// Member events as an engine reports them, for tests of what keeps or shows members.
+// Builds member events as the engine reports them, for tests of code that stores or displays
+// members.
 #pragma once
 
 #include <string_view>
@@ -7,7 +8,7 @@
 
 namespace starling::agent {
 
-// At 127.0.0.1:7946 with the tag role=web. The name must outlive the event.
+// The member is at 127.0.0.1:7946 and has the tag role=web. `name` must outlive the event.
 inline events::Member member_event(std::string_view name, MemberStatus status,
                                    std::optional<MemberEventKind> change) {
   using namespace std::string_view_literals;

@@ -7,6 +7,7 @@ agent_test_sources = files(
   'stats_poller_test.cc',
   'agent_backend_test.cc',
   'base/container_limits_test.cc',
+  'base/deprecated_names_test.cc',
   'base/durations_test.cc',
   'base/humanize_test.cc',
   'base/file_saver_test.cc',
@@ -134,9 +135,9 @@ agent_test = executable('agent_test', agent_test_sources, dependencies: [cli, gt
   cpp_args: test_arguments)
 test('agent', agent_test, timeout: 300)
 
-# Apart from the others, so that a change of a door builds little.
+# A separate executable, so that a change to a server rebuilds little.
 if microhttpd.found()
-  doors_test = executable('doors_test',
+  servers_test = executable('servers_test',
     'servers_test.cc',
     'health_test.cc',
     'base/callback_list_test.cc',
@@ -159,10 +160,10 @@ if microhttpd.found()
     'members/name_search_test.cc',
     'metrics/stats_history_test.cc',
     dependencies: [agent, gtest, json], cpp_args: test_arguments)
-  test('servers', doors_test, timeout: 120)
+  test('servers', servers_test, timeout: 120)
 endif
 
-# Apart from the others, so that they are built and run soon.
+# Separate executables, so that these tests build and run quickly.
 discovery_test = executable('discovery_test',
   'config/services_test.cc',
   'discovery/case_index_test.cc',
@@ -187,7 +188,7 @@ render_test = executable('render_test',
   dependencies: [cli, gtest, json], cpp_args: test_arguments)
 test('render', render_test)
 
-# Apart from the others, because libpcap and the wire's vectors are only needed here.
+# A separate executable, because only these tests need libpcap and the wire test vectors.
 decode_test_sources = files(
   'cli/decode_test.cc',
   'decode/capture_test.cc',
@@ -202,12 +203,12 @@ decode_test = executable('decode_test', decode_test_sources,
   dependencies: [cli, test_support, gtest], cpp_args: test_arguments)
 test('decode', decode_test)
 
-# Apart from the others, because it needs an engine without a network.
+# A separate executable, because these tests need an engine without a network.
 hostile_peers_test = executable('hostile_peers_test', 'hostile_peers_test.cc', 'hostile_peers/log_test.cc',
   dependencies: [agent, node_support, gtest, json], cpp_args: test_arguments)
 test('hostile_peers', hostile_peers_test, timeout: 300)
 
-# Apart from the others: they fill disks and bound the size of files.
+# A separate executable, because these tests fill disks and limit file sizes.
 snapshot_test = executable('snapshot_test',
   'snapshot/file_test.cc',
   'snapshot/recovery_test.cc',
@@ -217,7 +218,7 @@ snapshot_test = executable('snapshot_test',
   dependencies: [agent, test_support, gtest, json], cpp_args: test_arguments)
 test('snapshot', snapshot_test, timeout: 120)
 
-# Apart from the others, as the directory is that they test.
+# A separate executable, because agent/lab is a separate library.
 lab_test = executable('lab_test',
   'lab/check_test.cc',
   'lab/lab_options_test.cc',
@@ -228,7 +229,7 @@ lab_test = executable('lab_test',
   dependencies: [lab, gtest, json])
 test('lab', lab_test, timeout: 120)
 
-# Apart from the others: whole swarms with threads take their time.
+# A separate executable, because multithreaded swarms are slow to run.
 swarm_test_sources = files(
   'swarm/scenario_test.cc',
   'swarm/agreement_test.cc',

@@ -5,10 +5,11 @@
 namespace starling::agent {
 namespace {
 
-TEST(OrderedBroadcast, HandsEachPartWhatConcernsIt) {
+TEST(OrderedBroadcast, RoutesEachInputToItsComponent) {
   ServiceFixture f("a");
-  EXPECT_FALSE(f.ordered_broadcast.take(events::User{.name = "deploy"})) << "it has no place";
-  f.ordered_broadcast.take(events::DirectMessage{.content = as_bytes("?")});  // of a newer member
+  EXPECT_FALSE(f.ordered_broadcast.take(events::User{.name = "deploy"}))
+      << "the event has no stamp";
+  f.ordered_broadcast.take(events::DirectMessage{.content = as_bytes("?")});  // unknown kind
   std::string error;
   f.ordered_broadcast.publish({.name = "x", .order = "sorted"}, {},
                               [&](const Published&, const std::string& why) { error = why; });

@@ -1,4 +1,4 @@
-// Waiting for what another thread or process does, however busy the machine is. For tests.
+// Test helpers that wait for another thread or process, even on a heavily loaded machine.
 #pragma once
 
 #include <chrono>
@@ -8,7 +8,7 @@
 
 namespace starling::agent {
 
-// True as soon as `done()` is; false after a minute.
+// Returns true as soon as `done()` does, or false after a one-minute timeout.
 template <class Done>
 bool comes_true(Done done) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(1);
@@ -19,8 +19,8 @@ bool comes_true(Done done) {
   return true;
 }
 
-// To be called before a fork. A thread that an earlier test has left to itself may hold a lock just
-// then, such as that of the sanitizer's memory, and in the child nobody gives it back.
+// Call before fork(). A thread detached by an earlier test could hold a lock at the time of the
+// fork, such as the sanitizer's allocator lock, and the child would never release it.
 inline void await_end_of_other_threads() {
   comes_true([] {
     const std::filesystem::directory_iterator tasks("/proc/self/task");

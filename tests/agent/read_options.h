@@ -1,4 +1,4 @@
-// What a command makes of its arguments, without running it. For tests.
+// Test helpers that parse a command's arguments without running the command.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace starling::agent {
 
-// `Flags` has flags(), and finish() for the options or what is wrong with them.
+// `Flags` must have flags(), and finish(), which returns the options or an error.
 template <class Flags>
 auto read_options(const std::vector<std::string>& arguments)
     -> decltype(std::declval<Flags&>().finish()) {

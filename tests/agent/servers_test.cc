@@ -42,14 +42,14 @@ struct ServersFixture {
   }
 };
 
-TEST(Servers, OpenNoneThatIsNotConfigured) {
+TEST(Servers, UnconfiguredServersAreNotStarted) {
   ServersFixture f;
   EXPECT_EQ(f.open(), "");
   EXPECT_EQ(f.servers->http(), nullptr);
   EXPECT_TRUE(f.servers->reload());
 }
 
-TEST(Servers, TellWhetherTheAgentIsWellAndReady) {
+TEST(Servers, HealthzAndReadyzReflectHealth) {
   ServersFixture f;
   EXPECT_EQ(f.open(), "");
   EXPECT_EQ(f.ask("/healthz").body, "ok\n");
@@ -60,7 +60,7 @@ TEST(Servers, TellWhetherTheAgentIsWellAndReady) {
   EXPECT_EQ(f.ask("/readyz").body, "ready\n");
 }
 
-TEST(Servers, HaveAPageThatRunsNothingButItself) {
+TEST(Servers, WebPageHasStrictContentSecurityPolicy) {
   ServersFixture f;
   EXPECT_EQ(f.open(), "");
   const HttpAnswer page = f.ask("/");
@@ -73,7 +73,7 @@ TEST(Servers, HaveAPageThatRunsNothingButItself) {
   EXPECT_EQ(page.headers[0].second.find("unsafe"), std::string::npos);
 }
 
-TEST(Servers, ReadTheTokenAndReadItAgain) {
+TEST(Servers, TokenFileIsValidatedOnOpenAndReload) {
   const std::string path = testing::TempDir() + "/starling-http-token";
   ServersFixture f;
   f.config.http_addr = "127.0.0.1:0";
@@ -81,7 +81,7 @@ TEST(Servers, ReadTheTokenAndReadItAgain) {
   static_cast<void>(std::remove(path.c_str()));
   EXPECT_EQ(f.open(), "http_auth_file: open " + path + ": no such file or directory");
   std::ofstream(path) << "\n";
-  EXPECT_EQ(f.open(), "http_auth_file: " + path + " holds no token");
+  EXPECT_EQ(f.open(), "http_auth_file: " + path + " contains no token");
   std::ofstream(path) << "first\n";
   EXPECT_EQ(f.open(), "");
   ASSERT_NE(f.servers->http(), nullptr);
@@ -91,21 +91,23 @@ TEST(Servers, ReadTheTokenAndReadItAgain) {
   static_cast<void>(std::remove(path.c_str()));
 }
 
-TEST(Servers, SpeakTlsWithACertificate) {
+TEST(Servers, ServesTlsWithValidCertificate) {
   const std::string directory = testing::TempDir();
   ServersFixture f;
   f.config.http_addr = "127.0.0.1:0";
   f.config.http_tls_cert = directory + "/starling-http.crt";
-  EXPECT_EQ(f.open(), "http_tls_cert and http_tls_key belong together");
+  EXPECT_EQ(f.open(), "http_tls_cert and http_tls_key must be set together");
   f.config.http_tls_key = directory + "/starling-http.key";
   std::ofstream(f.config.http_tls_cert) << "no certificate";
   std::ofstream(f.config.http_tls_key) << "no key";
-  EXPECT_EQ(f.open(), "Error starting HTTP listener: http_tls_cert and http_tls_key do not work");
+  EXPECT_EQ(
+      f.open(),
+      "Error starting HTTP listener: failed to start TLS: check http_tls_cert and http_tls_key");
   const std::string make =
       "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -days 2 "
       "-keyout " +
       f.config.http_tls_key + " -out " + f.config.http_tls_cert + " 2>/dev/null";
-  if (std::system(make.c_str()) != 0) GTEST_SKIP() << "openssl makes no certificate here";
+  if (std::system(make.c_str()) != 0) GTEST_SKIP() << "openssl failed to create a certificate";
   ASSERT_EQ(f.open(), "");
   const std::string place = io::to_text(f.servers->http()->bound());
   const std::string ask =
@@ -122,7 +124,7 @@ TEST(Servers, SpeakTlsWithACertificate) {
   std::remove(f.config.http_tls_key.c_str());
 }
 
-TEST(Servers, SayWhyTheyCannotOpen) {
+TEST(Servers, OpenFailsIfAddressIsInUse) {
   ServersFixture first, second;
   first.config.http_addr = "127.0.0.1:0";
   EXPECT_EQ(first.open(), "");
@@ -132,8 +134,8 @@ TEST(Servers, SayWhyTheyCannotOpen) {
             "Error starting HTTP listener: listen tcp " + place + ": bind: address already in use");
 }
 
-// docs/reference/http-api.md has a line for each path, with the sentence of GET /v1/.
-TEST(Servers, AreInTheManual) {
+// docs/reference/http-api.md must have one row per route, with the description from GET /v1/.
+TEST(Servers, EveryRouteIsDocumented) {
   ServersFixture f;
   f.config.http_addr = "127.0.0.1:0";
   EXPECT_EQ(f.open(), "");

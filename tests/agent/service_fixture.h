@@ -1,4 +1,4 @@
-// A Service above a real engine, put together as the agent does it.
+// An AgentBackend on a real engine, connected as in the agent.
 #pragma once
 
 #include <optional>
@@ -19,9 +19,9 @@ struct ServiceFixture : EngineFixture {
   MemberHistory history;
   Resolver resolver{loop};
   Joiner joiner;
-  std::vector<HandlerEvent> ordered;  // events and gaps in their places
+  std::vector<HandlerEvent> ordered;  // ordered events and gaps, in delivery order
   OrderedBroadcast ordered_broadcast;
-  std::vector<std::string> queries;  // that were seen
+  std::vector<std::string> queries;  // names of the queries received
   int leaves = 0, ends = 0;
   AgentBackend service;
 
@@ -58,18 +58,18 @@ struct ServiceFixture : EngineFixture {
     on_event = [this](const Event& event) {
       history.apply(event);
       if (const auto* member = event.as<events::Member>()) members.apply(*member);
-      if (const auto* query = event.as<events::Query>()) service.desk().on_event(*query);
+      if (const auto* query = event.as<events::Query>()) service.query_manager().on_event(*query);
     };
     EXPECT_TRUE(run_until([&] { return members.size() == 1; }));
   }
 
-  // Runs the loop until the request is answered; the error.
+  // Runs the loop until the request completes. Returns its error.
   template <class Request>
   std::string answer(void (Backend::*ask)(const Request&, Backend::Done), const Request& request) {
     std::optional<std::string> answered;
     (service.*ask)(request, [&](const std::string& error) { answered = error; });
     EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
-    return answered.value_or("no answer");
+    return answered.value_or("no response");
   }
 
  private:

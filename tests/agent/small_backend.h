@@ -1,6 +1,6 @@
-// A Backend without an agent: does everything at once and well, and notes what it was asked.
+// A fake Backend that completes every request immediately and records the calls.
 //
-// A test derives from it where an answer matters, or sets one of the functions.
+// A test that needs a specific response derives from it or sets one of its fields.
 #pragma once
 
 #include <string>
@@ -47,7 +47,7 @@ struct SmallBackend : Backend {
          "");
   }
 
-  // Acked by "a", and answered by it.
+  // Member "a" acks the query and responds to it.
   QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
     note("query", request.name);
     done("");
@@ -77,7 +77,7 @@ struct SmallBackend : Backend {
   }
 
   void stats(StatsDone done) override { done({{"agent", {{"name", "x"}}}}); }
-  // Only of members called "known" is anything known.
+  // Only the name "known" exists.
   void coordinate(const CoordinateRequest& request, CoordinateDone done) override {
     done(request.node == "known" ? std::optional(Coordinate{}) : std::nullopt);
   }
@@ -90,7 +90,7 @@ struct SmallBackend : Backend {
     if (request.order == "none") return done({}, "no such order");
     done({.id = 7, .order = request.order}, "");
   }
-  std::vector<HandlerEvent> lately;  // what published_lately() has
+  std::vector<HandlerEvent> lately;  // returned by published_lately()
   std::vector<HandlerEvent> published_lately(const FollowRequest&) override { return lately; }
   void topics(const TopicsRequest& request, ExplainDone done) override {
     if (request.skip) return done({}, "nothing waits");

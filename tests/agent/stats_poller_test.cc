@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(StatsPoller, MeasuresTheEngineAgainAndAgain) {
+TEST(StatsPoller, PollsEngineRepeatedly) {
   EngineFixture f("a");
   Config config;
   config.node_name = "a";

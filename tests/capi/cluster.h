@@ -1,4 +1,4 @@
-// Members of the C interface in one process, whose datagrams and streams are carried by hand.
+// Test fixture: C API nodes in one process, connected by simulated datagrams and streams.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -26,8 +26,8 @@ struct Free {
   void operator()(void* memory) const { std::free(memory); }
 };
 
-// What a member has told, in words.
-struct Told {
+// A copy of an event that a node reported.
+struct ReportedEvent {
   starling_event_kind kind;
   std::string name, text;
   std::uint32_t number;
@@ -35,12 +35,12 @@ struct Told {
 };
 
 struct Program {
-  starling_node* member = nullptr;
+  starling_node* node = nullptr;
   std::unique_ptr<void, Free> memory;
   std::vector<std::vector<char>> buffers;
   std::vector<starling_tx> tx;
   std::uint64_t due = 0;
-  std::vector<Told> told;
+  std::vector<ReportedEvent> reported;
   std::map<std::string, std::uint64_t> counters;
   bool reached = true;
 };
@@ -48,7 +48,7 @@ struct Program {
 class Cluster : public testing::Test {
  protected:
   ~Cluster() override {
-    for (auto& [port, program] : programs_) starling_destroy(program.member);
+    for (auto& [port, program] : programs_) starling_destroy(program.node);
   }
 
   static starling_address at(std::uint16_t port) {
@@ -74,10 +74,10 @@ class Cluster : public testing::Test {
     const std::size_t bytes = (starling_footprint(&options) + 63) / 64 * 64;
     program.memory.reset(std::aligned_alloc(64, bytes));
     std::memset(program.memory.get(), 0, bytes);
-    EXPECT_EQ(starling_create(&options, program.memory.get(), bytes, now_, &program.member),
+    EXPECT_EQ(starling_create(&options, program.memory.get(), bytes, now_, &program.node),
               STARLING_OK);
     program.tx.resize(64);
-    program.buffers.resize(64, std::vector<char>(starling_tx_buffer_size(program.member)));
+    program.buffers.resize(64, std::vector<char>(starling_tx_buffer_size(program.node)));
     for (std::size_t i = 0; i < program.tx.size(); ++i)
       program.tx[i].buffer = program.buffers[i].data();
     return program;
@@ -87,31 +87,31 @@ class Cluster : public testing::Test {
   }
   int join(Program& program, std::uint16_t through) {
     const starling_address address = at(through);
-    return starling_join(program.member, &address);
+    return starling_join(program.node, &address);
   }
 
   void run(std::uint64_t milliseconds) {
     for (const std::uint64_t end = now_ + milliseconds * millisecond; now_ < end;
          now_ += millisecond) {
-      for (auto& [port, program] : programs_) turn(port, program);
+      for (auto& [port, program] : programs_) poll(port, program);
     }
   }
 
-  void turn(std::uint16_t port, Program& program) {
+  void poll(std::uint16_t port, Program& program) {
     std::deque<Datagram> in = std::exchange(wire_[port], {});
     std::vector<starling_rx> rx;
     for (const Datagram& each : in)
       rx.push_back({at(each.from), each.bytes.data(), each.bytes.size(), 0});
     std::size_t taken = 0;
-    starling_poll_result turn{};
+    starling_poll_result result{};
     do {
       const AllocationCounter allocations;
-      ASSERT_EQ(starling_poll_budget(program.member, 0, now_, rx.data() + taken, rx.size() - taken,
-                                     program.tx.data(), program.tx.size(), budget_, &turn),
+      ASSERT_EQ(starling_poll_budget(program.node, 0, now_, rx.data() + taken, rx.size() - taken,
+                                     program.tx.data(), program.tx.size(), budget_, &result),
                 STARLING_OK);
       ASSERT_EQ(allocations.count(), 0u);
-      taken += turn.rx_consumed;
-      for (std::size_t i = 0; i < turn.tx_count; ++i) {
+      taken += result.rx_consumed;
+      for (std::size_t i = 0; i < result.tx_count; ++i) {
         const starling_tx& sent = program.tx[i];
         const char* const bytes = static_cast<const char*>(sent.buffer);
         const auto to = programs_.find(sent.to.port);
@@ -119,10 +119,10 @@ class Cluster : public testing::Test {
         wire_[sent.to.port].push_back({port, std::string(bytes, sent.length)});
       }
       carry_streams(port, program);
-    } while (taken < rx.size() || turn.tx_count == program.tx.size());
+    } while (taken < rx.size() || result.tx_count == program.tx.size());
     starling_event event{};
     event.size = sizeof event;
-    while (starling_next_event(program.member, &event) == 1) {
+    while (starling_next_event(program.node, &event) == 1) {
       if (event.kind == STARLING_COUNTERS) {
         const std::span all(static_cast<const starling_counter*>(event.payload),
                             event.payload_bytes / sizeof(starling_counter));
@@ -130,7 +130,7 @@ class Cluster : public testing::Test {
       }
       char role[32] = "";
       starling_tag(&event, "role", role, sizeof role);
-      program.told.push_back(
+      program.reported.push_back(
           {event.kind, event.name,
            event.kind == STARLING_USER_EVENT
                ? std::string(static_cast<const char*>(event.payload), event.payload_bytes)
@@ -139,7 +139,7 @@ class Cluster : public testing::Test {
     }
   }
 
-  // Streams as queues: whoever dials has an odd partner at the other end.
+  // One end of a simulated stream. Each connect creates an accepted end on the other node.
   struct End {
     std::uint16_t port;
     std::uint32_t stream;
@@ -155,13 +155,13 @@ class Cluster : public testing::Test {
                                       .bytes = bytes.data(),
                                       .length = bytes.size(),
                                       .error_number = 0};
-    ASSERT_EQ(starling_on_stream(program.member, now_, &event), STARLING_OK);
+    ASSERT_EQ(starling_on_stream(program.node, now_, &event), STARLING_OK);
     carry_streams(end.port, program);
   }
   void carry_streams(std::uint16_t port, Program& program) {
     starling_stream_op op;
     std::vector<std::pair<starling_stream_op, std::string>> ops;
-    while (starling_next_stream_op(program.member, &op) == 1) {
+    while (starling_next_stream_op(program.node, &op) == 1) {
       ops.emplace_back(op, std::string(static_cast<const char*>(op.bytes), op.length));
     }
     for (const auto& [each, bytes] : ops) {
@@ -187,8 +187,8 @@ class Cluster : public testing::Test {
 
   static std::set<std::string> names(const Program& program, starling_event_kind kind) {
     std::set<std::string> found;
-    for (const Told& told : program.told) {
-      if (told.kind == kind) found.insert(told.name);
+    for (const ReportedEvent& reported : program.reported) {
+      if (reported.kind == kind) found.insert(reported.name);
     }
     return found;
   }
@@ -197,7 +197,7 @@ class Cluster : public testing::Test {
     std::uint16_t from;
     std::string bytes;
   };
-  const starling_budget* budget_ = nullptr;  // of every turn
+  const starling_budget* budget_ = nullptr;  // applied to every poll
   std::uint64_t now_ = 5 * millisecond;
   std::map<std::uint16_t, Program> programs_;
   std::map<std::uint16_t, std::deque<Datagram>> wire_;

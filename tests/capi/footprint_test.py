@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The README's table tells the truth about the library: its size, and the memory of one that knows a thousand members.
+"""Checks the table in docs/guides/embedding.md: the library's size, and its memory use with 1,000 members.
 
     footprint_test.py LIBSTARLING.so OPTIMIZATION
 """
@@ -32,7 +32,7 @@ def alive(number):
 member = Member(b"one", 1, 0, MEMBERS)
 for step in range(MEMBERS - 1):
     member.inbox.append((2, alive(step)))
-    member.turn(step * 10_000_000, {})
+    member.poll(step * 10_000_000, {})
 assert len(member.joined) == MEMBERS, len(member.joined)
 pages = c.create_string_buffer(len(member.memory) // mmap.PAGESIZE + 1)
 assert c.CDLL(None).mincore(member.start, c.c_size_t(len(member.memory)), pages) == 0
@@ -43,7 +43,7 @@ if sys.argv[2] == "2":
         found["stripped"] = os.path.getsize(f"{directory}/library")
 print(found)
 
-readme = (pathlib.Path(__file__).resolve().parents[2] / "README.md").read_text()
+page = (pathlib.Path(__file__).resolve().parents[2] / "docs/guides/embedding.md").read_text()
 for word, size in found.items():
-    said = float(re.search(rf"([\d.]+) MB {word}", readme)[1])
-    assert size <= said * 1e6 * SLACK, f"the README says {said} MB {word}, but it is {size / 1e6:.2f}"
+    stated = float(re.search(rf"([\d.]+) MB {word}", page)[1])
+    assert size <= stated * 1e6 * SLACK, f"docs/guides/embedding.md states {stated} MB {word}, but the measured size is {size / 1e6:.2f}"

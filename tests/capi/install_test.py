@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What `meson install` leaves is enough to build programs with, in C and in C++.
+"""Checks that C and C++ programs can be built from the files that `meson install` installs.
 
     install_test.py BUILD APPLIANCE.c
 """
@@ -40,14 +40,14 @@ with tempfile.TemporaryDirectory() as directory:
     library = found.parents[1]
     usage = subprocess.run([f"{directory}/appliance"], env=os.environ | {"LD_LIBRARY_PATH": str(library)}, capture_output=True, text=True, check=False)
     if "usage: appliance NAME" not in usage.stderr:
-        sys.exit(f"the appliance said {usage.stderr!r}")
+        sys.exit(f"unexpected appliance output: {usage.stderr!r}")
 
     pathlib.Path(directory, "program.cc").write_text(PROGRAM)
     private = run("pkg-config", "--static", "--libs-only-l", "starling", env=environment).split()
     run("c++", "-std=c++23", *run("pkg-config", "--cflags", "starling", env=environment).split(), f"{directory}/program.cc",
         str(library / "libstarling.a"), *[each for each in private if each != "-lstarling"], "-o", f"{directory}/program")
     if int(run(f"{directory}/program")) <= 0:
-        sys.exit("the engine needs no memory")
+        sys.exit("Engine::footprint returned 0")
     run("cc", appliance, *[each for each in flags if each != "-lstarling"], str(library / "libstarling.a"),
         *[each for each in private if each != "-lstarling"], "-o", f"{directory}/static")
 
@@ -59,7 +59,7 @@ with tempfile.TemporaryDirectory() as directory:
     if own := re.findall(r"\S*(?:pthread_create|start_thread|clock|gettimeofday|socket|getrandom)\S*", needed):
         sys.exit(f"the library calls {own}")
 
-    # Without the files of these pkg-config does not even tell our flags.
+    # pkg-config prints no flags for starling unless the .pc files of its private requirements are installed.
     control = (pathlib.Path(__file__).resolve().parents[2] / "debian/control").read_text()
     depends = re.search(r"Package: libstarling-dev.*?Description", control, re.S)[0]
     for name in run("pkg-config", "--print-requires-private", "starling", env=environment).split():
@@ -67,4 +67,4 @@ with tempfile.TemporaryDirectory() as directory:
             package = run("dpkg", "-S", f"*/{name}.pc").split(":")[0]
             if package not in depends:
                 sys.exit(f"libstarling-dev does not depend on {package}")
-print("the programs were built with what is installed")
+print("built all programs from the installed files")

@@ -1,4 +1,4 @@
-// The table that other cores read without locks (capi/shared_table.h).
+// Tests the lock-free member table (capi/shared_table.h).
 #include "capi/shared_table.h"
 
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ class SharedTables : public testing::Test {
   ArenaBlock block_{SharedTable::footprint(rows) + 64};
   SharedTable table_{block_.arena(), rows};
 
-  // All that changes() gives, the newest of each row.
+  // Drains changes() and returns the newest state of each row.
   std::map<std::uint32_t, starling_state> read(starling_cursor& cursor) const {
     std::map<std::uint32_t, starling_state> found;
     std::array<starling_member_info, 5> batch;
@@ -36,7 +36,7 @@ class SharedTables : public testing::Test {
   }
 };
 
-TEST_F(SharedTables, TellsWhatHasChangedSince) {
+TEST_F(SharedTables, ReturnsRowsChangedSinceCursor) {
   starling_cursor cursor{};
   EXPECT_TRUE(read(cursor).empty());
   table_.set(3, STARLING_STATE_ALIVE, address(3));
@@ -47,7 +47,7 @@ TEST_F(SharedTables, TellsWhatHasChangedSince) {
   EXPECT_TRUE(read(cursor).empty());
 }
 
-TEST_F(SharedTables, WhoComesLateGetsAllRows) {
+TEST_F(SharedTables, LaggingReaderGetsAllRows) {
   for (int round = 0; round < 100; ++round) {
     for (std::uint32_t i = 0; i < rows; i += 2) table_.set(i, STARLING_STATE_ALIVE, address(1));
   }
@@ -57,16 +57,16 @@ TEST_F(SharedTables, WhoComesLateGetsAllRows) {
   EXPECT_EQ(read(cursor), (std::map<std::uint32_t, starling_state>{{1, STARLING_STATE_FAILED}}));
 }
 
-// Room for a million members is no reason for a long call.
-TEST_F(SharedTables, ButLooksAtNoneThatWasNeverUsed) {
+// A large capacity must not make the scan slow.
+TEST_F(SharedTables, FullScanStopsAtHighestUsedRow) {
   for (int round = 0; round < 100; ++round) table_.set(2, STARLING_STATE_ALIVE, address(2));
   starling_cursor cursor{};
   EXPECT_EQ(read(cursor).size(), 1u);
   EXPECT_EQ(cursor.next, 3u);
 }
 
-// Or he would keep a member that was forgotten meanwhile.
-TEST_F(SharedTables, AndWhoHasGone) {
+// Otherwise the reader would keep a member that was reaped in the meantime.
+TEST_F(SharedTables, FullScanIncludesReapedMembers) {
   starling_cursor cursor{};
   table_.set(3, STARLING_STATE_ALIVE, address(3));
   EXPECT_EQ(read(cursor).size(), 1u);
@@ -76,8 +76,8 @@ TEST_F(SharedTables, AndWhoHasGone) {
                                                                    {4, STARLING_STATE_ALIVE}}));
 }
 
-// Both sides at once: a row is never half of one and half of another, and the last state arrives.
-TEST_F(SharedTables, ReadersSeeWholeRows) {
+// With a concurrent writer, no row is torn and the final state is seen.
+TEST_F(SharedTables, ConcurrentReaderSeesNoTornRows) {
   constexpr std::uint16_t last = 20'000;
   std::thread writer([&] {
     for (std::uint16_t i = 1; i <= last; ++i) table_.set(i % 4, STARLING_STATE_ALIVE, address(i));

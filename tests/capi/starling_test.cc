@@ -1,4 +1,4 @@
-// The C interface (capi/starling.h) as a program uses it.
+// Tests the C API (capi/starling.h) from an application's point of view.
 #include "capi/starling.h"
 
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@ namespace {
 
 const std::set<std::string> everybody{"a", "b", "c"};
 
-TEST_F(Cluster, ThreeMembersMeetByDatagramsAlone) {
+TEST_F(Cluster, ThreeNodesJoinOverUdpOnly) {
   Program& a = start("a", 1);
   Program& b = start("b", 2);
   Program& c = start("c", 3);
@@ -23,7 +23,7 @@ TEST_F(Cluster, ThreeMembersMeetByDatagramsAlone) {
   EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
 }
 
-TEST_F(Cluster, OrByStreamsThatTheProgramOwns) {
+TEST_F(Cluster, NodesJoinOverApplicationStreams) {
   Program& a = start("a", 1, 0);
   Program& b = start("b", 2, 0);
   ASSERT_EQ(join(b, 1), STARLING_OK);
@@ -33,7 +33,7 @@ TEST_F(Cluster, OrByStreamsThatTheProgramOwns) {
   EXPECT_GT(accepted_, 0u);
 }
 
-TEST_F(Cluster, TagsEventsFailureAndLeave) {
+TEST_F(Cluster, ReportsTagsUserEventsFailureAndLeave) {
   Program& a = start("a", 1);
   Program& b = start("b", 2);
   Program& c = start("c", 3);
@@ -41,18 +41,18 @@ TEST_F(Cluster, TagsEventsFailureAndLeave) {
   join(c, 1);
   run(3000);
   const char* const tags[] = {"role", "web"};
-  EXPECT_EQ(starling_set_tags(b.member, tags, 1), STARLING_OK);
-  EXPECT_EQ(starling_send_event(c.member, "deploy", "v2", 2), STARLING_OK);
+  EXPECT_EQ(starling_set_tags(b.node, tags, 1), STARLING_OK);
+  EXPECT_EQ(starling_send_event(c.node, "deploy", "v2", 2), STARLING_OK);
   run(1000);
   ASSERT_EQ(names(a, STARLING_MEMBER_UPDATE), std::set<std::string>{"b"});
   std::uint32_t number = 0;
-  for (const Told& told : a.told) {
-    if (told.kind == STARLING_MEMBER_UPDATE) {
-      EXPECT_EQ(told.role, "web");
-      number = told.number;
+  for (const ReportedEvent& reported : a.reported) {
+    if (reported.kind == STARLING_MEMBER_UPDATE) {
+      EXPECT_EQ(reported.role, "web");
+      number = reported.number;
     }
-    if (told.kind == STARLING_USER_EVENT) {
-      EXPECT_EQ(told.name + told.text, "deployv2");
+    if (reported.kind == STARLING_USER_EVENT) {
+      EXPECT_EQ(reported.name + reported.text, "deployv2");
     }
   }
   EXPECT_EQ(names(a, STARLING_USER_EVENT).size(), 1u);
@@ -61,23 +61,23 @@ TEST_F(Cluster, TagsEventsFailureAndLeave) {
   run(1100);
   EXPECT_EQ(names(a, STARLING_MEMBER_FAILED), std::set<std::string>{"b"}) << "within detect_ms";
   starling_member_info row;
-  ASSERT_EQ(starling_get_member(a.member, number, &row), 1);
+  ASSERT_EQ(starling_get_member(a.node, number, &row), 1);
   EXPECT_EQ(row.state, STARLING_STATE_FAILED);
   EXPECT_EQ(row.address.port, 2);
 
-  EXPECT_EQ(starling_leave(c.member), STARLING_OK);
+  EXPECT_EQ(starling_leave(c.node), STARLING_OK);
   run(7000);
   EXPECT_EQ(names(c, STARLING_LEAVE_COMPLETE).size(), 1u);
   EXPECT_EQ(names(a, STARLING_MEMBER_LEAVE), std::set<std::string>{"c"});
 }
 
-TEST_F(Cluster, AKeyIsForThoseWhoHaveIt) {
+TEST_F(Cluster, NodeWithoutKeyCannotJoinEncryptedCluster) {
   const std::uint8_t key[32] = {1, 2, 3}, random[32] = {4, 5, 6};
   starling_options with_key = options("a", 1);
   with_key.key = key;
   with_key.key_bytes = sizeof key;
-  starling_node* member = nullptr;
-  EXPECT_EQ(starling_create(&with_key, nullptr, 0, now_, &member), STARLING_ENOENTROPY);
+  starling_node* node = nullptr;
+  EXPECT_EQ(starling_create(&with_key, nullptr, 0, now_, &node), STARLING_ENOENTROPY);
   with_key.entropy = random;
   Program& a = start(1, with_key);
   with_key.name = "b";
@@ -91,13 +91,13 @@ TEST_F(Cluster, AKeyIsForThoseWhoHaveIt) {
   run(3000);
   EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"}));
   EXPECT_EQ(names(stranger, STARLING_MEMBER_JOIN), std::set<std::string>{"c"});
-  ASSERT_EQ(starling_request_counters(a.member), STARLING_OK);
+  ASSERT_EQ(starling_request_counters(a.node), STARLING_OK);
   run(1);
-  EXPECT_GT(a.counters["packets_decrypt_failed"], 0u) << "the counters tell of the stranger";
+  EXPECT_GT(a.counters["packets_decrypt_failed"], 0u) << "the unencrypted packets must be counted";
   EXPECT_GT(a.counters["packets_in"], a.counters["packets_decrypt_failed"]);
 }
 
-TEST_F(Cluster, OptionsThatWouldDoSomethingElseThanWasMeantAreRefused) {
+TEST_F(Cluster, RejectsInconsistentOptions) {
   std::vector<starling_options> all(4, options("a", 1));
   all[0].key_bytes = 16;
   all[1].flags = 2;
@@ -106,18 +106,18 @@ TEST_F(Cluster, OptionsThatWouldDoSomethingElseThanWasMeantAreRefused) {
   for (const starling_options& each : all) EXPECT_EQ(starling_footprint(&each), 0u);
 }
 
-TEST_F(Cluster, ATurnLosesNoStreamOperation) {
+TEST_F(Cluster, PollReturnsBusyWhileStreamOpsArePending) {
   Program& a = start("a", 1, 0);
   join(a, 2);
-  starling_poll_result turn;
-  EXPECT_EQ(starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 8, &turn), STARLING_OK);
-  EXPECT_EQ(starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 8, &turn), STARLING_EBUSY);
+  starling_poll_result result;
+  EXPECT_EQ(starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_OK);
+  EXPECT_EQ(starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_EBUSY);
   starling_stream_op op;
-  ASSERT_EQ(starling_next_stream_op(a.member, &op), 1);
+  ASSERT_EQ(starling_next_stream_op(a.node, &op), 1);
   EXPECT_EQ(op.action, STARLING_STREAM_CONNECT);
 }
 
-TEST_F(Cluster, NoTurnTakesOrFillsMoreThanItWasHanded) {
+TEST_F(Cluster, PollStaysWithinRxAndTxCounts) {
   Program& a = start("a", 1);
   join(start("b", 2), 1);
   run(1);
@@ -127,70 +127,70 @@ TEST_F(Cluster, NoTurnTakesOrFillsMoreThanItWasHanded) {
     std::vector<starling_tx> tx = a.tx;
     tx.resize(buffers);
     std::size_t answers = 0;
-    starling_poll_result turn;
-    for (std::size_t left = rx.size(); left > 0; left -= turn.rx_consumed) {
-      ASSERT_EQ(starling_poll(a.member, 0, now_, rx.data(), left, tx.data(), buffers, &turn),
+    starling_poll_result result;
+    for (std::size_t left = rx.size(); left > 0; left -= result.rx_consumed) {
+      ASSERT_EQ(starling_poll(a.node, 0, now_, rx.data(), left, tx.data(), buffers, &result),
                 STARLING_OK);
-      ASSERT_GT(turn.rx_consumed, 0u);
-      ASSERT_LE(turn.rx_consumed, std::min<std::size_t>(left, 64));
-      EXPECT_LE(turn.tx_count, buffers);
-      EXPECT_TRUE(turn.rx_consumed == left || turn.deadline_ns == now_)
-          << "the rest is due at once";
-      answers += turn.tx_count;
+      ASSERT_GT(result.rx_consumed, 0u);
+      ASSERT_LE(result.rx_consumed, std::min<std::size_t>(left, 64));
+      EXPECT_LE(result.tx_count, buffers);
+      EXPECT_TRUE(result.rx_consumed == left || result.deadline_ns == now_)
+          << "remaining work must be due immediately";
+      answers += result.tx_count;
     }
     EXPECT_EQ(answers, rx.size());
   }
 }
 
-// A clock by which every step takes one unit.
+// Returns a budget whose clock advances by one unit per step.
 starling_budget budget_of_steps(std::uint64_t& steps, std::uint64_t until) {
   const auto clock = [](void* count) { return ++*static_cast<std::uint64_t*>(count); };
   return {.size = sizeof(starling_budget), .clock = clock, .context = &steps, .until = until};
 }
 
-TEST_F(Cluster, ATurnEndsWhenItsTimeIsUp) {
+TEST_F(Cluster, PollStopsWhenBudgetIsSpent) {
   Program& a = start("a", 1);
   join(start("b", 2), 1);
   run(1);
   const std::string ping = wire_[1].at(0).bytes;
   const std::vector<starling_rx> rx(40, {at(2), ping.data(), ping.size(), 0});
-  starling_poll_result turn;
+  starling_poll_result result;
   const auto steps_of_turn = [&](std::size_t datagrams, std::uint64_t until) {
     std::uint64_t steps = 0;
     const starling_budget budget = budget_of_steps(steps, until);
-    starling_poll_budget(a.member, 0, now_, rx.data(), datagrams, a.tx.data(), 64, &budget, &turn);
-    EXPECT_EQ(turn.deadline_ns, now_) << "the rest is due at once";
+    starling_poll_budget(a.node, 0, now_, rx.data(), datagrams, a.tx.data(), 64, &budget, &result);
+    EXPECT_EQ(result.deadline_ns, now_) << "remaining work must be due immediately";
     return steps;
   };
   steps_of_turn(rx.size(), 5);
-  EXPECT_EQ(turn.rx_consumed, 5u);
-  for (int i = 0; i < 20; ++i) starling_request_counters(a.member);
+  EXPECT_EQ(result.rx_consumed, 5u);
+  for (int i = 0; i < 20; ++i) starling_request_counters(a.node);
   EXPECT_EQ(steps_of_turn(0, 7), 7u);
   now_ += 100'000 * millisecond;  // all timers are due
   EXPECT_EQ(steps_of_turn(0, 0), 2u) << "a command and a timer";
-  EXPECT_EQ(steps_of_turn(rx.size(), 0), 3u) << "and a datagram";
+  EXPECT_EQ(steps_of_turn(rx.size(), 0), 3u) << "a command, a timer and a datagram";
 }
 
-TEST_F(Cluster, TimersWaitAMomentForWhatTheBudgetHasLeftUnread) {
+TEST_F(Cluster, TimersYieldBrieflyToInputDeferredByBudget) {
   Program& a = start("a", 1);
   join(start("b", 2), 1);
   run(3000);
-  starling_poll_result turn;
-  starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 64, &turn);
+  starling_poll_result result;
+  starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 64, &result);
   const std::vector<starling_rx> rx(2, {at(2), "?", 1, 0});
-  // As long as a probe takes to come round, so that timers are due.
-  for (const std::uint64_t end = now_ + 1000 * millisecond; turn.deadline_ns < end;) {
-    now_ = turn.deadline_ns;
+  // Run for one probe interval, so that timers expire.
+  for (const std::uint64_t end = now_ + 1000 * millisecond; result.deadline_ns < end;) {
+    now_ = result.deadline_ns;
     std::uint64_t steps = 0;
     const starling_budget none = budget_of_steps(steps, 0);
-    starling_poll_budget(a.member, 0, now_, rx.data(), 2, a.tx.data(), 64, &none, &turn);
+    starling_poll_budget(a.node, 0, now_, rx.data(), 2, a.tx.data(), 64, &none, &result);
     EXPECT_EQ(steps, 1u) << "a datagram, and no timer";
-    starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 64, &turn);
-    turn.deadline_ns = std::max(turn.deadline_ns, now_ + 1000);
+    starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 64, &result);
+    result.deadline_ns = std::max(result.deadline_ns, now_ + 1000);
   }
 }
 
-TEST_F(Cluster, WithoutAnyTimeNothingStarves) {
+TEST_F(Cluster, ZeroBudgetStarvesNoWork) {
   std::uint64_t steps = 0;
   const starling_budget none = budget_of_steps(steps, 0);
   budget_ = &none;
@@ -206,7 +206,7 @@ TEST_F(Cluster, WithoutAnyTimeNothingStarves) {
   EXPECT_EQ(names(b, STARLING_MEMBER_FAILED), std::set<std::string>{"c"});
 }
 
-TEST_F(Cluster, TheFewestRoomsAreEnoughForEverything) {
+TEST_F(Cluster, MinimumTxBuffersSufficeForJoinAndDetection) {
   Program& a = start("a", 1);
   Program& b = start("b", 2);
   Program& c = start("c", 3);
@@ -218,39 +218,39 @@ TEST_F(Cluster, TheFewestRoomsAreEnoughForEverything) {
   c.reached = false;
   run(1100);
   EXPECT_EQ(names(b, STARLING_MEMBER_FAILED), std::set<std::string>{"c"});
-  starling_poll_result turn;
-  EXPECT_EQ(starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), 7, &turn), STARLING_EINVAL);
+  starling_poll_result result;
+  EXPECT_EQ(starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 7, &result), STARLING_EINVAL);
 }
 
-TEST_F(Cluster, WhatCannotBeIsSaid) {
+TEST_F(Cluster, InvalidArgumentsReturnErrors) {
   starling_options bad = options("a", 1);
   bad.name = "";
   char problem[100];
   EXPECT_GT(starling_options_validate(&bad, problem, sizeof problem), 0u);
   EXPECT_STRNE(problem, "");
   EXPECT_EQ(starling_footprint(&bad), 0u);
-  starling_node* member = nullptr;
+  starling_node* node = nullptr;
   alignas(64) char memory[64] = {};
-  EXPECT_EQ(starling_create(&bad, memory, sizeof memory, now_, &member), STARLING_EINVAL);
+  EXPECT_EQ(starling_create(&bad, memory, sizeof memory, now_, &node), STARLING_EINVAL);
   const starling_options good = options("a", 1);
-  EXPECT_EQ(starling_create(&good, memory, sizeof memory, now_, &member), STARLING_ENOMEM);
-  EXPECT_EQ(member, nullptr);
+  EXPECT_EQ(starling_create(&good, memory, sizeof memory, now_, &node), STARLING_ENOMEM);
+  EXPECT_EQ(node, nullptr);
 
   Program& a = start("a", 1);
   const std::string long_text(600, 'x');
-  EXPECT_EQ(starling_send_event(a.member, long_text.c_str(), nullptr, 0), STARLING_ETOOLARGE);
+  EXPECT_EQ(starling_send_event(a.node, long_text.c_str(), nullptr, 0), STARLING_ETOOLARGE);
   const char* const tags[] = {"role", long_text.c_str()};
-  EXPECT_EQ(starling_set_tags(a.member, tags, 1), STARLING_ETOOLARGE);
-  starling_poll_result turn;
-  EXPECT_EQ(starling_poll(a.member, 7, now_, nullptr, 0, a.tx.data(), 8, &turn), STARLING_EINVAL);
+  EXPECT_EQ(starling_set_tags(a.node, tags, 1), STARLING_ETOOLARGE);
+  starling_poll_result result;
+  EXPECT_EQ(starling_poll(a.node, 7, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_EINVAL);
   for (const char* text : {"", "a:1", "10.0.0.1", "10.0.0.1:70000", "::1:5", "[::1:5"}) {
     starling_address address;
     EXPECT_EQ(starling_address_parse(text, &address), STARLING_EINVAL) << text;
   }
 }
 
-// A program that was compiled against a header with fewer fields.
-TEST_F(Cluster, AnOlderHeaderGoesOnWorking) {
+// Simulates a program compiled against a header with fewer fields.
+TEST_F(Cluster, AcceptsSmallerStructsFromOlderHeader) {
   starling_options options = this->options("a", 1);
   options.size = offsetof(starling_options, flags);
   options.flags = 0xffff'ffff;
@@ -262,13 +262,13 @@ TEST_F(Cluster, AnOlderHeaderGoesOnWorking) {
     char rest[200];
   } event;
   std::memset(event.rest, 0x55, sizeof event.rest);
-  while (starling_next_event(a.member, reinterpret_cast<starling_event*>(&event)) == 1) {
+  while (starling_next_event(a.node, reinterpret_cast<starling_event*>(&event)) == 1) {
   }
   EXPECT_EQ(event.rest[sizeof event.rest - 1], 0x55);
   EXPECT_EQ(event.rest[offsetof(starling_event, address) - sizeof event.size], 0x55);
 }
 
-TEST_F(Cluster, TheClockMayBeginAnywhere) {
+TEST_F(Cluster, ClockMayStartAtAnyValue) {
   constexpr std::uint64_t half = std::uint64_t{1} << 63;
   for (const std::uint64_t start : {std::uint64_t{0}, half - 1000 * millisecond, half}) {
     now_ = start;
@@ -278,46 +278,46 @@ TEST_F(Cluster, TheClockMayBeginAnywhere) {
     run(2000);
     EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"})) << start;
     EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u) << start;
-    starling_poll_result turn{};
-    starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
-    EXPECT_LE(turn.deadline_ns - now_, 1000 * millisecond) << start;
-    for (auto& [port, program] : programs_) starling_destroy(program.member);
+    starling_poll_result result{};
+    starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &result);
+    EXPECT_LE(result.deadline_ns - now_, 1000 * millisecond) << start;
+    for (auto& [port, program] : programs_) starling_destroy(program.node);
     programs_.clear();
   }
 }
 
-TEST_F(Cluster, WhoLeavesTwiceIsToldOfTheEndOnce) {
+TEST_F(Cluster, LeavingTwiceReportsOneCompletion) {
   start("a", 1);
   Program& b = start("b", 2);
   join(b, 1);
   run(1000);
-  starling_leave(b.member);
+  starling_leave(b.node);
   run(10);
-  EXPECT_EQ(starling_leave(b.member), STARLING_OK);
+  EXPECT_EQ(starling_leave(b.node), STARLING_OK);
   run(100);
-  EXPECT_TRUE(names(b, STARLING_LEAVE_COMPLETE).empty()) << "the others do not know yet";
+  EXPECT_TRUE(names(b, STARLING_LEAVE_COMPLETE).empty()) << "the leave must still be in progress";
   run(7000);
-  EXPECT_EQ(std::ranges::count(b.told, STARLING_LEAVE_COMPLETE, &Told::kind), 1);
+  EXPECT_EQ(std::ranges::count(b.reported, STARLING_LEAVE_COMPLETE, &ReportedEvent::kind), 1);
 }
 
-TEST_F(Cluster, WithoutStreamsNobodyDials) {
+TEST_F(Cluster, NoStreamsFlagPreventsConnections) {
   start("a", 1);
   join(start("b", 2), 1);
   run(5000);
-  EXPECT_EQ(accepted_, 0u) << "not even to those whom it watches";
+  EXPECT_EQ(accepted_, 0u) << "not even liveness connections";
   starling_stream_event accepted{};
   accepted.stream = 1u << 31;
-  EXPECT_EQ(starling_on_stream(programs_[1].member, now_, &accepted), STARLING_EINVAL);
+  EXPECT_EQ(starling_on_stream(programs_[1].node, now_, &accepted), STARLING_EINVAL);
 }
 
-// Members take an event that is older than hundreds of others for one that they have forgotten.
-TEST_F(Cluster, WhoIsNewToABusyClusterIsHeard) {
+// Peers drop an event whose Lamport time is hundreds behind, so a new node must catch up its clock.
+TEST_F(Cluster, EventFromNewNodeInBusyClusterIsDelivered) {
   for (const std::uint32_t flags : {std::uint32_t{STARLING_NO_STREAMS}, std::uint32_t{0}}) {
     Program& a = start("a", 1, flags);
     join(start("c", 3, flags), 1);
     run(1000);
     for (int i = 0; i < 600; ++i) {
-      starling_send_event(a.member, "old", &i, sizeof i);
+      starling_send_event(a.node, "old", &i, sizeof i);
       run(5);
     }
     Program& b = start("b", 2, flags);
@@ -325,20 +325,21 @@ TEST_F(Cluster, WhoIsNewToABusyClusterIsHeard) {
     run(20);
     ASSERT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
     const std::string longest(427, 'x');
-    EXPECT_EQ(starling_send_event(b.member, "new", longest.data(), longest.size()), STARLING_OK);
+    EXPECT_EQ(starling_send_event(b.node, "new", longest.data(), longest.size()), STARLING_OK);
     run(40'000);
     EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
-    EXPECT_EQ(names(b, STARLING_USER_EVENT), std::set<std::string>{"new"}) << "not of the past";
-    for (auto& [port, program] : programs_) starling_destroy(program.member);
+    EXPECT_EQ(names(b, STARLING_USER_EVENT), std::set<std::string>{"new"})
+        << "events from before the join must be skipped";
+    for (auto& [port, program] : programs_) starling_destroy(program.node);
     programs_.clear();
   }
 }
 
-// Those who left the past out before it show the same sum of events as it does: none.
-TEST_F(Cluster, WhoJoinsThroughALatecomerIsHeardAndNotToldThePast) {
+// A seed that itself skipped old events has the same empty event checksum as the joining node.
+TEST_F(Cluster, JoinThroughRecentJoinerSyncsClockAndSkipsOldEvents) {
   Program& a = start("a", 1);
   for (int i = 0; i < 600; ++i) {
-    starling_send_event(a.member, "old", &i, sizeof i);
+    starling_send_event(a.node, "old", &i, sizeof i);
     run(5);
   }
   join(start("b", 2), 1);
@@ -347,13 +348,13 @@ TEST_F(Cluster, WhoJoinsThroughALatecomerIsHeardAndNotToldThePast) {
   join(c, 2);
   run(20);
   ASSERT_EQ(names(c, STARLING_JOIN_COMPLETE).size(), 1u);
-  starling_send_event(c.member, "new", nullptr, 0);
+  starling_send_event(c.node, "new", nullptr, 0);
   run(40'000);
   EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
   EXPECT_EQ(names(c, STARLING_USER_EVENT), std::set<std::string>{"new"});
 }
 
-TEST_F(Cluster, TheFirstMemberWhoseOwnJoinFailedMissesNothing) {
+TEST_F(Cluster, FirstNodeRecoversMissedEventAfterFailedJoin) {
   Program& a = start("a", 1);
   join(a, 9);
   run(3000);
@@ -362,14 +363,14 @@ TEST_F(Cluster, TheFirstMemberWhoseOwnJoinFailedMissesNothing) {
   join(b, 1);
   run(3000);
   a.reached = false;
-  starling_send_event(b.member, "missed by gossip", nullptr, 0);
+  starling_send_event(b.node, "missed by gossip", nullptr, 0);
   run(200);
   a.reached = true;
   run(5000);
   EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("missed by gossip"));
 }
 
-TEST_F(Cluster, ASecondSeedTakesNoEventAwayThatWasSentAfterTheJoin) {
+TEST_F(Cluster, SecondJoinDoesNotSkipEventsSentAfterFirstJoin) {
   Program& a = start("a", 1);
   join(start("b", 2), 1);
   run(3000);
@@ -379,62 +380,62 @@ TEST_F(Cluster, ASecondSeedTakesNoEventAwayThatWasSentAfterTheJoin) {
   run(20);
   ASSERT_FALSE(names(c, STARLING_JOIN_COMPLETE).empty());
   c.reached = false;
-  starling_send_event(a.member, "missed by gossip", nullptr, 0);
+  starling_send_event(a.node, "missed by gossip", nullptr, 0);
   run(200);
   c.reached = true;
   run(5000);
   EXPECT_TRUE(names(c, STARLING_USER_EVENT).contains("missed by gossip"));
 }
 
-TEST_F(Cluster, AnEventLongerThanSerfsLongestIsNotTold) {
+TEST_F(Cluster, DropsUserEventAboveSerfMaximumSize) {
   Program& a = start("a", 1);
   std::uint64_t time = 0;
-  const auto told = [&](std::size_t name_bytes, std::size_t payload_bytes) {
+  const auto reported = [&](std::size_t name_bytes, std::size_t payload_bytes) {
     const std::string name(name_bytes, 'n'), payload(payload_bytes, 'p');
     std::vector<std::byte> buffer(60'000);
     Writer out(buffer);
     out.u8(static_cast<std::uint8_t>(MessageType::user));
     encode(UserEvent{.time = LamportTime{++time}, .name = name, .payload = as_bytes(payload)}, out);
     wire_[1].push_back({9, std::string(as_text(out.written()))});
-    a.told.clear();
+    a.reported.clear();
     run(1000);
-    return std::ranges::any_of(a.told, [&](const Told& each) {
+    return std::ranges::any_of(a.reported, [&](const ReportedEvent& each) {
       EXPECT_TRUE(each.kind != STARLING_USER_EVENT || each.name + each.text == name + payload);
       return each.kind == STARLING_USER_EVENT;
     });
   };
-  EXPECT_TRUE(told(9'216, 0));
-  EXPECT_TRUE(told(1, 9'215));
-  EXPECT_FALSE(told(1, 9'216));
-  EXPECT_FALSE(told(10, 30'000));
-  EXPECT_FALSE(told(18'431, 30'000));
+  EXPECT_TRUE(reported(9'216, 0));
+  EXPECT_TRUE(reported(1, 9'215));
+  EXPECT_FALSE(reported(1, 9'216));
+  EXPECT_FALSE(reported(10, 30'000));
+  EXPECT_FALSE(reported(18'431, 30'000));
 }
 
-TEST_F(Cluster, ShardsLookForNewsOfEachOther) {
+TEST_F(Cluster, MultiShardDeadlineIsAtMostOneMillisecond) {
   starling_options two = options("a", 1);
   two.shards = 2;
   Program& a = start(1, two);
   for (const std::uint32_t shard : {0u, 1u}) {
-    starling_poll_result turn{};
-    starling_poll(a.member, shard, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
-    EXPECT_LE(turn.deadline_ns - now_, millisecond);
+    starling_poll_result result{};
+    starling_poll(a.node, shard, now_, nullptr, 0, a.tx.data(), a.tx.size(), &result);
+    EXPECT_LE(result.deadline_ns - now_, millisecond);
   }
 }
 
-TEST_F(Cluster, NothingAllocatesAfterTheStart) {
+TEST_F(Cluster, NoAllocationAfterCreate) {
   Program& a = start("a", 1);
   run(10);
   const char* const tags[] = {"role", "a value that is longer than a short text"};
   starling_address address;
   const AllocationCounter allocations;
-  starling_set_tags(a.member, tags, 1);
-  starling_send_event(a.member, "deploy", "v2", 2);
+  starling_set_tags(a.node, tags, 1);
+  starling_send_event(a.node, "deploy", "v2", 2);
   starling_address_parse("[2001:db8::1234:5678:9abc:def0]:7946", &address);
-  starling_poll_result turn{};
-  starling_poll(a.member, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &turn);
+  starling_poll_result result{};
+  starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &result);
   starling_event event{};
   event.size = sizeof event;
-  while (starling_next_event(a.member, &event) == 1) {
+  while (starling_next_event(a.node, &event) == 1) {
   }
   EXPECT_EQ(allocations.count(), 0u);
 }

@@ -1,9 +1,9 @@
-// A member with two shards on two threads, an owner on a third and a reader of its table on a
-// fourth. It is made for the thread sanitizer (scripts/test threads).
+// Runs a node with two shard threads, a control thread and a thread that reads the member table.
+// Intended for ThreadSanitizer (scripts/test threads).
 //
-// Time goes in steps. Within one the test orders nothing between the threads, so the sanitizer sees
-// what the library has left unordered even where they happen to run one after another. Datagrams
-// are carried between the steps.
+// Time advances in steps. The test does not synchronize the threads within a step, so the sanitizer
+// reports races in the library even if the threads happen to run sequentially. Datagrams are
+// delivered between steps.
 #include <gtest/gtest.h>
 #include <sys/mman.h>
 
@@ -32,7 +32,7 @@ starling_address at(std::uint16_t port) {
 }
 
 struct Datagram {
-  std::uint16_t other;  // the port that it comes from, or goes to
+  std::uint16_t other;  // source or destination port
   std::string bytes;
 };
 struct Queues {
@@ -85,7 +85,7 @@ struct Member {
   }
 
   const std::uint16_t port;
-  std::vector<Queues> queues;  // of each shard
+  std::vector<Queues> queues;  // one per shard
   std::size_t bytes = 0;
   void* memory = nullptr;
   starling_node* handle = nullptr;
@@ -112,7 +112,8 @@ class Threads : public testing::Test {
 
   Member& member(int port) { return all_.at(static_cast<std::size_t>(port - 1)); }
 
-  // The owner does `act` within the first step. False: not `done` after two minutes of the cluster.
+  // Runs `act` on the control thread in the first step. Returns false if `done` is still false
+  // after two simulated minutes.
   template <class ScenarioStep, class Done>
   bool run(ScenarioStep act, Done done) {
     for (int step = 0; step < 120 * steps_a_second; ++step) {
@@ -132,8 +133,8 @@ class Threads : public testing::Test {
     return false;
   }
 
-  std::map<starling_event_kind, int> told_;   // to the owner, how often
-  std::map<int, starling_member_info> rows_;  // as the reader knows them, by port
+  std::map<starling_event_kind, int> told_;   // number of events reported, by kind
+  std::map<int, starling_member_info> rows_;  // the reader thread's view, by port
 
  private:
   template <class Work>
@@ -155,10 +156,10 @@ class Threads : public testing::Test {
     for (const auto& [port, known] : rows_) {
       starling_member_info row;
       starling_get_member(hub, known.member_index, &row);
-      EXPECT_EQ(row.address.port, port) << "a member keeps its number";
+      EXPECT_EQ(row.address.port, port) << "a member must keep its index";
     }
   }
-  // To a shard by the sender's port, as a network card would.
+  // Delivers each datagram to a shard chosen by source port, as a NIC would.
   void carry() {
     for (Member& from : all_) {
       for (Queues& shard : from.queues) {
@@ -178,7 +179,7 @@ class Threads : public testing::Test {
   std::vector<std::jthread> threads_;
 };
 
-TEST_F(Threads, TwoShardsAnOwnerAndAReaderGoThroughAMembersLife) {
+TEST_F(Threads, MemberLifecycleIsRaceFreeAcrossFourThreads) {
   starling_node* const hub = member(hub_port).handle;
   const auto join = [&] {
     const starling_address first = at(hub_port), second = at(2);

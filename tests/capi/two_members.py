@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Two members in one process, through Python's ctypes: the header is plain C, and enough.
+"""Joins two nodes in one process through ctypes, to check that the plain C ABI is sufficient.
 
     two_members.py LIBSTARLING.so
 """
@@ -57,16 +57,16 @@ class Member:
         self.buffers = [c.create_string_buffer(lib.starling_tx_buffer_size(self.handle)) for _ in range(BURST)]
         self.port, self.inbox, self.joined = port, [], set()
 
-    def turn(self, now, members):
-        rx, tx, turn = (Rx * len(self.inbox))(), (Tx * BURST)(), PollResult()
+    def poll(self, now, members):
+        rx, tx, result = (Rx * len(self.inbox))(), (Tx * BURST)(), PollResult()
         for slot, (port, datagram) in zip(rx, self.inbox):
             lib.starling_address_parse(b"10.0.0.1:%d" % port, c.byref(slot.from_))
             slot.bytes, slot.length = datagram, len(datagram)
         for slot, buffer in zip(tx, self.buffers):
             slot.buffer = c.addressof(buffer)
-        lib.starling_poll(self.handle, 0, c.c_uint64(now), rx, c.c_size_t(len(rx)), tx, c.c_size_t(BURST), c.byref(turn))
-        del self.inbox[:turn.rx_consumed]
-        for slot in tx[:turn.tx_count]:
+        lib.starling_poll(self.handle, 0, c.c_uint64(now), rx, c.c_size_t(len(rx)), tx, c.c_size_t(BURST), c.byref(result))
+        del self.inbox[:result.rx_consumed]
+        for slot in tx[:result.tx_count]:
             if slot.to.port in members:
                 members[slot.to.port].inbox.append((self.port, c.string_at(slot.buffer, slot.length)))
         event = Event(size=c.sizeof(Event))
@@ -82,11 +82,11 @@ def main():
     assert lib.starling_join(members[2].handle, c.byref(seed)) == 0
     for millisecond in range(5000):
         for member in members.values():
-            member.turn(millisecond * 1_000_000, members)
+            member.poll(millisecond * 1_000_000, members)
     for member in members.values():
         assert member.joined == {b"one", b"two"}, member.joined
         lib.starling_destroy(member.handle)
-    print("two members of starling", lib.starling_version().decode(), "have met")
+    print("two nodes of starling", lib.starling_version().decode(), "joined")
 
 
 if __name__ == "__main__":

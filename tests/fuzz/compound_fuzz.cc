@@ -1,4 +1,5 @@
-// Any compound body: parts lie inside it in order, and built again they read the same.
+// Fuzzes the compound reader and builder. Parts must be contiguous, in order and inside the body,
+// and must round-trip through the builder.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"
@@ -30,7 +31,7 @@ void check_body(Bytes body) {
   std::vector<Bytes> added;
   for (const Bytes part : parts) {
     const bool fits = builder.add(part);
-    // All of it fits into the size it came from.
+    // Capacity is never the limit: the buffer is as large as the original message.
     CHECK(fits == (!part.empty() && added.size() < compound_parts_max));
     if (fits) added.push_back(part);
   }

@@ -1,5 +1,5 @@
-// Any text of a configuration file: it is read or refused, with the same verdict when the places of
-// faults are wanted, and what was read can be merged and checked.
+// Fuzzes the configuration parser. The result must be the same with and without error locations,
+// and a parsed configuration must be safe to merge and validate.
 #include <algorithm>
 
 #include "agent/base/json_lines.h"
@@ -27,7 +27,7 @@ void check_config(Bytes input) {
   agent::merge(config, *read);
   std::vector<std::string> warnings;
   static_cast<void>(agent::check(config, warnings));
-  // The same once more changes lists and nothing else.
+  // Merging the same file again may change only these keys.
   agent::Config again = config;
   agent::merge(again, *read);
   for (const agent::ConfigChange& change : agent::config_changes(config, again)) {

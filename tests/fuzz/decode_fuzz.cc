@@ -1,5 +1,5 @@
-// Any datagram, stream or captured frame through the whole of `starling decode`: it must end, with
-// JSON that can be read again. The first byte chooses transport, key, label and link type.
+// Fuzzes `starling decode` with datagrams, streams and captured frames. Decoding must terminate and
+// produce valid JSON. The first byte selects the transport, key, label and link type.
 #include <memory>
 
 #include "agent/decode/decoder.h"
@@ -33,7 +33,7 @@ void check_printed(const agent::decode::Json& decoded) {
   if (agent::decode::is_bad(decoded)) CHECK(!agent::decode::fault_text(decoded).empty());
 }
 
-// Segments of up to 16 bytes, with sequence numbers from the input.
+// Splits the input into TCP segments of up to 16 bytes, with sequence numbers from the input.
 void check_flows(Bytes input) {
   agent::decode::TcpFlows flows({.bytes_max = 512, .flows_max = 4});
   std::size_t given = 0;

@@ -1,5 +1,5 @@
-// Any packet at the name server: no answer, or one that fits, repeats the question's number, and is
-// an answer itself, so that it gets none.
+// Fuzzes the DNS server. An answer, if there is one, must fit the size limit and repeat the
+// question's id. It must not parse as a question, so that it cannot trigger another answer.
 #include "agent/discovery/dns_answer.h"
 #include "tests/agent/discovery/some_members.h"
 #include "tests/fuzz/fuzz.h"

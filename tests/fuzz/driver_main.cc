@@ -1,11 +1,12 @@
-// Runs a fuzz target without libFuzzer: every corpus file as it is, then seeded mutations of them.
+// Runs a fuzz target without libFuzzer: first each corpus file, then seeded mutations of the
+// corpus.
 //
 //   NAME_fuzz CORPUS [--runs N] [--seconds S] [--seed N]
 //
-// CORPUS is a directory, or one file to be run once. The run ends after N mutations or S seconds,
-// whichever comes first. Mutation i depends on the seed and i alone. When the target stops the
-// program, the input is saved to fuzz-crash-SEED-I in the working directory and the names are
-// printed: the same seed, or the file, shows the failure again.
+// CORPUS is a directory, or a single file to run once. The run ends after N mutations or S seconds,
+// whichever comes first. Mutation i depends only on the seed and i. If the target crashes, the
+// driver saves the input to fuzz-crash-SEED-I in the working directory and prints the file name.
+// The same seed, or that file, reproduces the failure.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -40,7 +41,7 @@ struct Options {
   double seconds = 2;
 };
 
-// What the crash handler may touch: prepared before each run, only read afterwards.
+// State for the crash handler. Set before each run; the handler only reads the input and the name.
 const Input* current_input = nullptr;
 char crash_file[96];
 
@@ -51,7 +52,7 @@ void save_input() {
   const bool saved = ::write(file, current_input->data(), current_input->size()) ==
                      static_cast<ssize_t>(current_input->size());
   ::close(file);
-  const std::string_view message = saved ? "input saved to " : "input not saved to ";
+  const std::string_view message = saved ? "input saved to " : "failed to save input to ";
   for (const std::string_view part :
        {message, std::string_view(crash_file), std::string_view("\n")})
     if (::write(STDERR_FILENO, part.data(), part.size()) < 0) return;
@@ -67,7 +68,7 @@ void on_signal(int signal) {
 void run(const Input& input, std::uint64_t seed, std::uint64_t index) {
   std::snprintf(crash_file, sizeof crash_file, "fuzz-crash-%llu-%llu",
                 static_cast<unsigned long long>(seed), static_cast<unsigned long long>(index));
-  // A copy of exactly the right size, so that a sanitizer sees every read past the end.
+  // An exactly sized copy lets a sanitizer catch every read past the end.
   const Input copy(input.begin(), input.end());
   current_input = &copy;
   LLVMFuzzerTestOneInput(copy.data(), copy.size());
@@ -96,7 +97,7 @@ class Mutator {
   std::uint8_t byte() { return static_cast<std::uint8_t>(generator_()); }
 
   void change(Input& input, const std::vector<Input>& corpus) {
-    // Bytes that start or end something in the formats at hand.
+    // Lead bytes and boundary values of the fuzzed formats.
     static constexpr std::uint8_t special[] = {0x00, 0x01, 0x7f, 0x80, 0x81, 0x90, 0x91, 0xa0,
                                                0xbf, 0xc0, 0xc1, 0xc4, 0xc7, 0xcb, 0xcf, 0xd3,
                                                0xd9, 0xda, 0xdb, 0xdc, 0xdd, 0xde, 0xdf, 0xff};
@@ -127,13 +128,13 @@ class Mutator {
       case 6:
         input.resize(at);
         break;
-      case 7: {  // a piece of itself again
+      case 7: {  // duplicate a slice
         const std::size_t bytes = below(std::min<std::size_t>(input.size() - at, 64) + 1);
         const Input piece(position(at), position(at + bytes));
         input.insert(position(below(input.size() + 1)), piece.begin(), piece.end());
         break;
       }
-      default: {  // the end of another input
+      default: {  // splice in the tail of another input
         const Input& other = pick(corpus);
         input.resize(at);
         input.insert(input.end(), other.begin() + static_cast<std::ptrdiff_t>(below(other.size())),

@@ -1,5 +1,6 @@
-// Any datagram, plain or as the inside of a sealed one: what comes out is well-formed, bounded, and
-// survives being wrapped and peeled again. The first byte chooses the layers around the input.
+// Fuzzes the envelope decoder with plain and encrypted datagrams. The decoded messages must be
+// well-formed and bounded, and must round-trip through the encoder. The first byte selects the
+// layers around the input.
 #include <memory>
 #include <vector>
 
@@ -28,7 +29,7 @@ Keyring one_key() {
   return keyring;
 }
 
-// Built once: key schedules and work memory cost more than an input.
+// Built once, because key schedules and buffers cost more than running one input.
 struct Bench {
   EnvelopeLimits limits = small_limits();
   std::vector<std::byte> workspace =
@@ -42,7 +43,7 @@ struct Bench {
   std::vector<std::byte> again = std::vector<std::byte>(2 * packet_bytes_max);
 };
 
-// Label and encryption around the input, nothing checked or compressed on the way.
+// Adds the label and encryption to the input, without validation or compression.
 Bytes seal(Bench& bench, Bytes input, const EnvelopePolicy& policy, Cipher& cipher) {
   Writer out(bench.packet);
   encode_label(policy.label.label, out);
@@ -73,7 +74,7 @@ void check_envelope(Bytes input) {
   const auto result = bench->envelope_decoder.decode_envelope(packet, policy, cipher, bench->parts);
   CHECK(result.parts <= bench->limits.parts_max);
   CHECK(result.parts > 0 || result.faulty || !input.empty());
-  // The second half of the workspace is for peeling again, so the first results stay valid.
+  // The second decode uses the second half of the workspace, so the first results stay valid.
   for (std::size_t i = 0; i < result.parts; ++i) {
     const Bytes part = bench->parts[i];
     CHECK(!part.empty());

@@ -1,5 +1,5 @@
-// Any message about events between nodes of this kind: what was read encodes and reads the same,
-// and the parts of an event never lead outside it.
+// Fuzzes the extension message decoder. A decoded message must re-encode to the same bytes, and
+// find_event_part() must return a view inside its input.
 #include <array>
 #include <vector>
 

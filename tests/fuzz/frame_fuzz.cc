@@ -1,4 +1,4 @@
-// Frames off the wire and answers of rtnetlink: what the DPDK port reads.
+// Fuzzes the parsers of the DPDK transport: Ethernet frames and rtnetlink responses.
 #include "io/dpdk/discovery.h"
 #include "io/dpdk/rtnetlink.h"
 #include "tests/fuzz/fuzz.h"
@@ -21,7 +21,7 @@ void check_datagram(Bytes input, const io::LocalAddress& local) {
   if (frame.kind != io::FrameKind::datagram) return;
   CHECK(frame.offset + frame.payload.size() <= input.size());
   CHECK(frame.payload.empty() || frame.payload.data() == input.data() + frame.offset);
-  // What we build from what was read is read as the same.
+  // A frame built from the parsed payload must parse to the same payload.
   std::array<std::byte, 4096> buffer;
   const IpAddress& from = frame.from.address;
   const std::size_t headers = io::headers_bytes(from);

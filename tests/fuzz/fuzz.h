@@ -1,10 +1,10 @@
-// What every fuzz target needs. A target is one function and FUZZ_TARGET:
+// Helpers for fuzz targets. A target is one function plus FUZZ_TARGET:
 //
 //   void check_thing(Bytes input) { ... CHECK(property); }
 //   FUZZ_TARGET(starling::check_thing)
 //
-// A broken property is a failed CHECK, which ends the program. Control bytes that a target wants
-// (chunk sizes, choices) are taken from the front of the input, so that a file says everything.
+// A violated property fails a CHECK, which aborts the program. A target takes its control bytes
+// (chunk sizes, options) from the front of the input, so one file fully determines a run.
 #pragma once
 
 #include "wire/base/check.h"
@@ -12,7 +12,7 @@
 
 namespace starling::fuzz {
 
-// Removes the first byte of `input` and gives it; 0 when there is none.
+// Removes and returns the first byte of `input`. Returns 0 if `input` is empty.
 inline std::uint8_t take_byte(Bytes& input) {
   if (input.empty()) return 0;
   const std::uint8_t byte = std::to_integer<std::uint8_t>(input[0]);
@@ -20,7 +20,7 @@ inline std::uint8_t take_byte(Bytes& input) {
   return byte;
 }
 
-// Chunk sizes from one seed byte: small ones mostly, where the boundaries hurt.
+// Generates chunk sizes from a seed byte. Most are small, to exercise chunk boundaries.
 class ChunkSizes {
  public:
   explicit ChunkSizes(std::uint8_t seed) : state_(seed * 2654435761U + 1) {}

@@ -1,5 +1,5 @@
-// Any stream, plain or as the inside of a sealed frame: chunk boundaries change nothing. The first
-// byte chooses the chunks, the second the layers around the input.
+// Fuzzes InboundStream with plain and encrypted streams. The result must not depend on chunk
+// boundaries. The first byte selects the chunk sizes, the second the layers around the input.
 #include <memory>
 #include <vector>
 
@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t item_bytes_max = 600;
 
-// Writes again what it is given.
+// A sink that re-encodes every item it receives.
 class Echo : public InboundSink {
  public:
   bool on_push_pull_header(const PushPullHeader& header) override {
@@ -63,7 +63,7 @@ Keyring one_key() {
   return keyring;
 }
 
-// Built once: key schedules and work memory cost more than an input.
+// Built once, because key schedules and buffers cost more than running one input.
 struct Bench {
   InboundLimits limits = small_limits();
   EnvelopePolicy policy;
@@ -94,7 +94,7 @@ ExchangeOutcome feed(InboundStream& stream, bool accepted, Bytes input, NextSize
   while (!input.empty() && progress) {
     const Bytes chunk = input.first(std::min<std::size_t>(next_size(), input.size()));
     input = input.subspan(chunk.size());
-    // A copy that is gone after the call: nothing may point into it later.
+    // A temporary copy: the stream must not keep a view of a chunk after the call.
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = stream.feed(copy, echo);
   }
@@ -111,7 +111,7 @@ ExchangeOutcome feed(InboundStream& stream, bool accepted, Bytes input, NextSize
   return outcome;
 }
 
-// A frame around the input, as a peer that has the key can forge it.
+// Encrypts the input into a frame, as a malicious peer that holds the key could.
 std::vector<std::byte> sealed(Bench& bench, Bytes input) {
   const std::size_t size = Cipher::sealed_size(1, input.size());
   const FrameHeader header(static_cast<std::uint32_t>(size), bench.policy.label.label);

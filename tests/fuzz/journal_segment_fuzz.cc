@@ -1,5 +1,5 @@
-// Any file in a journal's directory: the batches that are found lie one behind the other, and would
-// be written as they are.
+// Fuzzes the journal segment scanner. The batches that it finds must be contiguous, and their
+// headers must re-encode to the same bytes.
 #include <memory>
 #include <vector>
 

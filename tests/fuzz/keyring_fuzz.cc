@@ -1,5 +1,5 @@
-// Any text of a keyring file: a ring of good keys or an error that names the file; a ring is read
-// again from what is written of it.
+// Fuzzes the keyring file parser. The result must be a keyring that round-trips, or an error. A
+// decoding error must name the file.
 #include <algorithm>
 
 #include "agent/config/keyring_file.h"

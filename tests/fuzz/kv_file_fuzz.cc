@@ -1,4 +1,5 @@
-// Any file of a map whose checksum is right: it is refused, or all of it can be merged and written.
+// Fuzzes the KV file parser with files whose checksum is valid. A file must either be rejected, or
+// merge completely and round-trip.
 #include "order/kv_file_format.h"
 #include "tests/fuzz/fuzz.h"
 #include "wire/base/bytes.h"
@@ -17,7 +18,7 @@ void check_map_file(Bytes input) {
   }
   LwwMap map({});
   file->merge_into(map, file->written());
-  map.forget_deleted(file->written());  // or the copy would do without them
+  map.forget_deleted(file->written());  // the copy would drop expired tombstones
   const auto again = MapFile::read(write_map_file(map, file->written()));
   CHECK(again.has_value());
   LwwMap copy({});

@@ -1,4 +1,5 @@
-// Any note about maps: what was read encodes to the same bytes, except for flags without a meaning.
+// Fuzzes the KV message decoder. A decoded message must re-encode to the same bytes, except for
+// reserved flags.
 #include <vector>
 
 #include "order/kv_messages.h"

@@ -1,4 +1,4 @@
-// Any datagram under every label policy, and any message behind a checksum.
+// Fuzzes label parsing under every label policy, and the CRC wrapper.
 #include <string>
 #include <vector>
 
@@ -48,7 +48,7 @@ void check_crc(Bytes packet) {
 }
 
 void check_packet(Bytes packet) {
-  // The label that the packet itself carries is the interesting one to configure.
+  // Configure the packet's own label, so that the matching path is reached.
   std::string own = "blue";
   if (packet.size() > 2 && packet[0] == std::byte{244}) {
     const std::size_t bytes = std::to_integer<std::size_t>(packet[1]);

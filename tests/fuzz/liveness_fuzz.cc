@@ -1,4 +1,4 @@
-// Any tether: what was read encodes to the same bytes.
+// Fuzzes the LivenessHello decoder. A decoded message must re-encode to the same bytes.
 #include "tests/fuzz/fuzz.h"
 #include "wire/liveness.h"
 

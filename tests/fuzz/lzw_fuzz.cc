@@ -1,5 +1,5 @@
-// Any bytes as an LZW stream and as plain text: pieces change nothing, and what is encoded comes
-// back. The first byte chooses the sizes of the pieces.
+// Fuzzes LZW, using the input both as a compressed stream and as plaintext. Results must not depend
+// on chunk boundaries, and encoding must round-trip. The first byte selects the chunk sizes.
 #include <memory>
 #include <optional>
 #include <vector>
@@ -15,7 +15,7 @@ constexpr std::size_t output_bytes_max = 65'536;
 const std::unique_ptr<LzwDecoder> decoder = std::make_unique<LzwDecoder>();
 const std::unique_ptr<LzwEncoder> encoder = std::make_unique<LzwEncoder>();
 
-// The text, or the fault.
+// The decoded bytes or the fault.
 struct ExchangeOutcome {
   std::vector<std::byte> text;
   std::optional<WireFault> fault;

@@ -1,5 +1,5 @@
-// Any datagram on the mDNS port: refused, or within the bounds; what is written of an instance that
-// was read can be read again.
+// Fuzzes the mDNS decoder. A datagram must be rejected or decode within the limits. An answer
+// encoded from a decoded record must decode again.
 #include "agent/dns/message.h"
 #include "tests/fuzz/fuzz.h"
 

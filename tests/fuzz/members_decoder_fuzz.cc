@@ -1,5 +1,5 @@
-// Any body of a member list: where it is cut changes nothing, and what was read can be read again.
-// The first byte chooses the cuts.
+// Fuzzes MembersDecoder. The result must not depend on chunk boundaries, and a decoded member list
+// must round-trip. The first byte selects the chunk sizes.
 #include <string>
 
 #include "agent/members/tag_sets.h"
@@ -16,7 +16,7 @@ struct ExchangeOutcome {
   std::vector<MemberInfo> members;
   bool good = true;
   bool complete = false;
-  std::size_t taken = 0;  // when complete
+  std::size_t taken = 0;  // bytes consumed; set only if complete
   bool operator==(const ExchangeOutcome&) const = default;
 };
 
@@ -28,7 +28,7 @@ ExchangeOutcome read_list(Bytes body, std::uint8_t cuts, bool whole) {
   while (taken < body.size() && outcome.good && !decoder.complete()) {
     const Bytes rest = body.subspan(taken);
     const Bytes piece = whole ? rest : rest.first(std::min(sizes.next(), rest.size()));
-    // A copy that is gone after the call: nothing may point into it later.
+    // A temporary copy: the decoder must not keep a view of a chunk after the call.
     const std::vector<std::byte> copy(piece.begin(), piece.end());
     Bytes chunk = copy;
     const auto fed = decoder.feed(

@@ -1,12 +1,13 @@
-# One program per parser: NAME_fuzz.cc and the inputs in corpus/NAME. GCC builds them with a small
-# driver and runs a bounded number of seeded mutations as tests. With -Dfuzzers=true and clang they
-# become libFuzzer programs, and the tests of suite "fuzzers" run each for some seconds:
+# One program per parser: NAME_fuzz.cc, with its inputs in corpus/NAME. With GCC, a small driver
+# runs a bounded number of seeded mutations as a test. With clang and -Dfuzzers=true, the targets
+# are libFuzzer programs, and the "fuzzers" suite runs each for a few seconds:
 #   CXX=clang++-19 meson setup build-fuzz -Dfuzzers=true
-# Those that need the whole agent are of suite "agent" too, because building it once more takes minutes.
-# Without DPDK's headers, so that they are fuzzed wherever the tests are built.
+# Targets that link the whole agent are also in the "agent" suite, because rebuilding it takes minutes.
+
+# These sources need no DPDK headers, so they are fuzzed wherever the tests are built.
 frames = declare_dependency(dependencies: io,
   sources: files('../../io/dpdk/discovery.cc', '../../io/dpdk/rtnetlink.cc'))
-# Without the rest of the agent, which takes minutes to build.
+# Only the decoder's sources: the rest of the agent takes minutes to build.
 decoding = declare_dependency(dependencies: [io, json, fmt, resolv],
   sources: files('../../agent/base/go_text.cc', '../../agent/decode/decoder.cc', '../../agent/decode/frames.cc',
     '../../agent/decode/message_json.cc', '../../agent/decode/serf_json.cc', '../../agent/decode/tcp_flows.cc',
@@ -54,8 +55,8 @@ foreach name, fuzzed : fuzz_targets
     link_with: fuzz_driver, link_args: fuzz_link_arguments)
   fuzz_corpus = meson.current_source_dir() / 'corpus' / name
   if get_option('fuzzers')
-    # What it finds goes to the build directory; the corpus of the tree is only read.
-    # Its own status for a crash, 77, would count as a skipped test.
+    # New inputs go to the build directory; the corpus in the source tree is read-only.
+    # Meson would count libFuzzer's default crash exit code, 77, as a skipped test.
     fuzz_suites = fuzzed == agent ? ['fuzzers', 'agent'] : ['fuzzers']
     test('fuzzers_' + name, fuzz_program, suite: fuzz_suites, timeout: 120, args: [
       '-max_total_time=5', '-max_len=4096', '-create_missing_dirs=1', '-error_exitcode=1',

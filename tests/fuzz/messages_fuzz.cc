@@ -1,4 +1,4 @@
-// Any message: what decodes must encode, and decode again to the same.
+// Fuzzes the memberlist message decoders. A decoded message must encode and then round-trip.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"
@@ -7,10 +7,10 @@
 namespace starling {
 namespace {
 
-// A message with its type byte in its canonical form; empty when it does not decode.
+// Returns the canonical encoding of a message, type byte included; empty if decoding fails.
 std::vector<std::byte> canonical(Bytes message) {
   Scratch scratch;
-  // Fields that came as arrays may grow, by no more than the scratch space.
+  // Fields that were sent as arrays may grow, by at most the scratch space.
   std::vector<std::byte> buffer(message.size() + Scratch::bytes_max + 256);
   Writer out(buffer);
   const Bytes body = message.subspan(1);

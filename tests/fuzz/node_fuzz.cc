@@ -1,8 +1,9 @@
-// A whole engine and whatever a peer without any manners sends it: afterwards it still answers a
-// ping, its tables are within their bounds, and the peer's stream is over.
+// Fuzzes a whole engine with input from a hostile peer. Afterwards the engine must still ack a
+// ping, its tables must be within their limits, and the peer's stream must be closed.
 //
-// The first byte says how: even, as datagrams (each with two bytes of length before it, the second
-// may cut time short); odd, as one stream, cut where the rest of the byte says.
+// If the first byte is even, the input is a series of datagrams. Each is preceded by a length byte
+// and a byte that may advance the clock. If the first byte is odd, the input is one stream, and the
+// byte's other bits select the chunk sizes.
 #include <string>
 
 #include "tests/fuzz/fuzz.h"
@@ -48,13 +49,13 @@ void send_stream(test::LoneNode& node, Bytes input, std::uint8_t cuts) {
   event(StreamEvent::Kind::closed, {});
   event(StreamEvent::Kind::written, {});
   node.advance(node.options().swim.stream_timeout + 1ms);
-  // The node may have dialled streams of its own meanwhile, to members that it heard of.
-  bool over = false;
+  // The node may also have opened streams of its own, to members that the input announced.
+  bool stream_closed = false;
   for (const StreamOp& op : node.take_stream_ops()) {
-    over |=
+    stream_closed |=
         op.stream == id && (op.kind == StreamOp::Kind::close || op.kind == StreamOp::Kind::finish);
   }
-  CHECK(over);
+  CHECK(stream_closed);
 }
 
 void check_node(Bytes input) {

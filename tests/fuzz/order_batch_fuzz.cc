@@ -1,5 +1,5 @@
-// Any batch of a sequencer's journal: what an archive takes in it finds again, and what it refuses
-// leaves nothing behind.
+// Fuzzes Archive with journal batches. Every event of an accepted batch must be retrievable, and a
+// rejected batch must leave the archive empty.
 #include <memory>
 #include <vector>
 

@@ -1,4 +1,5 @@
-// Any note of total order: lists end where they say, and what was read encodes to the same bytes.
+// Fuzzes the total order message decoder. Lists must stay in bounds, and a decoded message must
+// re-encode to the same bytes.
 #include <vector>
 
 #include "order/messages.h"
@@ -47,7 +48,7 @@ void check_order_message(Bytes input) {
     put_all(std::get<Heads>(*note).heads, out);
   }
   CHECK(out.ok());
-  // Both may have zeros at the end.
+  // Either encoding may end in zero padding.
   const std::size_t same = std::min(input.size(), out.size());
   CHECK(equal(out.written().first(same), input.first(same)));
   for (const Bytes longer : {input, out.written()}) {

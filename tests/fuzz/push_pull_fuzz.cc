@@ -1,5 +1,5 @@
-// Any push/pull body: chunk boundaries change nothing, and what was read encodes and reads the
-// same. The first byte chooses the chunks.
+// Fuzzes PushPullReader. The result must not depend on chunk boundaries, and a decoded body must
+// round-trip. The first byte selects the chunk sizes.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"
@@ -12,7 +12,7 @@ using Progress = PushPullReader::Progress;
 
 constexpr std::size_t item_bytes_max = 600;
 
-// Writes again what it is given.
+// A sink that re-encodes every item it receives.
 struct Echo {
   std::vector<std::byte> encoded;
 
@@ -34,7 +34,7 @@ struct Echo {
 };
 
 struct ExchangeOutcome {
-  std::vector<std::byte> encoded;  // with the type byte, unless nothing was read
+  std::vector<std::byte> encoded;  // starts with the type byte; empty if nothing was decoded
   bool good = true;
   Progress progress = Progress::more;
   bool operator==(const ExchangeOutcome&) const = default;
@@ -57,7 +57,7 @@ ExchangeOutcome feed_in_pieces(Bytes body, std::uint8_t seed) {
   while (!body.empty() && progress) {
     const Bytes chunk = body.first(std::min(sizes.next(), body.size()));
     body = body.subspan(chunk.size());
-    // A copy that is gone after the call: nothing may point into it later.
+    // A temporary copy: the reader must not keep a view of a chunk after the call.
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = reader.feed(copy, echo);
   }
@@ -69,7 +69,7 @@ void check_push_pull(Bytes input) {
   const ExchangeOutcome whole = feed_whole(input);
   CHECK(feed_in_pieces(input, seed) == whole);
   if (!whole.good || whole.progress != Progress::done) return;
-  // Fields that came as arrays may have grown beyond the limit of an item.
+  // Fields that were sent as arrays may have grown beyond the item size limit.
   const ExchangeOutcome again = feed_whole(Bytes(whole.encoded).subspan(1));
   CHECK(again == whole || !again.good);
 

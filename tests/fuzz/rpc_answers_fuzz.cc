@@ -1,5 +1,4 @@
-// Any body that an agent may answer an RPC client with, or that is no answer at all: it is refused,
-// or what was read can be written and read again.
+// Fuzzes the decoders of RPC response bodies. A body must be rejected or round-trip.
 #include <cmath>
 #include <string>
 

@@ -1,7 +1,7 @@
-// What an RPC client may send: whatever it is and however it is cut, the session ends in the same
-// state and gives the same answers, which are whole msgpack values; nothing but those goes out. The
-// first byte chooses the cuts, the second whether a token is wanted. Half-way events come, so that
-// streams have something to show and there is a query to respond to.
+// Fuzzes RpcSession with client input. The final state and the responses must not depend on chunk
+// boundaries, and the output must consist of complete msgpack values. The first byte selects the
+// chunk sizes, the second whether a token is required. Events are published halfway through the
+// input, so that streams have records to send and there is a query to respond to.
 #include <memory>
 #include <string>
 
@@ -15,12 +15,12 @@ namespace {
 using agent::RpcSession;
 
 struct ExchangeOutcome {
-  std::string answers;
+  std::string responses;
   bool closing = false;
   bool operator==(const ExchangeOutcome&) const = default;
 };
 
-// Log records carry the time of day, so the log stays silent: only what the session answers counts.
+// Publishes one event of each kind. Logs nothing, because log records contain the wall-clock time.
 void publish_all(RpcSession& session) {
   agent::HandlerEvent event;
   event.kind = agent::HandlerEvent::Kind::user;
@@ -35,7 +35,7 @@ void publish_all(RpcSession& session) {
   session.publish(event, false);
 }
 
-// On a busy machine the time of a turn is over at once, and what is left waits for the next ones.
+// Runs the session until it is idle. On a busy machine its time slice can expire immediately.
 void end_turns(RpcSession& session) {
   while (session.unfinished()) session.go_on();
 }
@@ -56,12 +56,12 @@ ExchangeOutcome talk(Bytes input, bool with_token, std::uint8_t cuts, bool whole
     const std::string output(session->output());
     session->sent(output.size());
     end_turns(*session);
-    outcome.answers += output;
+    outcome.responses += output;
     if (until_events == 0) continue;
     until_events -= count;
     if (until_events > 0 || session->closing()) continue;
     publish_all(*session);
-    outcome.answers += session->output();
+    outcome.responses += session->output();
     session->sent(session->output().size());
   }
   outcome.closing = session->closing();
@@ -74,9 +74,10 @@ void check_rpc_session(Bytes input) {
   const ExchangeOutcome whole = talk(input, with_token, cuts, true);
   const ExchangeOutcome pieces = talk(input, with_token, cuts, false);
   CHECK(whole.closing == pieces.closing);
-  // A monitor shows what was logged, and when: its records are not compared.
-  if (whole.answers.find("\xa3Log") == std::string::npos) CHECK(whole.answers == pieces.answers);
-  Bytes left = as_bytes(whole.answers);
+  // `monitor` records contain timestamps, so output that includes them is not compared.
+  if (whole.responses.find("\xa3Log") == std::string::npos)
+    CHECK(whole.responses == pieces.responses);
+  Bytes left = as_bytes(whole.responses);
   while (!left.empty()) {
     ValueScanner scanner;
     const auto taken = scanner.scan(left);

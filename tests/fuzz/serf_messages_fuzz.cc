@@ -1,5 +1,6 @@
-// Any Serf message, metadata or ping payload: what decodes must encode, and decode again to the
-// same. Bytes 0..9 are Serf's types; fa and fb are filters, fd a ping payload, others metadata.
+// Fuzzes the decoders of Serf messages, metadata and ping payloads. A decoded value must encode and
+// then round-trip. First byte: 0..9 are Serf's types, fa and fb are filters, fd is a ping payload,
+// and any other value is metadata.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"
@@ -52,10 +53,11 @@ constexpr std::uint8_t node_filter = 0xfa;
 constexpr std::uint8_t tag_filter = 0xfb;
 constexpr std::uint8_t ping_payload = 0xfd;
 
-// The canonical form behind the same first byte; empty when it does not decode.
+// Returns the canonical encoding, with the same first byte; empty if decoding fails.
 std::vector<std::byte> canonical(Bytes message) {
   Scratch scratch;
-  // Fields that came as arrays may grow, by no more than the scratch space; nil texts by nothing.
+  // Fields that were sent as arrays may grow, by at most the scratch space. Nil strings do not
+  // grow.
   std::vector<std::byte> buffer(2 * message.size() + Scratch::bytes_max + 512);
   Writer out(buffer);
   const auto put_if = [&](const auto& decoded) {
@@ -107,7 +109,7 @@ std::vector<std::byte> canonical(Bytes message) {
   CHECK(out.ok());
   buffer.resize(out.size());
   if (buffer.empty()) return buffer;
-  // Filters carry their own first byte; the others that we number here get it back in front.
+  // Restore the selector byte: it replaces a filter's type byte and precedes other non-Serf types.
   if (type == node_filter || type == tag_filter) {
     buffer[0] = message[0];
   } else if (type > 9) {
@@ -117,7 +119,7 @@ std::vector<std::byte> canonical(Bytes message) {
 }
 
 void check_serf_message(Bytes input) {
-  if (input.empty() || input[0] == std::byte{2}) return;  // the state has its own target
+  if (input.empty() || input[0] == std::byte{2}) return;  // covered by serf_state_fuzz
   const std::vector<std::byte> once = canonical(input);
   if (once.empty()) return;
   CHECK(canonical(once) == once);

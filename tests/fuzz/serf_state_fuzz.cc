@@ -1,5 +1,5 @@
-// Any Serf push/pull state: chunk boundaries change nothing, errors included. The first byte
-// chooses the chunks.
+// Fuzzes SerfStateReader. Results and errors must not depend on chunk boundaries. The first byte
+// selects the chunk sizes.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"
@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t carry_bytes = 200;
 
-// Writes down what it is told.
+// A sink that records every item it receives.
 class Record {
  public:
   void on_member_clock(LamportTime time) { add('m', {}, {}, time); }
@@ -57,7 +57,7 @@ ExchangeOutcome feed(Bytes body, NextSize&& next_size) {
   while (!body.empty() && progress) {
     const Bytes chunk = body.first(std::min<std::size_t>(next_size(), body.size()));
     body = body.subspan(chunk.size());
-    // A copy that is gone after the call: nothing may point into it later.
+    // A temporary copy: the reader must not keep a view of a chunk after the call.
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = reader.feed(copy, record);
   }

@@ -1,5 +1,5 @@
-// Any snapshot file: how it is read in pieces changes nothing, and what it says survives being
-// written down again. The first byte chooses the options and the cuts.
+// Fuzzes snapshot recovery. The result must not depend on read sizes, and the recovered state must
+// round-trip. The first byte selects the options and the read size.
 #include <algorithm>
 #include <string>
 
@@ -12,7 +12,7 @@ namespace {
 using agent::Recovered;
 using agent::SnapshotNode;
 
-// Everything but the order of the nodes.
+// Formats the recovered state as a snapshot, with the nodes sorted by name.
 std::string summary(Recovered recovered) {
   std::ranges::sort(recovered.nodes, {}, &SnapshotNode::name);
   std::string text;
@@ -30,7 +30,7 @@ Recovered read_text(std::string_view text, std::size_t piece_max, bool rejoin) {
   const agent::ReadAt read_at =
       [&](std::uint64_t offset, std::span<char> buffer) -> std::expected<std::size_t, std::string> {
     if (offset >= text.size()) return 0;
-    // The short reads are those of whole pieces; single lines are read again in full.
+    // Only bulk reads are shortened. A read of a single line is always complete.
     const bool line = buffer.size() <= agent::snapshot_line_bytes_max + 1;
     const std::size_t count = line ? buffer.size() : std::min(buffer.size(), piece_max);
     const std::string_view part = text.substr(static_cast<std::size_t>(offset), count);

@@ -1,4 +1,4 @@
-// Any stamp of an ordered event: what was read encodes to the same bytes.
+// Fuzzes the stamp decoder. A decoded stamp must re-encode to the same bytes.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"

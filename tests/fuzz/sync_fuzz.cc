@@ -1,5 +1,5 @@
-// Any message between nodes of this kind: what was read encodes and reads the same; records never
-// lead outside the datagram, and packed again they read the same.
+// Fuzzes the sync message and record decoders. A decoded message must re-encode to the same bytes.
+// Records must stay inside the datagram and must round-trip.
 #include <string>
 #include <vector>
 
@@ -57,7 +57,7 @@ void check_sync(Bytes input) {
   Writer out(buffer);
   std::visit([&](const auto& body) { encode(message->header, body, out); }, message->body);
   CHECK(out.ok());
-  // The fixed parts may have had bytes after them, which are dropped.
+  // The decoder ignores trailing bytes after a fixed-size message.
   CHECK(equal(out.written().subspan(1), input.first(out.size() - 1)));
   CHECK(decode_sync(out.written().subspan(1)).has_value());
   if (const auto* const records = std::get_if<SyncRecords>(&message->body)) {

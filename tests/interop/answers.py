@@ -1,4 +1,4 @@
-"""What members say to a query: who acks it, and what their handlers answer."""
+"""Helpers that send a query and check its acks and responses."""
 import collections
 import json
 
@@ -6,13 +6,13 @@ from harness import Failure
 
 
 def acks_and_answers(agent, *arguments, by=None):
-    """The names of those that acked, sorted, and what was answered.
+    """Sends a query. Returns the sorted names of the members that acked, and the responses by name.
 
-    A serf agent closes a query's channels a moment before it ends the stream, and may read acks and answers of nobody from
-    them until then, hundreds of them. Its client shows them, ours does not.
+    A Serf agent closes a query's channels shortly before it ends the stream. In between it can read hundreds of acks and
+    responses with an empty name. Serf's client prints them, so they are filtered out here; starling's client drops them.
     """
-    told = json.loads(agent.do("query", "-format=json", *arguments, by=by))
-    acks, responses = told["Acks"] or [], told["Responses"] or {}
+    result = json.loads(agent.do("query", "-format=json", *arguments, by=by))
+    acks, responses = result["Acks"] or [], result["Responses"] or {}
     if agent.kind == "serf" and (by or agent.kind) == "serf":
         acks = [name for name in acks if name]
         responses = {name: text for name, text in responses.items() if name}
@@ -20,10 +20,10 @@ def acks_and_answers(agent, *arguments, by=None):
 
 
 def expect_answers(agent, arguments, acks, answers, what, seconds=1.5, by=None):
-    """These members ack a query, and these answer it: name -> text, or the names alone.
+    """Expects a query to get exactly these acks and responses. `answers` is a dict from name to text, or a list of names.
 
-    Gossip passes over a member now and then, and one that is busy is late: then it is asked again, for longer. What nobody should
-    have said is wrong at once.
+    Gossip can miss a member and a busy member can respond late, so an incomplete result is retried with a longer timeout.
+    An unexpected ack or response fails immediately.
     """
     for timeout in (seconds, 10, 30):
         seen_acks, seen = acks_and_answers(agent, f"-timeout={timeout * 1000:.0f}ms", *arguments, by=by)
@@ -35,4 +35,4 @@ def expect_answers(agent, arguments, acks, answers, what, seconds=1.5, by=None):
             return
         if wrong or collections.Counter(seen_acks) - collections.Counter(acks):
             break
-    raise Failure(f"{what}: acks of {seen_acks} and answers {seen!r}, not {sorted(acks)} and {answers!r}")
+    raise Failure(f"{what}: got acks {seen_acks} and responses {seen!r}, expected {sorted(acks)} and {answers!r}")

@@ -1,6 +1,6 @@
-"""The agent's web page in a real browser: real agents, made-up ones by the million, hostile names.
+"""The agent's web page in a real browser, with real agents, a million simulated members, and names that contain markup.
 
-Pictures are kept with the logs (scripts/interop --keep-logs DIRECTORY --only page).
+Screenshots are saved with the logs (scripts/interop --keep-logs DIRECTORY --only page).
 """
 import json
 import os
@@ -12,14 +12,14 @@ import made_up_cluster
 from harness import check, expect, expect_equal
 
 HOSTILE = "<img src=x onerror=alert(1)>"
-# What a page of a million members may take until it is painted, on a machine that has nothing else to do.
+# The time allowed until the page has painted a million members, on an idle machine.
 PAINTED_SECONDS = 2
-# The load tells late of a busy machine. So only what is far off fails; the figure is printed.
+# The load average lags behind the actual load, so only a large miss fails the check. The measured time is printed.
 PAINTED_SLACK_SECONDS = 4
-LOOKS = {"wide-light": {"width": 1280, "height": 800}, "wide-dark": {"width": 1280, "height": 800, "dark": True},
+VIEWPORTS = {"wide-light": {"width": 1280, "height": 800}, "wide-dark": {"width": 1280, "height": 800, "dark": True},
          "phone-dark": {"width": 400, "height": 800, "dark": True}}
-SENTENCE = "document.getElementById('say').textContent"
-# Buttons, fields and the like that a screen reader could not name.
+HEADLINE = "document.getElementById('headline').textContent"
+# Accessibility roles that need a name for screen readers.
 CONTROLS = {"button", "textbox", "searchbox", "combobox", "link", "image"}
 
 
@@ -30,7 +30,7 @@ def browser_for(stage, prefix=()):
     return browser
 
 
-def made_up(stage, members, scene="quiet", changes=0, token=None):
+def start_fake_agent(stage, members, scene="quiet", changes=0, token=None):
     server = made_up_cluster.Server(made_up_cluster.Cluster(members, scene, changes), token=token)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     stage.at_end(server.shutdown)
@@ -38,21 +38,21 @@ def made_up(stage, members, scene="quiet", changes=0, token=None):
 
 
 def says(stage, page, text, seconds):
-    stage.wait(f"the page says {text!r}", lambda: (text in (seen := page.run(SENTENCE)), seen), seconds)
+    stage.wait(f"the headline contains {text!r}", lambda: (text in (seen := page.run(HEADLINE)), seen), seconds)
 
 
-def pictures(stage, page, name):
-    for look, how in LOOKS.items():
-        page.look(**how)
+def take_screenshots(stage, page, name):
+    for label, viewport in VIEWPORTS.items():
+        page.set_viewport(**viewport)
         page.listen(0.5)
-        page.picture(stage.directory / f"{name}-{look}.png", full=how["width"] < 600)
-    page.look(**LOOKS["wide-light"])
+        page.picture(stage.directory / f"{name}-{label}.png", full=viewport["width"] < 600)
+    page.set_viewport(**VIEWPORTS["wide-light"])
 
 
 def expect_clean(page, address):
-    """Nobody was asked but the agent, and nothing went wrong."""
-    strangers = [url for url in page.requests if not url.startswith((address, "data:"))]
-    expect_equal(strangers, [], "requests to others than the agent")
+    """Expects that the page sent requests only to the agent and reported no errors."""
+    external = [url for url in page.requests if not url.startswith((address, "data:"))]
+    expect_equal(external, [], "requests to hosts other than the agent")
     expect_equal(page.errors, [], "errors in the page")
 
 
@@ -63,8 +63,8 @@ def unnamed_controls(page):
 
 
 @check(60)
-def page_follows_agents(stage):
-    """Three agents, one with a name that is markup; one is killed, and the page says so without being loaded again."""
+def page_shows_failure_without_reload(stage):
+    """The page shows three agents, escapes markup in a name, and shows a killed agent as failed without a reload."""
     agents = [stage.agent("starling", name, args=["-http-addr=HERE:7380"], tags={"role": HOSTILE}, profile="local")
               for name in ("one", "two")]
     for agent in agents:
@@ -82,26 +82,26 @@ def page_follows_agents(stage):
     expect_equal(page.wait("[...document.querySelectorAll('#tiles b')].map((name) => name.textContent).sort().join()"),
                  ",".join(sorted([HOSTILE, "one", "two"])), "the names in the cells")
     two.cli("event", "deploy", HOSTILE)
-    stage.wait("the event is told", lambda: (HOSTILE in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
+    stage.wait("the event appears in the feed", lambda: (HOSTILE in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
     for name, shown in (("two", f"role={HOSTILE}"), (HOSTILE, f"{hostile.address}:7946")):
         page.run(f"choose({{name: {name!r}}})")
-        stage.wait(f"what is known of {name} is shown",
+        stage.wait(f"the details of {name} are shown",
                    lambda: (shown in (seen := page.run("document.getElementById('chosen').textContent")), seen), 10)
-    pictures(stage, page, "alive")
+    take_screenshots(stage, page, "alive")
     hostile.kill()
     says(stage, page, f"{HOSTILE} has failed.", 40)
     expect_equal(page.run("document.querySelector('#tiles .s4 b').textContent"), HOSTILE, "the cell of the failed member")
-    expect_equal(page.run("window.opened"), "once", "whether the page was loaded again")
-    expect_equal(page.run("document.querySelectorAll('img').length"), 0, "images, which only a name could have brought")
-    pictures(stage, page, "failed")
+    expect_equal(page.run("window.opened"), "once", "the marker that a reload would clear")
+    expect_equal(page.run("document.querySelectorAll('img').length"), 0, "img elements injected through a name")
+    take_screenshots(stage, page, "failed")
     expect_equal(unnamed_controls(page), [], "controls without a name")
     expect_clean(page, address)
 
 
 @check(60)
-def page_of_a_million(stage):
-    """A million made-up members, a thousand of which change each second: soon painted, and usable all the while."""
-    address = made_up(stage, 1_000_000, "trouble", changes=1000)
+def page_paints_a_million_members_quickly(stage):
+    """With a million simulated members and a thousand changes per second, the page paints quickly and stays responsive."""
+    address = start_fake_agent(stage, 1_000_000, "trouble", changes=1000)
     page = browser_for(stage).page()
     with stage.about_time(patience=0):
         page.open(address)
@@ -111,26 +111,26 @@ def page_of_a_million(stage):
         frames = []
         for _ in range(3):
             page.listen(1)
-            frames.append(page.run("(() => { const begin = performance.now(); draw(); speak(); return performance.now() - begin; })()"))
-        frame = sorted(frames)[1]  # the browser may lose its processor in one of them
+            frames.append(page.run("(() => { const begin = performance.now(); draw(); renderStatus(); return performance.now() - begin; })()"))
+        frame = sorted(frames)[1]  # use the median: the browser may be preempted during one frame
         expect(frame < 100 * busy, f"a frame took {frame:.0f} ms")
     expect(page.run("total[ALIVE] + total[FAILED] > 900000"), "members are missing")
-    pictures(stage, page, "million")
+    take_screenshots(stage, page, "million")
     expect_clean(page, address)
-    return f"painted after {painted:.2f} s, {frame:.1f} ms a frame"
+    return f"painted after {painted:.2f} s, {frame:.1f} ms per frame"
 
 
 @check(90)
-def page_stays_true_while_a_cluster_grows(stage):
-    """Opened on the first agent, and left open: zones come, one of them fails and comes back."""
+def page_updates_while_cluster_grows(stage):
+    """A page that stays open on the first agent updates as zones are added and as one zone fails and recovers."""
     one = stage.agent("starling", "one", profile="local", handle="")
     one.command.append(f"-http-addr={one.address}:7380")
     one.start()
     address = f"http://{one.address}:7380/"
     page = browser_for(stage).page()
     page.open(address)
-    says(stage, page, "one is alone.", 20)
-    expect(page.wait("axes.length"), "distances are never looked at")
+    says(stage, page, "one is the only member.", 20)
+    expect(page.wait("axes.length"), "the page never computed the axes of the distance plot")
     pid_file = stage.directory / "pid"
 
     def start_west():
@@ -143,45 +143,46 @@ def page_stays_true_while_a_cluster_grows(stage):
         file.write_text(json.dumps([{"name": f"{zone}-{number}", "tags": {"zone": zone}} | more for number in range(15)]))
         stage.started("starling", zone, join=[one], args=[f"-host-members={file}"], handle="")
     says(stage, page, "All 33 members are alive.", 30)
-    expect(page.wait("ready && groups.includes('west')"), "zones that came later are no groups")
-    expect(page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5), "everybody lies in one direction")
-    expect(page.wait("past.length"), "the page knows no past")
+    expect(page.wait("ready && groups.includes('west')"), "zones that were added later are not shown as groups")
+    expect(page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5),
+           "all members have the same angle in the distance plot")
+    expect(page.wait("past.length"), "the page has no history")
     west.kill()
-    says(stage, page, "Nobody answers in west.", 20)
-    page.run("failures = []; speak()")  # as for who opens it only now
-    expect_equal(page.run(SENTENCE), "Nobody answers in west.", "what a latecomer reads")
+    says(stage, page, "No live members in west.", 20)
+    page.run("failures = []; renderStatus()")  # simulate a page that is opened after the failure
+    expect_equal(page.run(HEADLINE), "No live members in west.", "the headline of a page opened after the failure")
     page.run("failures = [[now(), 15]]")
-    pictures(stage, page, "outage")
+    take_screenshots(stage, page, "outage")
     start_west()
     says(stage, page, "All 33 members are alive.", 30)
     expect_clean(page, address)
 
 
 @check(30)
-def page_asks_for_the_token(stage):
-    """Where reading wants a token, the page asks for it, and goes on asking while it is wrong."""
+def page_prompts_until_token_is_correct(stage):
+    """If reading requires a token, the page prompts for it until the token is correct."""
     page = browser_for(stage).page()
-    page.open(made_up(stage, 5, token="right"))
+    page.open(start_fake_agent(stage, 5, token="right"))
     for token in ("wrong", "right"):
-        expect(page.wait("document.getElementById('door').open"), "the page does not ask for a token")
-        page.run(f"document.querySelector('#door input').value = {token!r}; document.querySelector('#door form').requestSubmit()")
+        expect(page.wait("document.getElementById('token-dialog').open"), "the page does not ask for a token")
+        page.run(f"document.querySelector('#token-dialog input').value = {token!r}; document.querySelector('#token-dialog form').requestSubmit()")
         page.listen(0.5)
     says(stage, page, "All 5 members are alive.", 10)
-    expect(not page.run("document.getElementById('door').open"), "the page still asks for the token")
+    expect(not page.run("document.getElementById('token-dialog').open"), "the page still asks for the token")
 
 
 @check(30)
-def page_says_that_the_agent_is_silent(stage):
-    """What is old must not look like news."""
+def page_reports_lost_connection(stage):
+    """When the agent stops responding, the page marks its data as stale, even in a background tab."""
     one = stage.agent("starling", "one")
     one.command.append(f"-http-addr={one.address}:7380")
     one.start()
     page = browser_for(stage).page()
     page.open(f"http://{one.address}:7380/")
-    says(stage, page, "one is alone.", 10)
+    says(stage, page, "one is the only member.", 10)
     hide = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))"
     page.run(hide % "true")
     one.kill()
-    expect(page.wait("document.title.startsWith('?')"), "a tab in the background looks as if all were well")
+    expect(page.wait("document.title.startsWith('?')"), "the title of a background tab does not show the lost connection")
     page.run(hide % "false")
-    says(stage, page, "No word from this agent.", 30)
+    says(stage, page, "No connection to this agent.", 30)

@@ -1,7 +1,8 @@
-"""The real programs that read what an agent tells: Prometheus, HAProxy, nginx, dig and others, as Debian has them.
+"""Provides Debian's builds of the programs that consume an agent's output: Prometheus, HAProxy, nginx, dig and others.
 
-They are unpacked, not installed: no daemon starts by itself, no port is taken, no root is needed. A package and what it needs
-beyond this machine's packages are fetched once, into ~/.cache/starling-consumers. What cannot be had skips the check.
+Packages are unpacked rather than installed, so no daemon starts, no port is bound and root is not needed. A package and its
+missing dependencies are downloaded once into ~/.cache/starling-consumers. If a package is unavailable, the check is
+skipped.
 
     prometheus = consumers.program("prometheus", "usr/bin/prometheus")
     stage.spawn([prometheus.path, "--version"], "prometheus.log", env=prometheus.environment)
@@ -24,7 +25,7 @@ DOWNLOAD_SECONDS = 300
 @dataclasses.dataclass(frozen=True)
 class Program:
     path: str
-    root: pathlib.Path  # what the package has lies below it; "/" if it is installed
+    root: pathlib.Path  # the directory that holds the package's files; "/" if the package is installed
     environment: dict
 
 
@@ -40,8 +41,8 @@ def _run(command, directory="/"):
 
 
 @contextlib.contextmanager
-def _alone():
-    """One at a time, other runs included."""
+def _cache_lock():
+    """Holds an exclusive lock on the cache, across threads and processes."""
     CACHE.mkdir(parents=True, exist_ok=True)
     with open(CACHE / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -49,13 +50,13 @@ def _alone():
 
 
 def _fetch(package, directory):
-    # What installing it would bring along, without doing so.
+    # Simulate an installation to list the missing dependencies.
     plan = _run(["apt-get", "install", "-s", "-q", "--no-install-recommends", "-o", "Debug::NoLocking=1", package])
-    wanted = re.findall(r"^Inst (\S+)", plan, re.MULTILINE) or [package]
+    packages = re.findall(r"^Inst (\S+)", plan, re.MULTILINE) or [package]
     fresh = directory.with_name(directory.name + ".new")
     shutil.rmtree(fresh, ignore_errors=True)
     (fresh / "packages").mkdir(parents=True)
-    _run(["apt-get", "download", "-q", *wanted], fresh / "packages")
+    _run(["apt-get", "download", "-q", *packages], fresh / "packages")
     for file in sorted((fresh / "packages").glob("*.deb")):
         _run(["dpkg-deb", "-x", str(file), str(fresh)])
     shutil.rmtree(fresh / "packages")
@@ -63,16 +64,16 @@ def _fetch(package, directory):
 
 
 def program(package, path):
-    """`path` as the package has it, e.g. "usr/sbin/haproxy"."""
+    """Returns the program at `path` in the package, such as "usr/sbin/haproxy". Prefers an installed copy."""
     if os.access(f"/{path}", os.X_OK):
         return Program(f"/{path}", pathlib.Path("/"), dict(os.environ))
     directory = CACHE / package
-    with _alone():
+    with _cache_lock():
         if not directory.exists():
             _fetch(package, directory)
     if not os.access(directory / path, os.X_OK):
         raise Skip(f"the package {package} has no {path}")
     libraries = sorted({str(file.parent) for top in ("usr/lib", "lib") for file in (directory / top).rglob("*.so*") if file.is_file()})
-    known = os.environ.get("LD_LIBRARY_PATH")
+    inherited = os.environ.get("LD_LIBRARY_PATH")
     return Program(str(directory / path), directory,
-                   os.environ | {"LD_LIBRARY_PATH": ":".join([*libraries, *([known] if known else [])])})
+                   os.environ | {"LD_LIBRARY_PATH": ":".join([*libraries, *([inherited] if inherited else [])])})

@@ -1,8 +1,10 @@
-"""Members with a detection time: how soon their failure is known, and what must not look like one. Starlings watch, real serf
-agents are watched, sit on quorum_probes and hear of it.
+"""Heartbeat failure detection (the `detect` tag): detection latency and false positives.
 
-Agents have the wan profile, in which memberlist's own verdict takes more than half a minute: a failure that is known within
-seconds was found by those who watch. Where nothing is to happen, a real failure follows, to show that somebody had an eye on it.
+starling agents are the observers. Real Serf agents are monitored, vote in quorum probes, and receive the resulting updates.
+
+Agents use the wan profile, in which SWIM takes more than 30 s to declare a member dead. A failure that is detected within
+seconds was therefore detected by heartbeats. A check that expects no failure ends with a real one, to prove that the
+observers were active.
 """
 import pathlib
 import re
@@ -14,17 +16,17 @@ import time
 from harness import EACH_KIND, PROFILES, Failure, Skip, check, expect, expect_equal
 from packed import pack
 
-# The detection time of all members, where a check does not say otherwise.
+# The default detection time of all members, in seconds.
 WITHIN = 2.0
-# What other work on the machine may add to a time that is judged.
+# Slack that is added to measured times, for other load on the machine.
 SLOW_SECONDS = 3.0
-# Starlings look once a second for those whom they are to watch, ask each for the first time within a quarter of its detection
-# time, and judge nobody who has never answered them.
-ACQUAINTED_SECONDS = 2.0
+# The time until heartbeats cover all members. An observer refreshes its targets once a second, sends the first heartbeat
+# within a quarter of the detection time, and never fails a target that has not acked yet.
+WARMUP_SECONDS = 2.0
 
 
 class Logs:
-    """What the logs of some agents say, from now on. Questions come through the logs since an agent's clients take long to start."""
+    """The log output of some agents since this object was created. Checks poll logs because a client is slow to start."""
 
     def __init__(self, agents):
         self.paths = {agent.name: agent.stage.directory / agent.log_name for agent in agents}
@@ -36,38 +38,38 @@ class Logs:
             return log.read().decode(errors="replace")
 
     def wait(self, event, names, seconds, every=0.02):
-        """Until each log has told of the event for all these names. Returns how long that took."""
+        """Waits until every log contains the event for all of `names`. Returns the elapsed seconds."""
         start = time.monotonic()
-        open_ones = {(viewer, name) for viewer in self.paths for name in names}
+        missing = {(viewer, name) for viewer in self.paths for name in names}
         while True:
             late = time.monotonic() - start > seconds
-            for viewer in {viewer for viewer, _ in open_ones}:
+            for viewer in {viewer for viewer, _ in missing}:
                 text = self.of(viewer)
-                open_ones -= {(viewer, name) for name in re.findall(rf"{event}: (\S+)", text)}
+                missing -= {(viewer, name) for name in re.findall(rf"{event}: (\S+)", text)}
             took = time.monotonic() - start
-            if not open_ones:
+            if not missing:
                 return took
             if late:
-                raise Failure(f"{event} not everywhere after {took:.1f} s: {len(open_ones)} are missing, such as that of "
-                              f"{min(open_ones)[1]} at {min(open_ones)[0]}")
+                raise Failure(f"{event} is missing {len(missing)} times after {took:.1f} s, for example for "
+                              f"{min(missing)[1]} at {min(missing)[0]}")
             time.sleep(every)
 
     def expect_failed_only(self, names=(), why=""):
-        """Nobody called anybody else failed; `why` it may have happened."""
+        """Expects that no agent marked a member outside `names` as failed. `why` adds a possible cause to the message."""
         for viewer in self.paths:
             text = self.of(viewer)
             wrong = set(re.findall(r"EventMemberFailed: (\S+)", text)) - set(names)
             if wrong:
-                verdicts = sorted({line.split("] ", 1)[1] for name in self.paths for line in self.of(name).splitlines()
+                reasons = sorted({line.split("] ", 1)[1] for name in self.paths for line in self.of(name).splitlines()
                                    if "memberlist: Marking" in line and any(f" {each} as failed" in line for each in wrong)})
-                raise Failure("; ".join(filter(None, [f"{', '.join(sorted(wrong))} failed for {viewer}", why, *verdicts[:3]])))
+                raise Failure("; ".join(filter(None, [f"{viewer} marked {', '.join(sorted(wrong))} as failed", why, *reasons[:3]])))
 
 
 def cluster(stage, kinds, make=None, within=f"{WITHIN:g}s", profile="wan"):
-    """Agents of these kinds, acquainted with each other. `make` makes them, on a stage of its own."""
+    """Starts a cluster of these kinds and waits until heartbeats run. `make` creates each agent, for example in a namespace."""
     make = make or stage.agent
     tags = {"detect": within} if within else {}
-    # Serf's reconnects would bring the failed back as well.
+    # Use a long reconnect interval, because Serf's reconnects would also revive failed members.
     options = {"tags": tags, "profile": profile, "handle": None, "config": {"reconnect_interval": "10m"}}
     agents = [make(kind, f"{kind}-{number}", **options) for number, kind in enumerate(kinds, 1)]
     start_all(agents)
@@ -77,7 +79,11 @@ def cluster(stage, kinds, make=None, within=f"{WITHIN:g}s", profile="wan"):
 
 
 def start_all(agents):
-    """At the same time. When the first one knows all the last one tells the others: gossip misses somebody now and then."""
+    """Starts the agents concurrently and waits until each has seen all join.
+
+    Gossip can miss a member. So once the first agent knows all members, the last agent does a push/pull with every other
+    one.
+    """
     logs, first = Logs(agents), Logs(agents[:1])
     agents[0].start()
     for agent in agents[1:]:
@@ -92,11 +98,11 @@ def start_all(agents):
 
 
 def get_acquainted(stage, agents):
-    """Until all starlings watch somebody. They begin to look a probe interval after their start."""
+    """Waits until every starling agent sends heartbeats. An agent picks its first targets one probe interval after startup."""
     for agent in agents:
         if agent.kind == "starling":
-            stage.wait(f"{agent.name} watches", lambda: (counter(agent, "heartbeats_sent") > 0, "no pings"), 10)
-    time.sleep(ACQUAINTED_SECONDS)
+            stage.wait(f"{agent.name} sends heartbeats", lambda: (counter(agent, "heartbeats_sent") > 0, "no heartbeats"), 10)
+    time.sleep(WARMUP_SECONDS)
 
 
 def others(agents, *victims):
@@ -108,7 +114,7 @@ def names_of(agents):
 
 
 def time_to_fail(agents, victims, act, seconds=WITHIN + SLOW_SECONDS):
-    """Acts; all others are to hear soon that the victims have failed."""
+    """Calls `act` and expects all other agents to mark exactly the victims as failed within `seconds`. Returns the time taken."""
     logs = Logs(others(agents, *victims))
     start = time.monotonic()
     act()
@@ -126,42 +132,42 @@ def time_to_return(agents, victims, act, seconds=2 * WITHIN + SLOW_SECONDS):
     return time.monotonic() - start
 
 
-def expect_watched(agents, victim):
-    """After a check in which nothing was to happen: a real failure is known soon."""
-    return f"then {victim.name} stopped, known after {time_to_fail(agents, [victim], victim.pause):.1f} s"
+def expect_pause_detected(agents, victim):
+    """Pauses `victim` and expects prompt detection. Proves that the observers were active in a check that expects no failure."""
+    return f"then {victim.name} was paused and detected after {time_to_fail(agents, [victim], victim.pause):.1f} s"
 
 
 @check(60, EACH_KIND, about_time=True)
-def detect_stopped(stage, kind):
-    """A process that stands still is failed everywhere within its detection time, and back soon after it goes on."""
+def detect_paused_process_and_its_recovery(stage, kind):
+    """All members mark a paused process as failed within its detection time, and as alive soon after it resumes."""
     agents = cluster(stage, ["starling", "serf"] * 4)
-    everything = Logs(agents)
+    all_logs = Logs(agents)
     victim = [agent for agent in agents if agent.kind == kind][-1]
     failed = time_to_fail(agents, [victim], victim.pause)
     time.sleep(1)
     back = time_to_return(agents, [victim], victim.resume)
     time.sleep(WITHIN)
-    everything.expect_failed_only([victim.name])  # nor has the sleeper, when it woke, taken its own silence for the others'
-    return f"known after {failed:.1f} s, back after {back:.1f} s"
+    all_logs.expect_failed_only([victim.name])  # the resumed victim must not blame its own pause on its peers
+    return f"detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
 @check(60, {profile: (profile,) for profile in PROFILES}, about_time=True)
-def detect_told_at_once(stage, profile):
-    """Starlings that hear of a failure tell those that follow them, whatever gossip has sent already: nobody is left to chance."""
+def detect_sends_urgent_updates(stage, profile):
+    """Each starling agent forwards a failure to its ring successors as an urgent update, regardless of what gossip has sent."""
     agents = cluster(stage, ["starling"] * 3 + ["serf"] * 5, profile=profile)
     starlings = agents[:3]
     before = [counter(starling, "urgent_packets") for starling in starlings]
     took = time_to_fail(agents, agents[-1:], agents[-1].pause)
-    told = [counter(starling, "urgent_packets") - earlier for starling, earlier in zip(starlings, before)]
-    expect(all(told), f"known after {took:.1f} s, but the starlings told only {told} of their followers")
-    return f"known after {took:.1f} s, {told} followers told"
+    sent = [counter(starling, "urgent_packets") - earlier for starling, earlier in zip(starlings, before)]
+    expect(all(sent), f"detected after {took:.1f} s, but not every starling agent sent urgent packets: {sent}")
+    return f"detected after {took:.1f} s, urgent packets sent: {sent}"
 
 
 @check(70, about_time=True)
-def detect_short_pauses(stage):
-    """Twenty pauses that are shorter than half the detection time lead to nothing."""
+def detect_tolerates_short_pauses(stage):
+    """Twenty pauses, each shorter than half the detection time, cause no failure."""
     agents = cluster(stage, ["starling", "serf"] * 3)
-    everything = Logs(agents)
+    all_logs = Logs(agents)
     sleepers = agents[-2:]
     longest = 0.0
     for _ in range(20):
@@ -174,23 +180,23 @@ def detect_short_pauses(stage):
         longest = max(longest, time.monotonic() - start)
         time.sleep(0.2)
     time.sleep(WITHIN)
-    everything.expect_failed_only(why=f"the longest pause was {longest:.2f} s")
-    return f"the longest pause was {longest:.2f} s; " + expect_watched(agents, sleepers[0])
+    all_logs.expect_failed_only(why=f"the longest pause was {longest:.2f} s")
+    return f"the longest pause was {longest:.2f} s; " + expect_pause_detected(agents, sleepers[0])
 
 
 @check(70, EACH_KIND, about_time=True)
-def detect_killed(stage, kind):
-    """A crash is known everywhere within the detection time, and so is the restart."""
+def detect_killed_process_and_its_restart(stage, kind):
+    """All members detect a crash within the detection time, and see the restart soon afterward."""
     agents = cluster(stage, ["starling", "serf"] * 4)
     victim = [agent for agent in agents if agent.kind == kind][-1]
     failed = time_to_fail(agents, [victim], victim.kill)
     back = time_to_return(agents, [victim], lambda: victim.start(join=agents[:1], wait=False))
-    return f"known after {failed:.1f} s, back {back:.1f} s after its restart"
+    return f"detected after {failed:.1f} s, recovered {back:.1f} s after the restart"
 
 
 @check(60, {"tag": (True,), "detect-others": (False,)}, about_time=True)
-def detect_among_serfs(stage, tagged):
-    """Three starlings are enough for twelve serf agents, whether these have the tag or the starlings are told to watch all."""
+def detect_serf_failures_with_three_observers(stage, tagged):
+    """Three starling agents can monitor twelve Serf agents, through either the `detect` tag or -detect-others."""
     def make(kind, name, **options):
         return stage.agent(kind, name, args=[] if tagged or kind == "serf" else [f"-detect-others={WITHIN:g}s"], **options)
     agents = cluster(stage, ["starling"] * 3 + ["serf"] * 12, make, f"{WITHIN:g}s" if tagged else None)
@@ -200,23 +206,25 @@ def detect_among_serfs(stage, tagged):
     for _ in range(3):
         victim = agents.pop()
         times.append(f"{time_to_fail(agents, [victim], victim.pause):.1f}")
-    return f"known after {', '.join(times)} s"
+    return f"detected after {', '.join(times)} s"
 
 
 @check(60, about_time=True)
-def detect_by_tether(stage):
-    """The end of a starling's process is known long before its silence could count."""
+def detect_exit_by_liveness_connection(stage):
+    """A closed liveness connection reveals the exit of a starling process long before its heartbeats time out."""
     agents = cluster(stage, ["starling", "serf"] * 3, within="12s")
-    time.sleep(3)  # a quarter of that
+    time.sleep(3)  # a quarter of the detection time
     victim = agents[-2]
     took = time_to_fail(agents, [victim], victim.process.kill, SLOW_SECONDS)
-    expect(sum(counter(agent, "process_exits_detected") for agent in agents[:-2:2]) > 0, "nobody has seen its process end")
-    return f"known after {took:.2f} s"
+    expect(sum(counter(agent, "process_exits_detected") for agent in agents[:-2:2]) > 0, "no agent detected the process exit")
+    return f"detected after {took:.2f} s"
 
 
 @check(60, about_time=True)
-def detect_applications(stage):
-    """Two applications crash, and one is started again. One handler hears of both, one with a delay only of the other."""
+def detect_hosted_process_crashes(stage):
+    """Two hosted processes crash and one restarts. An immediate handler reports both; a delayed handler reports only the
+    other.
+    """
     def make(kind, name, **options):
         handlers = [f"-event-handler=member-failed{delay}=cut -f1 >> {stage.directory}/failed{delay}" for delay in ("", "+5s")]
         return stage.agent(kind, name, args=handlers if name == "starling-1" else [], **options)
@@ -236,32 +244,32 @@ def detect_applications(stage):
     for process in processes:
         process.kill()
     took = logs.wait("EventMemberFailed", ["db", "web"], SLOW_SECONDS)
-    stage.wait("a handler hears of both", lambda: (handled("") == ["db", "web"], handled("")), SLOW_SECONDS)
+    stage.wait("the immediate handler reports both failures", lambda: (handled("") == ["db", "web"], handled("")), SLOW_SECONDS)
     start("web")
-    stage.wait("the handler with a delay runs", lambda: ("db" in handled("+5s"), handled("+5s")), 10)
-    expect_equal(handled("+5s"), ["db"], "who was still failed")
+    stage.wait("the delayed handler runs", lambda: ("db" in handled("+5s"), handled("+5s")), 10)
+    expect_equal(handled("+5s"), ["db"], "members that were still failed after the delay")
     logs.expect_failed_only(["db", "web"])
-    return f"known after {took:.2f} s"
+    return f"detected after {took:.2f} s"
 
 
 @check(60, about_time=True)
-def detect_mass_restart(stage):
-    """Most members crash at once, so that no jury is left, and start again: each is failed for as long as it is away."""
+def detect_mass_crash_without_quorum(stage):
+    """Six of nine members crash at once, which leaves too few voters for a quorum. Each is marked failed until it restarts."""
     agents = cluster(stage, ["starling"] * 9, profile="lan")
-    everything, victims = Logs(agents), agents[3:]
-    # Those whose watchers have died with them are left to SWIM.
+    all_logs, victims = Logs(agents), agents[3:]
+    # SWIM has to detect the members whose observers crashed too.
     failed = time_to_fail(agents, victims, lambda: [victim.process.kill() for victim in victims], 90)
     for victim in victims:
         victim.kill()
     back = time_to_return(agents, victims, lambda: [victim.start(join=agents[:1], wait=False) for victim in victims])
     stage.expect_all_alive(agents)
-    everything.expect_failed_only(names_of(victims))
-    return f"six of nine known after {failed:.1f} s, back after {back:.1f} s"
+    all_logs.expect_failed_only(names_of(victims))
+    return f"six of nine detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
 @check(60, EACH_KIND, about_time=True)
-def detect_wrongly_accused(stage, kind):
-    """A `dead` without a jury, as serf agents say it and any insider can, is believed, and soon refuted."""
+def detect_false_dead_message_is_refuted(stage, kind):
+    """A dead message without a quorum probe, as Serf or any key holder can send, is accepted and then quickly refuted."""
     agents = cluster(stage, ["starling", "serf"] * 3)
     victim = [agent for agent in agents if agent.kind == kind][-1]
 
@@ -271,71 +279,71 @@ def detect_wrongly_accused(stage, kind):
     back = time_to_return(agents[:1], [victim], accuse)
     stage.patience = 0
     stage.expect_all_alive(agents, 2 * WITHIN + SLOW_SECONDS)
-    return f"back after {back:.2f} s"
+    return f"recovered after {back:.2f} s"
 
 
 @check(40)
-def detect_shortest_time(stage):
-    """A tag that asks for a nanosecond gets 20 ms, and no storm of pings."""
-    watcher = stage.started("starling", handle=None)
+def detect_time_is_raised_to_the_minimum(stage):
+    """A detection time of 1 ns is raised to 20 ms, which bounds the heartbeat rate."""
+    observer = stage.started("starling", handle=None)
     start = time.monotonic()
-    hasty = stage.started("serf", join=[watcher], tags={"detect": "1ns,trial"}, handle=None)
-    get_acquainted(stage, [watcher])
-    explained = watcher.do("explain", hasty.name)
-    expect("within 20ms" in explained, f"explain says {explained}")
-    rate = counter(watcher, "heartbeats_sent") / (time.monotonic() - start)
-    expect(rate <= 16 / 0.02, f"{rate:.0f} pings a second")  # as many as during a doubt
+    target = stage.started("serf", join=[observer], tags={"detect": "1ns,dry-run"}, handle=None)
+    get_acquainted(stage, [observer])
+    explained = observer.do("explain", target.name)
+    expect("within 20ms" in explained, f"unexpected output of explain: {explained}")
+    rate = counter(observer, "heartbeats_sent") / (time.monotonic() - start)
+    expect(rate <= 16 / 0.02, f"{rate:.0f} heartbeats per second")  # the rate while acks are missing
 
 
 @check(60, about_time=True)
-def detect_stranger_at_the_address(stage):
-    """Another process at the address of one that crashed does not answer for it."""
+def detect_crash_despite_address_reuse(stage):
+    """A new process at the address of a crashed member does not keep that member alive."""
     agents = cluster(stage, ["starling", "serf"] * 3)
     victim = agents[-2]
 
     def replace():
         victim.kill()
-        stage.agent("starling", "stranger", address=victim.address, profile="wan", handle=None).start(wait=False)
-    return f"known after {time_to_fail(agents, [victim], replace):.1f} s"
+        stage.agent("starling", "replacement", address=victim.address, profile="wan", handle=None).start(wait=False)
+    return f"detected after {time_to_fail(agents, [victim], replace):.1f} s"
 
 
-@check(60, {"crashes": (signal.SIGKILL,), "silent": (signal.SIGSTOP,)}, about_time=True)
-def detect_rack(stage, how):
-    """A third of all members dies at once. Without power no kernel closes a tether."""
+@check(60, {"crash": (signal.SIGKILL,), "power-loss": (signal.SIGSTOP,)}, about_time=True)
+def detect_rack_failure(stage, how):
+    """A third of the members fail at once. SIGSTOP simulates a power loss, in which no kernel closes the liveness connections."""
     agents = cluster(stage, ["starling", "serf"] * 6)
     rack = agents[-4:]
 
     def kill():
         for victim in rack:
             victim.signal(how)
-    # Juries lack a third as well, so that some of them have to be called again.
-    return f"four of twelve known after {time_to_fail(agents, rack, kill, 2.2 * WITHIN + SLOW_SECONDS):.1f} s"
+    # A third of the voters are down too, so some quorum probes have to be repeated.
+    return f"four of twelve detected after {time_to_fail(agents, rack, kill, 2.2 * WITHIN + SLOW_SECONDS):.1f} s"
 
 
 def counter(agent, name):
     found = re.search(rf'"{name}": "(\d+)"', agent.do("info", "-format=json"))
-    expect(found, f"{agent.name} counts no {name}")
+    expect(found, f"{agent.name} has no counter {name}")
     return int(found[1])
 
 
-class Starved:
-    """A control group whose processes get a twentieth of a processor together, in one piece each second."""
+class CpuLimit:
+    """A cgroup whose processes share 5% of one CPU, granted as one slice per second."""
 
     def __init__(self, stage):
         name = f"starling-{secrets.token_hex(3)}"
         second, root = 1_000_000, pathlib.Path("/sys/fs/cgroup")
-        old = (root / "cpu").is_dir()  # version 1 of control groups
-        self.directory = root / "cpu" / name if old else root / name
+        is_v1 = (root / "cpu").is_dir()  # cgroup v1
+        self.directory = root / "cpu" / name if is_v1 else root / name
         try:
             self.directory.mkdir()
             stage.at_end(self.directory.rmdir)
-            if old:
+            if is_v1:
                 (self.directory / "cpu.cfs_period_us").write_text(str(second))
                 (self.directory / "cpu.cfs_quota_us").write_text(str(second // 20))
             else:
                 (self.directory / "cpu.max").write_text(f"{second // 20} {second}")
         except OSError as error:
-            raise Skip(f"no control group for processor time: {error}") from None
+            raise Skip(f"cannot create a CPU cgroup: {error}") from None
 
     def add(self, process):
         (self.directory / "cgroup.procs").write_text(str(process.pid))
@@ -349,63 +357,63 @@ class Starved:
 
 
 @check(80, about_time=True)
-def detect_starved_watcher(stage):
-    """A starling that gets the processor for moments only, beside a busy loop, calls nobody failed. Others may say so of it."""
-    group = Starved(stage)
+def detect_starved_observer_fails_no_peer(stage):
+    """A starling agent that is starved of CPU marks no peer as failed. Its peers may mark it as failed."""
+    group = CpuLimit(stage)
     agents = cluster(stage, ["starling", "serf"] * 3, within="1s")
-    everything = Logs(agents)
-    hungry, victim = agents[2], agents[-1]
+    all_logs = Logs(agents)
+    starved, victim = agents[2], agents[-1]
     busy = stage.spawn(["sh", "-c", "while :; do :; done"], "busy")
     group.add(busy)
-    group.add(hungry.process)
+    group.add(starved.process)
     time.sleep(15)
-    everything.expect_failed_only([hungry.name])
-    accused = f"EventMemberFailed: {hungry.name} " in everything.of(agents[0].name)
+    all_logs.expect_failed_only([starved.name])
+    accused = f"EventMemberFailed: {starved.name} " in all_logs.of(agents[0].name)
     busy.kill()
     group.free()
     time.sleep(2)
-    return f"it was{'' if accused else ' not'} called failed itself; " + expect_watched(others(agents, hungry), victim)
+    return f"the starved agent was{'' if accused else ' not'} marked failed; " + expect_pause_detected(others(agents, starved), victim)
 
 
 @check(60, about_time=True)
-def detect_on_trial(stage):
-    """On trial a silence leads to a line in the log, and to nothing else."""
-    agents = cluster(stage, ["starling", "serf"] * 3, within=f"{WITHIN:g}s,trial")
-    everything = Logs(agents)
+def detect_dry_run_only_logs(stage):
+    """In a dry run, missed heartbeats are logged but no member is marked failed."""
+    agents = cluster(stage, ["starling", "serf"] * 3, within=f"{WITHIN:g}s,dry-run")
+    all_logs = Logs(agents)
     victim = agents[-1]
     victim.pause()
     time.sleep(2 * WITHIN)
     victim.resume()
-    line = f"{victim.name} would have been called failed: it was silent for"
+    line = f"Dry run: would mark {victim.name} as failed, no heartbeat ack for"
 
-    def told():
-        return any(line in everything.of(agent.name) for agent in agents), "no such line"
+    def logged():
+        return any(line in all_logs.of(agent.name) for agent in agents), "no such line"
     stage.patience = 0
-    stage.wait(f"a log says {line!r}", told, WITHIN + SLOW_SECONDS)
-    everything.expect_failed_only()
-    return re.search(rf"{re.escape(line)} \S+", "".join(everything.of(agent.name) for agent in agents))[0]
+    stage.wait(f"an agent logs {line!r}", logged, WITHIN + SLOW_SECONDS)
+    all_logs.expect_failed_only()
+    return re.search(rf"{re.escape(line)} \S+", "".join(all_logs.of(agent.name) for agent in agents))[0]
 
 
 @check(60, EACH_KIND, about_time=True)
-def detect_tag_set_later(stage, kind):
-    """The tag counts from the moment at which it is set, and only for the member that has it."""
+def detect_tag_takes_effect_at_run_time(stage, kind):
+    """The `detect` tag takes effect when it is set, and only for the member that has it."""
     agents = cluster(stage, ["starling", "serf"] * 3, within=None)
-    victim, patient = [agent for agent in agents if agent.kind == kind][-2:]
+    victim, untagged = [agent for agent in agents if agent.kind == kind][-2:]
     logs = Logs(others(agents, victim))
     victim.do("tags", "-set", f"detect={WITHIN:g}s")
     logs.wait("EventMemberUpdate", [victim.name], 10)
     get_acquainted(stage, others(agents, victim))
-    patient.pause()
-    took = time_to_fail(others(agents, patient), [victim], victim.pause)
-    return f"known after {took:.1f} s; {patient.name}, which has no such tag, was silent as long"
+    untagged.pause()
+    took = time_to_fail(others(agents, untagged), [victim], victim.pause)
+    return f"detected after {took:.1f} s; {untagged.name}, paused as long but without the tag, was not marked failed"
 
 
 @check(30)
-def a_detection_time_without_a_unit_is_warned_of(stage):
-    """A tag takes any text, but whoever has set this one believes that the member is watched."""
+def detect_tag_without_unit_logs_warning(stage):
+    """An invalid `detect` tag logs a warning, because the operator would otherwise assume that the member is monitored."""
     agent = stage.started("starling", "a", args=["-tag=detect=1s"])
     agent.do("host", "lamp", "-tag=detect=fast")
     agent.do("tags", "-set=detect=500")
-    agent.expect_logged("the tag detect=fast of lamp has no effect")
-    agent.expect_logged("the tag detect=500 of a has no effect")
-    expect("detect=1s" not in agent.log(), "a warning of a sound time")
+    agent.expect_logged("Ignoring tag detect=fast of lamp: expected a duration")
+    agent.expect_logged("Ignoring tag detect=500 of a: expected a duration")
+    expect("detect=1s" not in agent.log(), "the agent warned about a valid detection time")

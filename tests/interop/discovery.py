@@ -1,4 +1,4 @@
-"""Members that find each other by multicast DNS and by DNS, in network namespaces of their own. Needs root."""
+"""Discovery through mDNS and DNS, in separate network namespaces. Needs root."""
 import json
 import pathlib
 import shutil
@@ -11,14 +11,14 @@ PAIRS = {f"{one}-{other}": (one, other) for one in KINDS for other in KINDS if "
 
 
 def two_spaces(stage):
-    """Two namespaces with addresses 10.79.0.1 and .2 on interfaces called cable; (space, address) each."""
+    """Creates two linked namespaces with 10.79.0.1 and 10.79.0.2 on interfaces named cable. Returns (space, address) pairs."""
     spaces = [Space(stage, side) for side in "ab"]
     spaces[0].cable_to(spaces[1], "cable", "cable")
     addresses = ["10.79.0.1", "10.79.0.2"]
     for space, address in zip(spaces, addresses):
         space.ip(f"addr add {address}/24 dev cable")
         space.ip("route add default dev cable")
-    # Serf gives up asking when its IPv6 address cannot be used yet.
+    # Serf abandons its mDNS query while its IPv6 address is still tentative.
     for space in spaces:
         def settled(space=space):
             done = stage.run(["ip", "-n", space.name, "-6", "addr", "show", "dev", "cable", "tentative"])
@@ -28,29 +28,29 @@ def two_spaces(stage):
 
 
 @check(60, PAIRS)
-def discover(stage, first, second):
-    """Two agents with one cluster name join without being told an address; a third of another name stays alone."""
+def mdns_discovers_only_the_same_cluster(stage, first, second):
+    """Two agents with the same mDNS cluster name join without a seed address. An agent with another name stays alone."""
     agents = []
-    places = two_spaces(stage)
-    for name, kind, (space, address), cluster in (("one", first, places[0], "here"), ("two", second, places[1], "here")):
+    hosts = two_spaces(stage)
+    for name, kind, (space, address), cluster in (("one", first, hosts[0], "here"), ("two", second, hosts[1], "here")):
         agents.append(stage.started(kind, name, address=address, rpc="127.0.0.1:7373", prefix=space.prefix,
                                     args=[f"-discover={cluster}", "-iface=cable"]))
     stage.expect_all_alive(agents)
     other = stage.started("starling", "other", address="127.0.0.9", rpc="127.0.0.1:7374",
-                          prefix=places[0][0].prefix, args=["-discover=elsewhere", "-mdns-iface=cable"])
+                          prefix=hosts[0][0].prefix, args=["-discover=elsewhere", "-mdns-iface=cable"])
     time.sleep(2)
-    expect_equal(set(other.members()), {"other"}, "who the stranger knows")
-    expect_equal(set(agents[0].members()), {"one", "two"}, "who the first knows")
+    expect_equal(set(other.members()), {"other"}, "members known to the agent of the other cluster")
+    expect_equal(set(agents[0].members()), {"one", "two"}, "members known to the first agent")
 
 
 class NameServer:
-    """A namespace whose only name server answers from a zone that can be changed."""
+    """A network namespace with one DNS server, whose zone can be changed at run time."""
 
     ADDRESS = "127.0.0.53"
 
     def __init__(self, stage, timeout=20, attempts=2):
         space = Space(stage, "dns")
-        # `ip netns exec` shows these files in the place of /etc's.
+        # `ip netns exec` mounts these files over those in /etc.
         directory = pathlib.Path("/etc/netns") / space.name
         directory.mkdir(parents=True)
         stage.at_end(lambda: shutil.rmtree(directory))
@@ -61,9 +61,9 @@ class NameServer:
         self.serve({})
         server = pathlib.Path(__file__).with_name("dns_server.py")
         stage.spawn([*self.prefix, sys.executable, str(server), self.ADDRESS, str(self.zone)], "name-server")
-        # Whoever asks before the server has its port is refused at once, which ends an agent that starts.
-        said = stage.directory / "name-server"
-        stage.wait("the name server has its port", lambda: ("ready" in said.read_text(), said.read_text()), 10)
+        # A lookup before the server has bound its port is refused immediately, which makes a starting agent exit.
+        server_log = stage.directory / "name-server"
+        stage.wait("the DNS server is listening", lambda: ("ready" in server_log.read_text(), server_log.read_text()), 10)
 
     def serve(self, zone):
         fresh = self.zone.with_suffix(".new")
@@ -75,31 +75,31 @@ SERVICE = "_serf._tcp.cluster.test"
 
 
 def zone_of(**ports):
-    """A zone in which the service is at these names and ports; one is at 127.0.0.11, two at .12."""
+    """Returns a zone with an SRV record for each name=port. "one" resolves to 127.0.0.11 and "two" to 127.0.0.12."""
     addresses = {"one": "127.0.0.11", "two": "127.0.0.12"}
     zone = {SERVICE: {"SRV": [[10, 5, port, f"{name}.cluster.test"] for name, port in ports.items()]}}
     return zone | {f"{name}.cluster.test": {"A": [addresses[name]]} for name in ports}
 
 
 @check(60)
-def join_by_service(stage):
-    """The name of a DNS service leads to a serf and a starling that do not know of each other, on ports of their own."""
+def join_by_srv_name_contacts_all_targets(stage):
+    """Joining an SRV name contacts both of its targets: a Serf agent and a starling agent, unconnected and on different ports."""
     names = NameServer(stage)
     where = {"prefix": names.prefix}
     one = stage.started("serf", "one", address="127.0.0.11", args=["-bind=127.0.0.11:8101"], **where)
     two = stage.started("starling", "two", address="127.0.0.12", args=["-bind=127.0.0.12:8102"], **where)
     names.serve(zone_of(one=8101, two=8102))
     three = stage.started("starling", "three", address="127.0.0.13", **where)
-    expect_equal(three.do("join", SERVICE).strip(), "Successfully joined cluster by contacting 2 nodes.", "what join says")
+    expect_equal(three.do("join", SERVICE).strip(), "Successfully joined cluster by contacting 2 nodes.", "output of join")
     stage.expect_all_alive([one, two, three])
     refused = three.cli("join", "_nothing._tcp.cluster.test")
-    expect_equal(refused.returncode, 1, "joining a service that does not exist")
-    expect("no such host" in refused.stdout, f"it says {refused.stdout!r}")
+    expect_equal(refused.returncode, 1, "exit status of joining an unknown SRV name")
+    expect("no such host" in refused.stdout, f"unexpected output of join: {refused.stdout!r}")
 
 
 @check(60)
-def retry_join_by_service(stage):
-    """A service is looked up in every try: at first it does not exist, then it is on a port where nobody listens."""
+def retry_join_resolves_srv_name_each_attempt(stage):
+    """-retry-join resolves an SRV name on every attempt. The name is first unknown, then points to a closed port, then works."""
     names = NameServer(stage)
     where = {"prefix": names.prefix}
     one = stage.started("serf", "one", address="127.0.0.11", args=["-bind=127.0.0.11:8101"], **where)
@@ -111,6 +111,6 @@ def retry_join_by_service(stage):
     expect_logged("no such host")
     names.serve(zone_of(one=8999))
     expect_logged("connection refused")
-    expect_equal(set(late.members()), {"late"}, "who it knows until then")
+    expect_equal(set(late.members()), {"late"}, "members before the join succeeds")
     names.serve(zone_of(one=8101))
     stage.expect_all_alive([one, late])

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""A name server for checks: SRV and A records of one JSON file, read again for each question; every other name does not exist.
+"""A DNS server for tests. It serves SRV and A records from a JSON file, which it rereads for each query.
 
     dns_server.py ADDRESS ZONE.json      {"NAME": {"SRV": [[PRIORITY, WEIGHT, PORT, HOST], ...], "A": ["127.0.0.1", ...]}}
-                                         {"NAME": null}: questions about it get no answer
+                                         {"NAME": null}: queries for NAME get no response
 
-Answers over UDP (RFC 1035, 2782) until it is ended.
+Other names get NXDOMAIN. Serves UDP only (RFC 1035, RFC 2782) and runs until it is killed.
 """
 import ipaddress
 import json
@@ -21,8 +21,8 @@ def name_bytes(name):
     return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".")) + b"\0"
 
 
-def asked(packet):
-    """The name, the type and the bytes of the first question."""
+def parse_question(packet):
+    """Returns the name, type and raw bytes of the first question."""
     labels, at = [], 12
     while packet[at]:
         labels.append(packet[at + 1:at + 1 + packet[at]].decode())
@@ -38,10 +38,10 @@ def data_of(kind, record):
 
 
 def answer(packet, zone):
-    name, number, question = asked(packet)
+    name, number, question = parse_question(packet)
     kind = TYPES.get(number)
     records = zone.get(name, {}).get(kind, [])
-    flags = 0x8580 | (0 if name in zone else NO_SUCH_NAME)  # a response, authoritative, as recursive as wanted
+    flags = 0x8580 | (0 if name in zone else NO_SUCH_NAME)  # QR, AA, RD and RA
     body = b"".join(b"\xc0\x0c" + struct.pack(">HHIH", number, 1, 0, len(data)) + data
                     for data in (data_of(kind, record) for record in records))
     return packet[:2] + struct.pack(">HHHHH", flags, 1, len(records), 0, 0) + question + body
@@ -56,13 +56,13 @@ def main():
             packet, client = server.recvfrom(4096)
             try:
                 known = json.loads(zone.read_text())
-                name = asked(packet)[0]
+                name = parse_question(packet)[0]
                 if known.get(name, {}) is None:
-                    print(f"no answer about {name}", flush=True)
+                    print(f"dropped query for {name}", flush=True)
                 else:
                     server.sendto(answer(packet, known), client)
             except (IndexError, struct.error, UnicodeDecodeError) as error:
-                print(f"passed over a question: {error}", flush=True)
+                print(f"ignored malformed query: {error}", flush=True)
 
 
 if __name__ == "__main__":

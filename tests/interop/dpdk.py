@@ -1,7 +1,7 @@
-"""Starling with its datagrams on a DPDK device, serf on kernel sockets, two network namespaces and a virtual cable between them.
+"""starling on a DPDK device against Serf on kernel sockets, in two network namespaces linked by a veth pair.
 
-Needs root. What DPDK or this kernel cannot do here is skipped with the reason. Everything lives in the two namespaces and goes
-with them.
+Needs root. A check is skipped, with the reason, if DPDK or the kernel lacks a feature. All devices are created inside the
+namespaces and are removed with them.
 """
 import contextlib
 import json
@@ -22,24 +22,24 @@ HUGE_PAGES = pathlib.Path("/proc/sys/vm/nr_hugepages")
 
 
 class Cable:
-    """Namespaces "star" and "serf", each with its end of a veth pair. The star's address is on its end, or on a TAP device."""
+    """Namespaces "star" and "serf", linked by a veth pair. The address of "star" is on its veth end, or on a TAP device."""
 
     def __init__(self, stage, tap=False):
-        mark = secrets.token_hex(3)
+        suffix = secrets.token_hex(3)
         self.stage = stage
         self.spaces = {side: Space(stage, side) for side in ("star", "serf")}
-        self.iface = {side: f"v{mark}{side[1]}" for side in self.spaces}
+        self.iface = {side: f"v{suffix}{side[1]}" for side in self.spaces}
         self.address = {"star": "10.78.0.1", "serf": "10.78.0.2"}
-        self.tap = f"t{mark}" if tap else None
+        self.tap = f"t{suffix}" if tap else None
         self.spaces["star"].cable_to(self.spaces["serf"], self.iface["star"], self.iface["serf"])
         self.spaces["serf"].ip(f"addr add {self.address['serf']}/{PREFIX_BITS} dev {self.iface['serf']}")
         owner = self.iface["star"]
         if tap:
-            # What DPDK hands to the kernel must be whole: the other end has to finish its checksums.
+            # Frames that DPDK passes to the kernel need complete checksums, so disable checksum offload on the other end.
             self.spaces["serf"].run("ethtool", "-K", self.iface["serf"], "tx", "off")
             self.spaces["star"].ip(f"tuntap add dev {self.tap} mode tap multi_queue")
             self.spaces["star"].ip(f"link set {self.tap} up")
-            # The kernel takes from the cable only what comes by the TAP: a packet from the cable itself has the wrong source.
+            # The kernel must accept only packets from the TAP device. Reverse-path filtering drops those from the veth.
             self.spaces["star"].run("sysctl", "-q", "-w", f"net.ipv4.conf.{owner}.rp_filter=1")
             owner = self.tap
         self.spaces["star"].ip(f"addr add {self.address['star']}/{PREFIX_BITS} dev {owner}")
@@ -53,7 +53,7 @@ class Cable:
 
 
 def start(agent, join=()):
-    """As start(), but a machine that has not what DPDK needs is no failure of ours."""
+    """Like Agent.start(), but skips the check if the machine cannot run DPDK."""
     try:
         agent.start(join=join)
     except Failure:
@@ -65,7 +65,7 @@ def start(agent, join=()):
 
 
 def pair(stage, dpdk, first, tap=False, **options):
-    """(star, serf), the second one joined to the first, both alive for each other."""
+    """Starts the agent on side `first`, joins the other to it, and waits until both are alive. Returns (star, serf)."""
     cable = Cable(stage, tap)
     star, serf = cable.agent("star", dpdk, **options), cable.agent("serf", dpdk, **options)
     order = [star, serf] if first == "star" else [serf, star]
@@ -81,21 +81,21 @@ def counters(star):
 
 
 def probes_both_ways(stage, star, serf):
-    """Starling's pings are acked and serf's are answered, and nobody needs another way round.
+    """Expects probes in both directions to be acked directly, without a TCP fallback or a suspicion.
 
-    A busy machine is late for a probe now and then. It has to answer ten in a row after that.
+    A busy machine occasionally misses a probe. After a miss, ten consecutive probes must succeed.
     """
-    before, late, wanted = counters(star), [0] * 5, 3
+    before, misses, required = counters(star), [0] * 5, 3
 
     def both():
-        nonlocal before, late, wanted
+        nonlocal before, misses, required
         now = counters(star)
         seen = [now["stream_pings_sent"], now["suspicions_started"],
                 *(serf.log().count(words) for words in ("Failed ping", "Suspect ", "Refuting"))]
-        if seen != late:
-            before, late, wanted = now, seen, 10
-        return all(now[name] >= before[name] + wanted for name in ("acks_received", "pings_answered")), (now, seen)
-    stage.wait("probes each way without trouble", both, 20)
+        if seen != misses:
+            before, misses, required = now, seen, 10
+        return all(now[name] >= before[name] + required for name in ("acks_received", "pings_answered")), (now, seen)
+    stage.wait("probes succeed in both directions", both, 20)
     expect_equal(counters(star)["packets_dropped"], 0, "packets_dropped")
 
 
@@ -109,8 +109,8 @@ FIRST = {"serf-joins": ("star",), "starling-joins": ("serf",)}
 
 
 @check(120, FIRST)
-def af_packet_life(stage, first):
-    """Join, tags, probes, events and a query over a packet socket that shares the interface with the kernel."""
+def af_packet_basic_operations_work(stage, first):
+    """Join, tags, probes, events and queries work over an AF_PACKET socket that shares the interface with the kernel."""
     star, serf = pair(stage, AF_PACKET, first, tags={"role": "one", "padding": "x" * 300})
     probes_both_ways(stage, star, serf)
     star.do("tags", "-set", "role=star")
@@ -118,13 +118,13 @@ def af_packet_life(stage, first):
     for agent in (star, serf):
         expect_tags(stage, [star, serf], agent.name, {"role": agent.name, "padding": "x" * 300})
     events_both_ways(stage, star, serf)
-    for asked in (star, serf):
-        expect_query_answered([star, serf], asked)
+    for origin in (star, serf):
+        expect_query_answered([star, serf], origin)
 
 
 @check(90)
-def af_packet_ipv6(stage):
-    """The same over IPv6: the kernel's neighbour discovery instead of ARP."""
+def af_packet_works_over_ipv6(stage):
+    """Join, probes and events work over IPv6, with the kernel's neighbor discovery instead of ARP."""
     cable = Cable(stage)
     for side, address in (("star", "fd78::1"), ("serf", "fd78::2")):
         cable.spaces[side].ip(f"-6 addr add {address}/64 dev {cable.iface[side]} nodad")
@@ -134,14 +134,14 @@ def af_packet_ipv6(stage):
     start(serf)
     star.do("join", "[fd78::2]:7946")
     stage.expect_all_alive([star, serf])
-    expect_equal(serf.members()["star"]["addr"], "[fd78::1]:7946", "the star's address at serf")
+    expect_equal(serf.members()["star"]["addr"], "[fd78::1]:7946", "address of starling as listed by Serf")
     probes_both_ways(stage, star, serf)
     events_both_ways(stage, star, serf)
 
 
 @check(120, {"qpairs-2": (AF_PACKET_PAIRS,), "qpairs-1": (AF_PACKET,)})
-def af_packet_two_shards(stage, dpdk):
-    """Two shards: each with a queue pair of its own, or both with the only one. An ack finds the shard that waits for it."""
+def af_packet_works_with_two_shards(stage, dpdk):
+    """Two shards work with one queue pair each, or with one shared pair. Each ack reaches the shard that is waiting for it."""
     star, serf = pair(stage, dpdk, "star", shards=2)
     layout = "2 receive queues for 2 shards" if dpdk == AF_PACKET_PAIRS else "1 receive queue for 2 shards"
     star.expect_logged(layout)
@@ -155,63 +155,63 @@ def af_packet_two_shards(stage, dpdk):
 
 
 @check(90)
-def af_packet_encrypted(stage):
+def af_packet_works_encrypted(stage):
     star, serf = pair(stage, AF_PACKET, "star", key=new_key(16))
     probes_both_ways(stage, star, serf)
     events_both_ways(stage, star, serf)
 
 
 @check(90, {"star": ("star",), "serf": ("serf",)})
-def af_packet_killed(stage, victim):
-    """A crash on either side is seen as failed by the other; a restart as alive, in spite of what was cached about it."""
+def af_packet_killed_member_fails_and_recovers(stage, victim):
+    """Either side marks a crashed peer as failed, and as alive after its restart despite cached state."""
     star, serf = pair(stage, AF_PACKET, "star")
-    dead, watcher = (star, serf) if victim == "star" else (serf, star)
+    dead, viewer = (star, serf) if victim == "star" else (serf, star)
     dead.kill()
-    stage.expect_status([watcher], dead.name, "failed", detection_bound("lan", 2))
-    start(dead, join=[watcher])
+    stage.expect_status([viewer], dead.name, "failed", detection_bound("lan", 2))
+    start(dead, join=[viewer])
     stage.expect_all_alive([star, serf], 35)
 
 
 @check(90, {"star": ("star",), "serf": ("serf",)})
-def af_packet_leaves(stage, leaver):
-    """A graceful leave is left and not failed."""
+def af_packet_leave_is_not_a_failure(stage, leaver):
+    """A member that leaves gracefully is marked left, never failed."""
     star, serf = pair(stage, AF_PACKET, "star")
-    gone, watcher = (star, serf) if leaver == "star" else (serf, star)
+    gone, viewer = (star, serf) if leaver == "star" else (serf, star)
     gone.do("leave")
     gone.expect_exit(0, 12)
-    stage.expect_status([watcher], gone.name, "left", 10)
-    with stage.about_time():  # who stands still for long is rightly taken for dead
-        expect(("member-failed", gone.name) not in watcher.member_events(), "the leaver was never failed")
+    stage.expect_status([viewer], gone.name, "left", 10)
+    with stage.about_time():  # a member that stalls for long is correctly declared dead
+        expect(("member-failed", gone.name) not in viewer.member_events(), "the leaving member was marked failed")
 
 
 @check(90, about_time=True)
-def af_packet_detects(stage):
-    """A starling on a DPDK device watches as any other. bench/detection measures how short the time may be."""
+def af_packet_heartbeats_detect_a_pause(stage):
+    """Heartbeat detection works on a DPDK device. bench/detection measures the shortest usable detection time."""
     agents = _, serf = pair(stage, AF_PACKET, "star", profile="wan", tags={"detect": f"{WITHIN:g}s"})
     get_acquainted(stage, agents)
     failed = time_to_fail(agents, [serf], serf.pause)
-    return f"known after {failed:.1f} s, back after {time_to_return(agents, [serf], serf.resume):.1f} s"
+    return f"detected after {failed:.1f} s, recovered after {time_to_return(agents, [serf], serf.resume):.1f} s"
 
 
 @check(90)
-def af_packet_new_mac(stage):
-    """A peer whose MAC changes is found again without a restart."""
+def af_packet_recovers_from_mac_change(stage):
+    """A peer whose MAC address changes becomes reachable again without a restart."""
     star, serf = pair(stage, AF_PACKET, "star")
-    cable_of_serf = serf.prefix[3]
-    done = stage.run(["ip", "-n", cable_of_serf, "-j", "link", "show", "type", "veth"])
+    serf_namespace = serf.prefix[3]
+    done = stage.run(["ip", "-n", serf_namespace, "-j", "link", "show", "type", "veth"])
     iface = json.loads(done.stdout)[0]["ifname"]
     for words in (f"link set {iface} down", f"link set {iface} address 02:00:00:00:77:01", f"link set {iface} up"):
-        expect_equal(stage.run(["ip", "-n", cable_of_serf, *words.split()]).returncode, 0, words)
+        expect_equal(stage.run(["ip", "-n", serf_namespace, *words.split()]).returncode, 0, words)
     before = counters(star)["acks_received"]
-    stage.wait("acks from the new address", lambda: ((seen := counters(star)["acks_received"]) >= before + 5, seen), 60)
+    stage.wait("acks arrive from the new MAC address", lambda: ((seen := counters(star)["acks_received"]) >= before + 5, seen), 60)
     stage.expect_all_alive([star, serf], 35)
 
 
 @check(90)
-def tap_exception_path(stage):
-    """The kernel hears the wire by a TAP device only: ARP and TCP go over it, datagrams by DPDK."""
+def tap_carries_kernel_traffic(stage):
+    """The kernel receives traffic only through a TAP device, which carries ARP and TCP. DPDK handles the datagrams."""
     star, serf = pair(stage, f"{AF_PACKET} {TAP}", "star", tap=True)
-    star.expect_logged("the rest to the kernel by net_tap0")
+    star.expect_logged("exception path via net_tap0")
     probes_both_ways(stage, star, serf)
     events_both_ways(stage, star, serf)
     star.do("leave")
@@ -221,7 +221,7 @@ def tap_exception_path(stage):
 
 @contextlib.contextmanager
 def huge_pages(pages):
-    """At least so many free huge pages; what there was before comes back afterwards."""
+    """Temporarily reserves `pages` more huge pages. Yields the number that the kernel granted."""
     before = HUGE_PAGES.read_text()
     HUGE_PAGES.write_text(str(int(before) + pages))
     try:
@@ -231,13 +231,13 @@ def huge_pages(pages):
 
 
 @check(120)
-def af_xdp_with_tap(stage):
-    """AF_XDP takes every packet off the interface; the kernel gets its part back by a TAP device."""
+def af_xdp_works_with_tap(stage):
+    """AF_XDP captures every packet on the interface, and a TAP device returns the kernel's traffic to the kernel."""
     if os.geteuid() != 0:
         raise Skip("AF_XDP needs root")
     with huge_pages(64) as granted:
         if granted < 64:
-            raise Skip(f"AF_XDP wants huge pages, and the kernel gave {granted} of 64")
+            raise Skip(f"AF_XDP needs 64 huge pages, but the kernel granted {granted}")
         try:
             star, serf = pair(stage, f"{AF_XDP} {TAP}", "star", tap=True)
         except Failure as failure:
@@ -251,5 +251,5 @@ def af_xdp_with_tap(stage):
         star.do("leave")
         star.expect_exit(0, 12)
         stage.expect_status([serf], "star", "left", 10)
-        # The pages must be free again before they are given back.
+        # Stop the agents first: the pages must be unused before they are released.
         stage.close()

@@ -1,4 +1,4 @@
-"""User events by stop rules: among starlings by their ids, towards serf members as memberlist gossips them."""
+"""User event gossip under each stop rule. starling peers exchange ids (IHAVE); Serf peers get memberlist's usual gossip."""
 import json
 import signal
 import socket
@@ -10,19 +10,19 @@ from harness import TRIES_MAX, Failure, check, expect, expect_equal
 from telemetry import Collector
 
 RULES = ["auto", "count", "saturate", "hops", "decay:0.8", "compare", "digest"]
-# What memberlist says to a message of a type that it does not know.
+# memberlist's log message for an unknown message type. Type 84 is starling's extension message.
 UNKNOWN_TYPE = "msg type (84) not supported"
-# memberlist's count for up to nine members: each sends an event four times, to any of the others.
+# memberlist's retransmit limit for up to nine members: each member sends an event four times, to random peers.
 COPIES = 4
 COUNTED_EVENTS = 40
 
 
-def event_ids_told(agent):
+def event_ids_sent(agent):
     return int(json.loads(agent.do("info", "-format=json"))["starling"]["event_ids_out"])
 
 
 def copies_received(stage, sender, member, collector, rule, payload_bytes):
-    """How often each event came to a serf member, on average: it tells its collector the length of every message."""
+    """Returns the mean number of copies of an event that a Serf member receives. Serf reports each message's size to statsd."""
     def count():
         return sum(payload_bytes < size < payload_bytes + 100 for size in collector.of("serf.msgs.received"))
     earlier = count()
@@ -30,19 +30,19 @@ def copies_received(stage, sender, member, collector, rule, payload_bytes):
     for number in range(COUNTED_EVENTS):
         client.ask("event", {"Name": f"copy-{number:02}", "Payload": b"x" * payload_bytes, "Coalesce": False, "Gossip": rule})
     client.close()
-    expect_equal(client.errors, [], f"refused events by {rule}")
+    expect_equal(client.errors, [], f"RPC errors from sending events with rule {rule}")
 
-    def comes_to_rest():
+    def settled():
         before = count()
         time.sleep(1.2)  # six rounds of gossip
         return before >= earlier + COUNTED_EVENTS and count() == before, before
-    stage.wait(f"{member.name} has every copy by {rule}", comes_to_rest, 30)
+    stage.wait(f"{member.name} has received all copies with rule {rule}", settled, 30)
     return (count() - earlier) / COUNTED_EVENTS
 
 
 @check(120)
-def events_by_every_rule(stage):
-    """Three agents of each kind: every event arrives everywhere once, and serf members see nothing but what they know."""
+def events_are_delivered_once_with_every_rule(stage):
+    """With three agents of each kind, every event is delivered once to every member, and Serf receives no extension messages."""
     collector = Collector(stage, "statsd")
     serfs = [stage.started("serf", "serf-1", config=collector.setting())]
     starlings = []
@@ -50,36 +50,39 @@ def events_by_every_rule(stage):
         starlings.append(stage.started("starling", f"starling-{number}", join=[serfs[-1]]))
         if number < 3:
             serfs.append(stage.started("serf", f"serf-{number + 1}", join=[starlings[-1]]))
-    everybody = [*serfs, *starlings]
-    stage.expect_all_alive(everybody)
+    agents = [*serfs, *starlings]
+    stage.expect_all_alive(agents)
 
-    wanted = []
+    expected = []
     for agent, by, flags in (*((starlings[0], "starling", [f"-gossip={rule}"]) for rule in RULES),
                              (starlings[1], "serf", []), (serfs[1], "serf", []),
-                             (serfs[2], "starling", ["-gossip=hops"])):  # its agent passes over the rule
-        name = f"event-{len(wanted)}"
+                             (serfs[2], "starling", ["-gossip=hops"])):  # a Serf agent ignores the rule
+        name = f"event-{len(expected)}"
         agent.do("event", "-coalesce=false", *flags, name, "v1", by=by)
-        wanted.append((name, "v1;"))
-    expect_events_once(stage, everybody, wanted)
+        expected.append((name, "v1;"))
+    expect_events_once(stage, agents, expected)
 
     for rule, payload_bytes in (("auto", 200), ("count", 300)):
-        for _ in range(TRIES_MAX):  # the sender may have stood still in the middle of its gossip
+        for _ in range(TRIES_MAX):  # the sender may have stalled while gossiping
             copies = copies_received(stage, starlings[0], serfs[0], collector, rule, payload_bytes)
             if COPIES * 0.7 < copies < COPIES * 1.3:
                 break
         else:
-            raise Failure(f"{copies} copies of an event by {rule}, not {COPIES}")
+            raise Failure(f"{copies} copies per event with rule {rule}, expected {COPIES}")
 
     for serf in serfs:
-        expect(UNKNOWN_TYPE not in serf.log(), f"{serf.name} was told what it does not understand")
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:  # it would have said so
-        stranger.sendto(b"\x54\x00\x00\x00\x00\x01", (serfs[0].address, 7946))
-    stage.wait("serf complains about type 84", lambda: (UNKNOWN_TYPE in serfs[0].log(), serfs[0].log_tail()), 10)
+        expect(UNKNOWN_TYPE not in serf.log(), f"{serf.name} received an extension message")
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:  # prove that Serf would have logged one
+        sock.sendto(b"\x54\x00\x00\x00\x00\x01", (serfs[0].address, 7946))
+    stage.wait("Serf logs the unsupported type 84", lambda: (UNKNOWN_TYPE in serfs[0].log(), serfs[0].log_tail()), 10)
 
 
 @check(60)
-def members_of_one_kind_find_each_other_past_serf(stage):
-    """Serf's state does not say who understands ids. A member that joined through it learns that within some rounds of probes."""
+def starling_peers_discover_extensions_through_serf(stage):
+    """Two starling peers that joined through Serf discover each other's extension support within a few probe rounds.
+
+    Serf's push/pull state does not carry that information.
+    """
     one = stage.started("starling", "one")
     between = stage.started("serf", "between", join=[one])
     two = stage.started("starling", "two", join=[between])
@@ -89,50 +92,50 @@ def members_of_one_kind_find_each_other_past_serf(stage):
 
         def probe():
             nonlocal pause
-            pause *= 1.5  # on a busy machine gossip takes longer
-            before = event_ids_told(receiver)
+            pause *= 1.5  # gossip takes longer on a busy machine
+            before = event_ids_sent(receiver)
             sender.do("event", "-coalesce=false", "deploy")
             time.sleep(pause)
-            return event_ids_told(receiver) > before, before
-        stage.wait(f"{receiver.name} tells ids to {sender.name}", probe, 15)
+            return event_ids_sent(receiver) > before, before
+        stage.wait(f"{receiver.name} announces event ids to {sender.name}", probe, 15)
 
 
 @check(60)
-def event_gossip_from_a_file(stage):
-    """The rule for an event's name; another one after SIGHUP; a wrong one is refused, and the last one stays."""
+def event_gossip_rules_reload_on_sighup(stage):
+    """event_gossip selects a rule by event name and is reloaded on SIGHUP. An invalid rule is rejected and the old one stays."""
     one = stage.started("starling", "one", config={"event_gossip": ["alarm-*=hops"]})
     two = stage.started("starling", "two", join=[one])
     stage.expect_all_alive([one, two])
 
-    def sent(name):
-        """The ids that the receiver had told when an event was sent that has come."""
-        before, events = event_ids_told(two), len(user_events(two))
+    def send_event(name):
+        """Sends an event and waits for its delivery. Returns the number of ids that the receiver had announced before."""
+        before, events = event_ids_sent(two), len(user_events(two))
         one.do("event", "-coalesce=false", name.replace("_", "-"))
         stage.wait(f"{name} arrives", lambda: (len(user_events(two)) > events, user_events(two)), 10)
         return before
 
-    def expect_ways(**by_id):
-        """Whether the receiver passes the id on or, by `hops`, the event."""
-        for name, wanted in by_id.items():
-            if wanted:
-                before = sent(name)
-                stage.wait(f"the id of {name} is told", lambda: (event_ids_told(two) > before, before), 10)
+    def expect_announced(**by_id):
+        """For each event name, expects the receiver to announce the id (True) or to forward the event by `hops` (False)."""
+        for name, expected in by_id.items():
+            if expected:
+                before = send_event(name)
+                stage.wait(f"the id of {name} is announced", lambda: (event_ids_sent(two) > before, before), 10)
                 continue
 
-            def by_hops():  # the ids of the events before may still be told when the first one comes
-                before = sent(name)
+            def by_hops():  # retried, because ids of earlier events may still be announced at first
+                before = send_event(name)
                 time.sleep(0.5)
-                return (after := event_ids_told(two)) == before, (before, after)
-            stage.wait(f"{name} travels by hops", by_hops, 5)
+                return (after := event_ids_sent(two)) == before, (before, after)
+            stage.wait(f"{name} is forwarded by the hops rule", by_hops, 5)
 
     def reload(rules, line):
         path = one.directory / "config.json"
         path.write_text(json.dumps(json.loads(path.read_text()) | {"event_gossip": rules}))
         one.signal(signal.SIGHUP)
-        stage.wait(f"the agent says {line}", lambda: (line in one.log(), one.log_tail()), 10)
+        stage.wait(f"the agent logs {line}", lambda: (line in one.log(), one.log_tail()), 10)
 
-    expect_ways(alarm_fire=False, deploy=True)
+    expect_announced(alarm_fire=False, deploy=True)
     reload(["deploy=hops"], "agent: Configuration changed: ")
-    expect_ways(alarm_fire=True, deploy=False)
-    reload(["alarm-*=nonsense"], "Failed to reload configs: event_gossip of alarm-*: Unknown gossip rule: nonsense. It must be auto,")
-    expect_ways(deploy=False)
+    expect_announced(alarm_fire=True, deploy=False)
+    reload(["alarm-*=nonsense"], "Failed to reload configs: event_gossip for alarm-*: Unknown gossip rule: nonsense. It must be auto,")
+    expect_announced(deploy=False)

@@ -1,4 +1,4 @@
-"""Agents that find their cluster by themselves, and that say why where they cannot. What needs a network needs root."""
+"""Automatic rejoin, address selection, and the diagnostics of failed joins. Checks that use network namespaces need root."""
 import contextlib
 import os
 import pathlib
@@ -13,11 +13,11 @@ def alive(agent):
     return {name for name, member in agent.members().items() if member["status"] == "alive"}
 
 
-# ---- a cluster that was lost, or never met ------------------------------------------------------------------------
+# ---- rejoining after isolation ------------------------------------------------------------------------------------
 
 @check(100, EACH_KIND)
-def server_returns_elsewhere(stage, server_kind):
-    """The only other member comes back at a new address: its name is looked up again, for as long as that takes."""
+def isolated_agent_finds_peer_at_new_address(stage, server_kind):
+    """When the only peer is replaced at a new address, the isolated agent keeps resolving the peer's DNS name and rejoins."""
     names = NameServer(stage)
     where = {"prefix": names.prefix, "profile": "local"}
     names.serve({"server.test": {"A": ["127.0.0.11"]}})
@@ -32,9 +32,9 @@ def server_returns_elsewhere(stage, server_kind):
 
 
 @check(90)
-def name_server_falls_silent(stage):
-    """While an agent looks for others by a name that nobody answers for, it joins an address at once all the same."""
-    names = NameServer(stage, timeout=30, attempts=5)  # a join that waits for this lookup takes longer than any command may
+def hung_dns_lookup_does_not_block_commands(stage):
+    """A join by IP address completes immediately while an auto-rejoin lookup waits for an unresponsive DNS server."""
+    names = NameServer(stage, timeout=30, attempts=5)  # a join that waited for this lookup would exceed the command timeout
     where = {"prefix": names.prefix, "profile": "local"}
     names.serve({"server.test": {"A": ["127.0.0.11"]}})
     server = stage.started("starling", "server", address="127.0.0.11", **where)
@@ -43,32 +43,35 @@ def name_server_falls_silent(stage):
     stage.expect_all_alive([server, client])
     names.serve({"server.test": None})
     server.kill()
-    asked = stage.directory / "name-server"
-    stage.wait("the client looks for others", lambda: ("no answer about server.test" in asked.read_text(), client.log_tail()), 30)
+    server_log = stage.directory / "name-server"
+    stage.wait("the client tries to rejoin", lambda: ("dropped query for server.test" in server_log.read_text(), client.log_tail()), 30)
     client.do("join", other.address)
 
 
 @check(90, EACH_KIND)
-def network_comes_late(stage, other_kind):
-    """One list of all nodes for everybody, itself included, and no network at boot: everybody joins itself, and is found later."""
-    places = two_spaces(stage)
-    places[0][0].ip("link set cable down")
-    everybody = [f"-retry-join={address}" for _, address in places]
-    agents = [stage.started(kind, name, address=address, rpc="127.0.0.1:7373", prefix=space.prefix, args=everybody)
-              for name, kind, (space, address) in (("one", "starling", places[0]), ("two", other_kind, places[1]))]
+def cluster_forms_when_network_comes_up_late(stage, other_kind):
+    """All agents share a seed list that includes themselves, and boot without a network.
+
+    Each agent first joins only itself. The cluster forms once the network is up.
+    """
+    hosts = two_spaces(stage)
+    hosts[0][0].ip("link set cable down")
+    seeds = [f"-retry-join={address}" for _, address in hosts]
+    agents = [stage.started(kind, name, address=address, rpc="127.0.0.1:7373", prefix=space.prefix, args=seeds)
+              for name, kind, (space, address) in (("one", "starling", hosts[0]), ("two", other_kind, hosts[1]))]
     time.sleep(3)
     for agent in agents:
-        expect_equal(alive(agent), {agent.name}, f"who {agent.name} knows without a network")
-    places[0][0].ip("link set cable up")
+        expect_equal(alive(agent), {agent.name}, f"members alive at {agent.name} without a network")
+    hosts[0][0].ip("link set cable up")
     stage.expect_all_alive(agents, 60)
 
 
 @check(150)
-def power_cut(stage):
-    """Two hosts with two agents each boot before the switch: each host is an island with members, and they meet all the same."""
-    places = two_spaces(stage)
+def hosts_merge_after_power_cut(stage):
+    """Two hosts with two agents each boot before their switch. Each host forms a partition, and the partitions later merge."""
+    hosts = two_spaces(stage)
     agents = []
-    for number, (space, address) in enumerate(places):
+    for number, (space, address) in enumerate(hosts):
         for nth in (1, 2):
             own = address if nth == 1 else f"10.79.0.{10 + number}"
             if nth == 2:
@@ -83,43 +86,43 @@ def power_cut(stage):
         def knows_all(agent=agent):
             text = (stage.directory / f"{agent.name}.snap").read_text()
             return all(f"alive: {other.name} " in text for other in agents if other is not agent), text
-        stage.wait(f"{agent.name} has written who is there", knows_all, 10)
+        stage.wait(f"the snapshot of {agent.name} lists all peers", knows_all, 10)
     for agent in agents:
         agent.kill()
-    places[0][0].ip("link set cable down")
+    hosts[0][0].ip("link set cable down")
     for agent in agents:
         agent.start()
     time.sleep(8)
     for agent in agents:
-        expect(len(alive(agent)) <= 2, f"{agent.name} knows {alive(agent)} without a network")
-    places[0][0].ip("link set cable up")
+        expect(len(alive(agent)) <= 2, f"{agent.name} lists {alive(agent)} as alive without a network")
+    hosts[0][0].ip("link set cable up")
     stage.expect_all_alive(agents, 90)
 
 
-# ---- clusters that must not meet ----------------------------------------------------------------------------------
+# ---- cluster labels -----------------------------------------------------------------------------------------------
 
 @check(60)
 def labels_keep_clusters_apart(stage):
-    """Members of one label are a cluster; who has another, or none as every serf, is refused by name, and told apart in the log."""
+    """Only members with the same label form a cluster. Joins with another label or none (Serf) fail, and the label is logged."""
     blue = [stage.started("starling", "blue-1", args=["-label=blue"])]
     blue.append(stage.started("starling", "blue-2", args=["-label=blue"], join=blue))
     stage.expect_all_alive(blue)
     for kind, name, args in (("starling", "red", ["-label=red"]), ("starling", "plain", []), ("serf", "serf", [])):
-        stranger = stage.started(kind, name, args=args)
-        for asker, asked in ((stranger, blue[0]), (blue[0], stranger)):
-            done = asker.cli("join", asked.address)
-            expect_equal(done.returncode, 1, f"status of a join of {asked.name} by {asker.name}")
-            if asker.kind == "starling" and asked.kind == "starling":
-                expect("EOF" in done.stdout, f"the join says: {done.stdout}")
-        expect_equal(alive(stranger), {name}, f"who {name} knows")
-    expect_equal(alive(blue[0]), {"blue-1", "blue-2"}, "who blue-1 knows")
+        outsider = stage.started(kind, name, args=args)
+        for joiner, target in ((outsider, blue[0]), (blue[0], outsider)):
+            done = joiner.cli("join", target.address)
+            expect_equal(done.returncode, 1, f"exit status of {joiner.name} joining {target.name}")
+            if joiner.kind == "starling" and target.kind == "starling":
+                expect("EOF" in done.stdout, f"unexpected output of join: {done.stdout}")
+        expect_equal(alive(outsider), {name}, f"members alive at {name}")
+    expect_equal(alive(blue[0]), {"blue-1", "blue-2"}, "members alive at blue-1")
     blue[0].expect_logged('discarding stream with unacceptable label "red"')
 
 
 # ---- addresses ----------------------------------------------------------------------------------------------------
 
 def lone_space(stage, *addresses):
-    """A namespace with an interface called wire that has these addresses."""
+    """Creates a namespace with an interface named wire that has these addresses."""
     space = Space(stage, "lone")
     space.cable_to(space, "wire", "far")
     for address in addresses:
@@ -128,87 +131,87 @@ def lone_space(stage, *addresses):
 
 
 @check(30, EACH_KIND)
-def address_with_a_label(stage, kind):
-    """An address of an interface may have a label of its own; it belongs to the interface all the same."""
+def iface_accepts_labeled_address(stage, kind):
+    """-iface accepts an address that has its own interface label, such as wire:vip."""
     space = lone_space(stage, "10.77.8.1/24 dev wire", "10.77.8.100/24 dev wire label wire:vip")
     agent = stage.started(kind, "one", address="10.77.8.100", rpc="127.0.0.1:7373", prefix=space.prefix, args=["-iface=wire"])
-    expect_equal(agent.members()["one"]["addr"], "10.77.8.100:7946", "its address")
+    expect_equal(agent.members()["one"]["addr"], "10.77.8.100:7946", "advertised address")
 
 
 @check(30)
-def only_a_public_address(stage):
-    """There is no choice, so it is taken, with a warning; two of them are a choice."""
+def sole_public_address_is_used_with_warning(stage):
+    """A host's only public address is advertised with a warning. With two public addresses, the agent refuses to start."""
     space = lone_space(stage, "198.41.0.4/24 dev wire")
     agent = stage.started("starling", "one", address="0.0.0.0", rpc="127.0.0.1:7373", prefix=space.prefix)
-    expect_equal(agent.members()["one"]["addr"], "198.41.0.4:7946", "its address")
+    expect_equal(agent.members()["one"]["addr"], "198.41.0.4:7946", "advertised address")
     agent.expect_logged("no private IP address")
     agent.kill()
     space.ip("addr add 198.41.1.4/24 dev wire")
     agent.start(wait=False)
     agent.expect_exit(1, 10)
-    with stage.about_time():  # an agent that ends waits a second for its last lines
-        stage.wait("it says what to do", lambda: ("-advertise" in agent.log_tail(), agent.log_tail()), 5)
+    with stage.about_time():  # an exiting agent waits only one second for its log to be written
+        stage.wait("the error message suggests -advertise", lambda: ("-advertise" in agent.log_tail(), agent.log_tail()), 5)
 
 
 @check(30)
-def bound_to_all_ipv6(stage):
-    """Bound to [::] an agent tells others an address that leads to it."""
+def ipv6_wildcard_advertises_reachable_address(stage):
+    """An agent that is bound to [::] advertises a reachable IPv6 address."""
     space = lone_space(stage, "fd00:77::1/64 dev wire nodad")
     agent = stage.started("starling", "one", address="[::]", rpc="127.0.0.1:7373", prefix=space.prefix)
-    expect_equal(agent.members()["one"]["addr"], "[fd00:77::1]:7946", "its address")
+    expect_equal(agent.members()["one"]["addr"], "[fd00:77::1]:7946", "advertised address")
 
 
 @check(30, EACH_KIND)
-def no_such_address(stage, kind):
-    """What the C library would take for 127.0.0.8 or 1.2.0.3 is a name that no host has."""
+def nonstandard_ipv4_notation_is_rejected(stage, kind):
+    """Strings that libc would parse as 127.0.0.8 or 1.2.0.3 are treated as host names and fail to resolve."""
     agent = stage.started(kind)
     for text in ("127.0.0.010", "1.2.3"):
         done = agent.cli("join", text)
-        expect_equal(done.returncode, 1, f"status of joining {text}")
+        expect_equal(done.returncode, 1, f"exit status of joining {text}")
         expect("no such host" in done.stdout, f"joining {text}: {done.stdout}")
 
 
-# ---- causes -------------------------------------------------------------------------------------------------------
+# ---- diagnostics --------------------------------------------------------------------------------------------------
 
 PAIRS = {f"{one}-{other}": (one, other) for one in KINDS for other in KINDS if "starling" in (one, other)}
 
 
 @check(60, PAIRS)
-def says_who_is_encrypted(stage, asker_kind, asked_kind):
-    """The join and both logs say in memberlist's words which side is encrypted, and that no key fits."""
+def encryption_mismatch_reports_the_cause(stage, joiner_kind, target_kind):
+    """On an encryption mismatch, the join output and the peer's log give memberlist's error for the cause."""
     keys = {"theirs": new_key(), "ours": new_key()}
-    for own, other, join_says, log_says in (
+    for own, other, join_error, log_error in (
             (None, "theirs", "Remote state is encrypted and encryption is not configured",
              "Encryption is configured but remote state is not encrypted"),
             ("ours", None, "Encryption is configured but remote state is not encrypted",
              "Remote state is encrypted and encryption is not configured"),
             ("ours", "theirs", *["No installed keys could decrypt the message"] * 2)):
-        asker = stage.started(asker_kind, key=keys.get(own))
-        asked = stage.started(asked_kind, key=keys.get(other))
-        done = asker.cli("join", asked.address)
-        expect(f"Failed to join {asked.address}: {join_says}\n" in done.stdout, f"the join says: {done.stdout}")
-        stage.wait("the log says it", lambda: (f"failed to receive: {log_says} from=" in asked.log(), asked.log_tail()), 5)
+        joiner = stage.started(joiner_kind, key=keys.get(own))
+        target = stage.started(target_kind, key=keys.get(other))
+        done = joiner.cli("join", target.address)
+        expect(f"Failed to join {target.address}: {join_error}\n" in done.stdout, f"unexpected output of join: {done.stdout}")
+        stage.wait("the peer logs the cause", lambda: (f"failed to receive: {log_error} from=" in target.log(), target.log_tail()), 5)
 
 
 @check(60)
-def two_with_one_address(stage):
-    """Two members that claim one address: who gets the other's pings names it."""
+def duplicate_address_is_logged(stage):
+    """If two members advertise one address, the member that receives the other's pings logs that member's name."""
     one = stage.started("starling", "one")
     stage.started("starling", "two", join=[one], args=[f"-advertise={one.address}:7946"])
-    stage.wait("the log names the other one",
+    stage.wait("the log names the other member",
                lambda: ("Got ping for unexpected node 'two'" in one.log(), one.log_tail()), 20)
 
 
 # ---- cores --------------------------------------------------------------------------------------------------------
 
 @check(30)
-def shards_stay_where_they_may(stage):
-    """Shards are pinned to cores that the agent was given, not to the machine's first ones."""
+def pinned_shards_respect_cpu_affinity(stage):
+    """-pin-shards uses the cores in the agent's affinity mask, not the machine's first cores."""
     cores = sorted(os.sched_getaffinity(0))
-    needs(len(cores) > 1, "one core only")
+    needs(len(cores) > 1, "needs at least two cores")
     agent = stage.started("starling", prefix=["taskset", "-c", str(cores[-1])], args=["-shards=2", "-pin-shards"])
     tasks = f"/proc/{agent.process.pid}/task"
     for task in os.listdir(tasks):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a thread that has ended meanwhile
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has exited
             status = pathlib.Path(f"{tasks}/{task}/status").read_text()
             expect_equal(re.search(r"Cpus_allowed_list:\s*(\S+)", status)[1], str(cores[-1]), f"cores of thread {task}")

@@ -1,7 +1,7 @@
-"""Floods against a live agent: what it holds stays within its bounds, and it goes on answering.
+"""Floods against a running agent, which must stay within its resource bounds and keep responding.
 
-The flooder speaks the protocol without a key, so this is also what a holder of the key can do to an encrypted cluster. Each check
-prints the bound and what was held.
+The floods use the unencrypted protocol, so they also show what a key holder can do to an encrypted cluster. Each check
+prints its bounds and the measured peaks.
 """
 import base64
 import collections
@@ -18,24 +18,25 @@ from packed import pack, raw
 from rpc_replay import Connection
 
 MEBIBYTE = 1 << 20
-# Every thirty seconds a queue is cut to 4096, as in Serf; in between it holds what it has room for.
+# As in Serf, a queue is trimmed to 4096 entries every 30 seconds. In between it can grow to this capacity.
 QUEUED_MAX = 16384
 VERSIONS = raw(bytes([1, 5, 2, 2, 5, 4]))
-# What an honest request may take, of a busy machine as well. Who waits for a stream that never ends waits for ten seconds.
-HONEST_SECONDS = 6.0
-# Lines of one kind in a second (agent/log/limiter.h): of what peers may say, and of what is refused.
-TOLD_LINES_MAX, REFUSED_LINES_MAX = 1000, 10
+# The time allowed for a legitimate request, even on a busy machine. A request that is queued behind a stalled stream would
+# take ten seconds.
+RESPONSE_SECONDS_MAX = 6.0
+# Log lines per kind and second (agent/log/limiter.h), for valid input and for rejected input.
+ACCEPTED_LINES_MAX, REFUSED_LINES_MAX = 1000, 10
 
 
-def log_rate_max(told_kinds, seconds):
-    """Lines a second that the limiter lets through. A second that has only begun may have all its lines already."""
-    # A dozen kinds of refusals; each kind has a line more, which says how many were left out.
-    each_second = told_kinds * (TOLD_LINES_MAX + 1) + 12 * (REFUSED_LINES_MAX + 1)
+def log_rate_max(accepted_kinds, seconds):
+    """Returns the highest mean rate of log lines that the limiter allows. A partial second may use its whole allowance."""
+    # There are about twelve kinds of rejection. Each kind has one extra line that reports the suppressed count.
+    each_second = accepted_kinds * (ACCEPTED_LINES_MAX + 1) + 12 * (REFUSED_LINES_MAX + 1)
     return round(each_second * (seconds + 1) / seconds)
 
 
 def fields(**items):
-    """A map whose keys are in the order of the alphabet, as Go writes them; values are packed already."""
+    """Encodes a msgpack map with sorted keys, as Go does. The values must already be encoded."""
     return bytes([0x80 | len(items)]) + b"".join(raw(key) + value for key, value in sorted(items.items()))
 
 
@@ -68,7 +69,7 @@ def state(name, address):
 
 
 class Target:
-    """An agent under a flood: asked all the while whether it still answers, and what it holds."""
+    """The flooded agent. A background thread pings it and samples its counters and memory."""
 
     def __init__(self, stage, http=False, dns=False, **config):
         address = stage.addresses.take()
@@ -81,11 +82,11 @@ class Target:
         self.stage = stage
         self.source = stage.addresses.take()
         self.rpc = Connection(self.agent)
-        self.sequence, self.asking, self.slowest_rpc = 0, threading.Lock(), 0.0
+        self.sequence, self.rpc_lock, self.slowest_rpc = 0, threading.Lock(), 0.0
         self.ask("handshake", {"Version": 1})
         self.pings, self.slowest_ping = [0, 0], 0.0
-        self.peak = 0
-        self.most = {}
+        self.peak_rss = 0
+        self.peaks = {}
         self.rss_before, self.cpu_before = self.rss(), self.cpu()
         self.counters_before = self.counters()
         self.started = time.monotonic()
@@ -97,14 +98,14 @@ class Target:
 
     def ask(self, command, body=None):
         has_body = command not in ("handshake", "event")
-        with self.asking:
+        with self.rpc_lock:
             self.sequence += 1
             start = time.monotonic()
             self.rpc.send(pack({"Command": command, "Seq": self.sequence}) + (pack(body) if body is not None else b""))
             values = self.rpc.read(lambda there: len(there) > has_body, 60)
-            expect(len(values) > has_body, f"no answer to {command}")
+            expect(len(values) > has_body, f"no response to {command}")
             self.rpc.take()
-            if command == "stats":  # a list of members takes the time that it takes to read
+            if command == "stats":  # other commands, such as members, take time in proportion to the response size
                 self.slowest_rpc = max(self.slowest_rpc, time.monotonic() - start)
         return values[-1]
 
@@ -123,13 +124,13 @@ class Target:
         return (int(parts[11]) + int(parts[12])) / os.sysconf("SC_CLK_TCK")
 
     def ping(self, number, seconds=1.0):
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asker:
-            asker.bind((self.source, 0))
-            asker.settimeout(seconds)
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.bind((self.source, 0))
+            client.settimeout(seconds)
             start = time.monotonic()
-            asker.sendto(b"\x00" + fields(Node=raw("target"), SeqNo=pack(number)), (self.agent.address, 7946))
+            client.sendto(b"\x00" + fields(Node=raw("target"), SeqNo=pack(number)), (self.agent.address, 7946))
             try:
-                asker.recv(2048)
+                client.recv(2048)
             except TimeoutError:
                 return None
             return time.monotonic() - start
@@ -145,10 +146,10 @@ class Target:
                     self.pings[1] += 1
                     self.slowest_ping = max(self.slowest_ping, took)
                 for key, value in self.counters().items():
-                    self.most[key] = max(value, self.most.get(key, 0))
-                self.peak = max(self.peak, self.rss())
+                    self.peaks[key] = max(value, self.peaks.get(key, 0))
+                self.peak_rss = max(self.peak_rss, self.rss())
                 self.stopped.wait(0.1)
-        except Exception as error:  # told by end()
+        except Exception as error:  # raised by end()
             self.error = error
 
     def send(self, datagrams):
@@ -161,7 +162,7 @@ class Target:
         return socket.create_connection((self.agent.address, 7946), timeout=60, source_address=(self.source, 0))
 
     def push_pull(self):
-        """An honest exchange; the seconds it took."""
+        """Runs a legitimate push/pull. Returns its duration in seconds."""
         start = time.monotonic()
         with self.dial() as peer:
             peer.sendall(push_pull(0))
@@ -169,37 +170,40 @@ class Target:
                 answered = peer.recv(1)
             except OSError:
                 answered = b""
-        with self.stage.about_time():  # whoever stands still is taken for one that says nothing
-            expect(answered, "an honest push/pull was not answered")
+        with self.stage.about_time():  # if this process stalls, the agent treats the stream as idle
+            expect(answered, "no response to a legitimate push/pull")
         return time.monotonic() - start
 
-    def end(self, what, held, memory_bound, told_kinds=1):
-        """held: {what: (seen, bound)}, of seconds "s ..."; memory_bound: bytes that the flood may cost at any time.
+    def end(self, what, held, memory_bound, accepted_kinds=1):
+        """Stops sampling, prints the measurements and checks them against their bounds.
 
-        told_kinds: how many kinds of log lines it causes without end, refusals aside.
+        held: {name: (measured, bound)}. A name that starts with "s " is a duration in seconds.
+        memory_bound: the largest allowed growth of the resident set, in bytes.
+        accepted_kinds: the number of log line kinds that the flood triggers continuously, not counting rejections.
         """
         self.stopped.set()
         self.thread.join(timeout=90)
         if self.error:
             raise self.error
-        expect(self.agent.process.poll() is None, f"the agent ended: {self.agent.log_tail()}")
-        self.stage.wait("the agent answers a ping", lambda: (self.ping(0) is not None, None), 10)
+        expect(self.agent.process.poll() is None, f"the agent exited: {self.agent.log_tail()}")
+        self.stage.wait("the agent acks a ping", lambda: (self.ping(0) is not None, None), 10)
         lines = self.agent.log().count("\n")
         seconds = time.monotonic() - self.started
-        grown = max(self.peak, self.rss()) - self.rss_before
-        held = held | {"MB more": (round(grown / MEBIBYTE, 1), round(memory_bound / MEBIBYTE, 1)),
-                       "log lines a second": (round(lines / seconds), log_rate_max(told_kinds, seconds)),
-                       "s slowest ping": (round(self.slowest_ping, 3), 1.0), "s slowest RPC": (round(self.slowest_rpc, 3), HONEST_SECONDS)}
+        grown = max(self.peak_rss, self.rss()) - self.rss_before
+        held = held | {"MiB of RSS growth": (round(grown / MEBIBYTE, 1), round(memory_bound / MEBIBYTE, 1)),
+                       "log lines per second": (round(lines / seconds), log_rate_max(accepted_kinds, seconds)),
+                       "s for the slowest ping": (round(self.slowest_ping, 3), 1.0),
+                       "s for the slowest RPC": (round(self.slowest_rpc, 3), RESPONSE_SECONDS_MAX)}
         print(f"     flood of {what}: " + ", ".join(f"{seen} {name} (at most {bound})" for name, (seen, bound) in held.items()) +
               f"; pings answered {self.pings[1]} of {self.pings[0]}, CPU {self.cpu() - self.cpu_before:.1f} s in {seconds:.1f} s", flush=True)
-        # Seconds last: a busy machine excuses nothing else.
+        # Check durations last: only they can be retried, and a retry must not hide another violation.
         for name, (seen, bound) in sorted(held.items(), key=lambda item: item[0].startswith("s ")):
             with self.stage.about_time() if name.startswith("s ") else contextlib.nullcontext():
-                expect(seen <= bound, f"{seen} {name}, at most {bound}")
+                expect(seen <= bound, f"{seen} {name}, expected at most {bound}")
         with self.stage.about_time():
             expect(self.pings[1] * 4 >= self.pings[0], f"pings answered: {self.pings[1]} of {self.pings[0]}")
 
-    def more(self, counter):
+    def increase(self, counter):
         return self.counters()[counter] - self.counters_before[counter]
 
 
@@ -212,58 +216,58 @@ def for_seconds(seconds, step):
     return number
 
 
-def flood_until(stage, target, step, counter, least):
-    """Takes steps for four seconds, and on a busy machine until the agent has counted so many."""
+def flood_until(stage, target, step, counter, minimum):
+    """Calls `step` for four seconds, and longer on a busy machine, until `counter` has grown by more than `minimum`."""
     sent = for_seconds(4, step)
 
     def counted():
         nonlocal sent
-        seen = target.more(counter)
-        for _ in range(0 if seen > least else 500):
+        seen = target.increase(counter)
+        for _ in range(0 if seen > minimum else 500):
             step(sent)
             sent += 1
-        return seen > least, f"{seen} of {sent}"
-    stage.wait(f"{counter} grows by {least}", counted, 10)
+        return seen > minimum, f"{seen} of {sent}"
+    stage.wait(f"{counter} grows by {minimum}", counted, 10)
 
 
 @check(60)
-def flood_of_names(stage):
-    """Ten times as many spoofed members as there is room for, each with metadata of its own."""
+def member_flood_stays_within_bounds(stage):
+    """Announces ten times as many spoofed members as the table holds, each with distinct metadata."""
     target = Target(stage, members_max=2000)
-    draw = random.Random(1)
+    rng = random.Random(1)
 
-    def some(number):
-        target.send([compound([alive(f"spoofed-{number:05}-{i:02}", f"127.1.{number % 250}.{i + 1}", b"\xff\x80" + draw.randbytes(60))
+    def flood_step(number):
+        target.send([compound([alive(f"spoofed-{number:05}-{i:02}", f"127.1.{number % 250}.{i + 1}", b"\xff\x80" + rng.randbytes(60))
                                for i in range(8)])])
         time.sleep(0.001)
     for number in range(2500):
-        some(number)
+        flood_step(number)
     time.sleep(1)
-    stage.wait("somebody is refused", lambda: ((seen := target.more("members_refused")) > 0, seen), 10)
+    stage.wait("the agent rejects a member", lambda: ((seen := target.increase("members_refused")) > 0, seen), 10)
     members = len(target.ask("members")["Members"])
-    # Each shard has its share of the table and some room beyond it, here as much as all.
+    # Each shard holds its share of the table plus headroom, which at this size amounts to the whole limit.
     shards = next((int(argument[len("-shards="):]) for argument in EVERY_STARLING if argument.startswith("-shards=")), 1)
-    # A row and its copies in the agent, with room for the suspicions and the coalescing of two thousand joins.
-    target.end("names", {"members": (members, 2000 * shards), "rows of suspicion": (target.most["suspicions"], 2000 * shards)}, 24 * MEBIBYTE)
+    # The memory bound covers the rows, their copies in the agent, suspicions, and the coalescing of 2000 joins.
+    target.end("names", {"members": (members, 2000 * shards), "suspicions": (target.peaks["suspicions"], 2000 * shards)}, 24 * MEBIBYTE)
 
 
 @check(60)
-def flood_of_headers(stage):
-    """Push/pull headers that announce up to 2^64 nodes and bytes, then nothing: no memory is taken for what is only announced."""
+def oversized_header_flood_stays_within_bounds(stage):
+    """Push/pull headers announce up to 2^64 nodes and bytes but send none. The agent must not allocate for announced sizes."""
     target = Target(stage)
     counts = [(1 << 31, 0), ((1 << 64) - 1, 0), (-1, 0), (0, 1 << 31), (0, -1), (1 << 20, 0), (1000, (1 << 31) - 1)]
 
-    def some(number):
+    def flood_step(number):
         with target.dial() as peer:
             peer.sendall(push_pull(*counts[number % len(counts)]))
-    sent = for_seconds(4, some)
-    stage.wait("a quarter of the headers is refused", lambda: ((seen := target.more("streams_failed")) > sent // 4, seen), 10)
-    target.end("headers", {"streams at a time": (target.most["streams"], 64)}, 24 * MEBIBYTE)
+    sent = for_seconds(4, flood_step)
+    stage.wait("the agent rejects a quarter of the headers", lambda: ((seen := target.increase("streams_failed")) > sent // 4, seen), 10)
+    target.end("headers", {"concurrent streams": (target.peaks["streams"], 64)}, 24 * MEBIBYTE)
 
 
 @check(60)
-def flood_of_frames(stage):
-    """Sealed frames of 20 MiB that lack their last byte, from somebody without the key: they share a bound and are given back."""
+def incomplete_frame_flood_stays_within_bounds(stage):
+    """A sender without the key sends 20 MiB encrypted frames that lack their last byte. They share one limit and are freed."""
     target = Target(stage, encrypt_key=base64.b64encode(bytes(16)).decode())
     before = target.rss()
     frame = 20 * MEBIBYTE
@@ -275,21 +279,21 @@ def flood_of_frames(stage):
         try:
             peer.sendall(b"\x0a" + struct.pack(">I", frame) + bytes(frame - 1))
         except OSError:
-            pass  # it had to make room for the next
-    held = max(target.peak, target.rss()) - before
+            pass  # the agent closed this stream to free memory for the next
+    held = max(target.peak_rss, target.rss()) - before
     print(f"    held {held >> 20} MiB of {12 * frame >> 20}")
-    expect(held < 100 * MEBIBYTE, f"{held >> 20} MiB for frames of outsiders")
+    expect(held < 100 * MEBIBYTE, f"{held >> 20} MiB held for unauthenticated frames")
     for peer in peers:
         peer.close()
-    stage.wait("the memory is given back", lambda: ((more := target.rss() - before) < 24 * MEBIBYTE, f"{more >> 20} MiB more"), 15)
+    stage.wait("the memory is freed", lambda: ((more := target.rss() - before) < 24 * MEBIBYTE, f"{more >> 20} MiB more"), 15)
     target.stopped.set()
 
 
 @check(90)
-def flood_of_streams(stage):
-    """Streams that never end and streams that hardly begin: each is over after ten seconds, however its bytes come.
+def endless_stream_flood_times_out(stage):
+    """Endless streams and very slow streams are closed after ten seconds, regardless of their data rate.
 
-    Of a hundred, 64 have a session at a time; the others wait in the kernel until those are over.
+    The agent serves 64 of the 100 slow streams at a time. The rest wait in the kernel's accept queue.
     """
     target = Target(stage)
     ended = []
@@ -320,10 +324,10 @@ def flood_of_streams(stage):
             break
     begun = len(drips)
     message = push_pull(1, 0)
-    honest = 0.0
+    legitimate = 0.0
     for number in range(60):
         if number in (3, 6):
-            honest = max(honest, target.push_pull())
+            legitimate = max(legitimate, target.push_pull())
         for peer in list(drips):
             try:
                 peer.sendall(message[number:number + 1])
@@ -337,33 +341,33 @@ def flood_of_streams(stage):
         if not drips:
             break
         time.sleep(1)
-    ended.append(("dripping", time.monotonic() - start))
+    ended.append(("slow", time.monotonic() - start))
     for flooder in flooders:
         flooder.join()
-    expect(begun == 100, f"only {begun} streams could be dialled")
-    target.end("streams", {"streams at a time": (target.most["streams"], 64), "dripping streams left": (len(drips), 0),
-                           "s an honest push/pull took": (round(honest, 2), HONEST_SECONDS)} |
-               {f"s until the {kind} streams were over": (round(seconds, 1), 24 if kind == "endless" else 35) for kind, seconds in ended},
+    expect(begun == 100, f"only {begun} streams could be opened")
+    target.end("streams", {"concurrent streams": (target.peaks["streams"], 64), "slow streams still open": (len(drips), 0),
+                           "s for a legitimate push/pull": (round(legitimate, 2), RESPONSE_SECONDS_MAX)} |
+               {f"s until the {kind} streams were closed": (round(seconds, 1), 24 if kind == "endless" else 35) for kind, seconds in ended},
                32 * MEBIBYTE)
 
 
 def flood_of_one_source(stage, what, drips, each_second=400, seconds=8):
-    """Streams of one address that ask for nothing, and honest exchanges of another in between: none of these waits for long."""
+    """One address floods the agent with streams that never finish a request. Push/pulls from another address must stay fast."""
     target = Target(stage)
-    source, opened, dialled, stop = stage.addresses.take(), collections.deque(), [0], threading.Event()
+    source, opened, dialed, stop = stage.addresses.take(), collections.deque(), [0], threading.Event()
     drops = push_pull(1 << 20) + state("dripping", "127.1.1.1") * 100
 
     def flood():
         start = time.monotonic()
         while not stop.is_set():
-            while dialled[0] < (time.monotonic() - start) * each_second:
+            while dialed[0] < (time.monotonic() - start) * each_second:
                 peer = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
                 peer.setblocking(False)
                 peer.bind((source, 0))
                 peer.connect_ex((target.agent.address, 7946))
                 opened.append([peer, 0])
-                dialled[0] += 1
-                if len(opened) > 600:  # the agent has ended it long ago
+                dialed[0] += 1
+                if len(opened) > 600:  # the agent closed the oldest one long ago
                     opened.popleft()[0].close()
             for drip in opened if drips else []:
                 try:
@@ -374,94 +378,95 @@ def flood_of_one_source(stage, what, drips, each_second=400, seconds=8):
     flooder = threading.Thread(target=flood)
     flooder.start()
     stage.at_end(stop.set)
-    honest = []
+    legitimate = []
     end = time.monotonic() + seconds
-    while time.monotonic() < end or (dialled[0] <= each_second * seconds // 2 and time.monotonic() < end + 60):
+    while time.monotonic() < end or (dialed[0] <= each_second * seconds // 2 and time.monotonic() < end + 60):
         time.sleep(0.4)
-        honest.append(target.push_pull())
+        legitimate.append(target.push_pull())
     stop.set()
     flooder.join()
     for peer, _ in opened:
         peer.close()
-    expect(dialled[0] > each_second * seconds // 2, f"only {dialled[0]} streams were dialled")
-    target.end(f"{dialled[0]} {what} streams of one source, {len(honest)} honest push/pulls of another",
-               {"streams at a time": (target.most["streams"], 64), "s the slowest honest push/pull took": (round(max(honest), 3), HONEST_SECONDS)},
+    expect(dialed[0] > each_second * seconds // 2, f"only {dialed[0]} streams were opened")
+    target.end(f"{dialed[0]} {what} streams from one source, {len(legitimate)} push/pulls from another",
+               {"concurrent streams": (target.peaks["streams"], 64),
+                "s for the slowest push/pull": (round(max(legitimate), 3), RESPONSE_SECONDS_MAX)},
                32 * MEBIBYTE)
 
 
 @check(60)
-def flood_of_silent_streams(stage):
-    """Four hundred streams a second that say nothing."""
-    flood_of_one_source(stage, "silent", drips=False)
+def idle_stream_flood_does_not_block_peers(stage):
+    """Opens 400 streams per second that send nothing."""
+    flood_of_one_source(stage, "idle", drips=False)
 
 
 @check(60)
-def flood_of_dripping_streams(stage):
-    """The same, and each has begun a large state and sends a byte of it now and then."""
-    flood_of_one_source(stage, "dripping", drips=True)
+def slow_stream_flood_does_not_block_peers(stage):
+    """Opens 400 streams per second that each start a large push/pull and send it one byte at a time."""
+    flood_of_one_source(stage, "slow", drips=True)
 
 
 @check(60)
-def flood_of_events(stage):
-    """User events, all different, faster than they can be gossiped."""
+def event_flood_stays_within_bounds(stage):
+    """Sends distinct user events faster than the agent can gossip them."""
     target = Target(stage)
     payload = b"x" * 300
 
-    def some(number):
+    def flood_step(number):
         target.send([user_event(f"event-{number}", number + 10, payload)])
         if number % 20 == 0:
             time.sleep(0.001)
-    flood_until(stage, target, some, "user_events", 1000)
-    target.end("events", {"events queued": (target.most["event_queue"], QUEUED_MAX)}, 40 * MEBIBYTE)
+    flood_until(stage, target, flood_step, "user_events", 1000)
+    target.end("events", {"events queued": (target.peaks["event_queue"], QUEUED_MAX)}, 40 * MEBIBYTE)
 
 
 @check(60)
-def flood_of_queries(stage):
-    """Queries, all different, with answers to an address where nobody listens."""
+def query_flood_stays_within_bounds(stage):
+    """Sends distinct queries whose reply address has no listener."""
     target = Target(stage)
 
-    def some(number):
+    def flood_step(number):
         target.send([query(f"query-{number}", number + 10, number, target.source)])
         if number % 20 == 0:
             time.sleep(0.001)
-    flood_until(stage, target, some, "queries_seen", 1000)
-    target.end("queries", {"queries queued": (target.most["query_queue"], QUEUED_MAX)}, 40 * MEBIBYTE)
+    flood_until(stage, target, flood_step, "queries_seen", 1000)
+    target.end("queries", {"queries queued": (target.peaks["query_queue"], QUEUED_MAX)}, 40 * MEBIBYTE)
 
 
 @check(60)
-def flood_of_garbage(stage):
-    """Bytes of chance, as datagrams, streams and RPC."""
+def garbage_flood_stays_within_bounds(stage):
+    """Sends random bytes as datagrams, streams and RPC requests."""
     target = Target(stage)
-    draw = random.Random(2)
+    rng = random.Random(2)
 
-    def some(number):
-        target.send([bytes([draw.choice([0, 1, 2, 3, 4, 5, 7, 8, 9, 12, 13, draw.randrange(256)])]) +
-                     draw.randbytes(draw.randrange(200)) for _ in range(20)])
+    def flood_step(number):
+        target.send([bytes([rng.choice([0, 1, 2, 3, 4, 5, 7, 8, 9, 12, 13, rng.randrange(256)])]) +
+                     rng.randbytes(rng.randrange(200)) for _ in range(20)])
         for port in (7946, 7373):
             with socket.create_connection((target.agent.address, port), timeout=60) as peer:
-                peer.sendall(draw.randbytes(draw.randrange(1, 400)))
+                peer.sendall(rng.randbytes(rng.randrange(1, 400)))
         time.sleep(0.002)
-    for_seconds(4, some)
+    for_seconds(4, flood_step)
     time.sleep(1.5)
-    stage.wait("a thousand things are refused",
-               lambda: ((seen := target.more("messages_dropped") + target.more("packets_dropped")) > 1000, seen), 10)
-    target.agent.expect_logged("were left out")
-    # Of each kind ten lines a second, and a line for their number.
+    stage.wait("the agent drops 1000 messages or packets",
+               lambda: ((seen := target.increase("messages_dropped") + target.increase("packets_dropped")) > 1000, seen), 10)
+    target.agent.expect_logged("log lines: kind=")
+    # The limiter allows ten lines per kind and second, plus one line with the suppressed count.
     lines = target.agent.log().count("\n") / (time.monotonic() - target.started)
-    target.end("garbage", {"log lines a second of all kinds": (round(lines), 150)}, 24 * MEBIBYTE)
+    target.end("garbage", {"log lines per second of all kinds": (round(lines), 150)}, 24 * MEBIBYTE)
 
 
 @check(60)
-def flood_of_rpc_clients(stage):
-    """Clients that say nothing, half of something, or want more than they read: cut off in time, and one that is there stays served."""
+def rpc_client_flood_stays_within_bounds(stage):
+    """Idle, incomplete and oversized RPC requests are disconnected in time, and an existing client is still served."""
     target = Target(stage, rpc_clients_max=40, rpc_handshake_timeout="2s", rpc_request_timeout="2s", rpc_stall_timeout="3s",
                     rpc_request_bytes_max=65536)
     hello = pack({"Command": "handshake", "Seq": 1}) + pack({"Version": 1})
-    strangers = []
+    clients = []
 
     def dial(data):
         peer = socket.create_connection((target.agent.address, 7373), timeout=60)
-        strangers.append(peer)
+        clients.append(peer)
         try:
             peer.sendall(data)
         except OSError:
@@ -478,9 +483,9 @@ def flood_of_rpc_clients(stage):
 
     def gone():
         left = target.counters()["rpc_clients"]
-        return left <= 11, left  # those that listen to the log are good clients
-    stage.wait("the silent clients are cut off", gone, 10)
-    for peer in strangers:
+        return left <= 11, left  # the monitor clients are valid and stay connected
+    stage.wait("the idle clients are disconnected", gone, 10)
+    for peer in clients:
         peer.close()
     stage.wait("a new client is served", lambda: (target.agent.cli("info").returncode == 0, None), 10)
-    target.end("RPC clients", {"clients": (max(held, target.most["rpc_clients"]), 40)}, 24 * MEBIBYTE)
+    target.end("RPC clients", {"clients": (max(held, target.peaks["rpc_clients"]), 40)}, 24 * MEBIBYTE)

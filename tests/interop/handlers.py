@@ -1,4 +1,4 @@
-"""Event handlers are the user's processes, and events and queries come to them in order and in time."""
+"""Event handlers: delivery order, process lifetime and signals. Also configuration reloads and container environments."""
 import contextlib
 import json
 import os
@@ -15,22 +15,22 @@ def text_of(path):
 
 
 def expect_text(stage, path, text, seconds=15):
-    stage.wait(f"{path.name} has {text!r}", lambda: (text_of(path) == text, text_of(path)), seconds)
+    stage.wait(f"{path.name} contains {text!r}", lambda: (text_of(path) == text, text_of(path)), seconds)
 
 
-def waits_for(stage, path):
-    """What a shell does until there is a file at the path, or the stage has ended; for some minutes at the most."""
+def shell_wait_for(stage, path):
+    """Returns a shell command that blocks until `path` exists or the stage ends, for at most five minutes."""
     stage.at_end(path.touch)
     return f"n=0; while [ -d {path.parent} ] && [ ! -e {path} ] && [ $n -lt 3000 ]; do n=$((n + 1)); sleep 0.1; done"
 
 
-def orders_of(agent, kind):
+def event_names(agent, kind):
     return [name for _, name, _, _ in agent.events(kind)]
 
 
 @check(60, BOTH_WAYS, about_time=True)
-def in_order(stage, first, last):
-    """What is sent quickly one after another is handed over in that order, to handlers and RPC streams of every starling."""
+def delivery_preserves_send_order(stage, first, last):
+    """Events and queries sent in quick succession reach the handlers and RPC streams of starling agents in send order."""
     one = stage.started(first, "one")
     two = stage.started("starling", "two", join=[one])
     three = stage.started(last, "three", join=[one])
@@ -42,28 +42,28 @@ def in_order(stage, first, last):
         listener.send("stream", {"Type": kind}, lambda record: streamed.append(record["Name"]))
     for sender in (one, three):
         rpc = Rpc(sender.rpc)
-        # Payloads of many lengths: Serf's queue sends longer ones first.
+        # Vary the payload length, because Serf's broadcast queue sends longer messages first.
         names = [f"{sender.name}-{number}" for number in range(12)]
         for number, name in enumerate(names):
             rpc.event(name, "x" * (number * 7 % 40))
         for viewer in (two, shards):
-            stage.wait(f"{viewer.name} gets all events of {sender.name}",
-                       lambda: (len(set(names) & set(orders_of(viewer, "user"))) == 12, orders_of(viewer, "user")), 35)
-            expect_equal([name for name in orders_of(viewer, "user") if name in names], names, f"order at {viewer.name}")
+            stage.wait(f"{viewer.name} receives all events from {sender.name}",
+                       lambda: (len(set(names) & set(event_names(viewer, "user"))) == 12, event_names(viewer, "user")), 35)
+            expect_equal([name for name in event_names(viewer, "user") if name in names], names, f"order at {viewer.name}")
         stage.wait("the stream has all events", lambda: (set(names) <= set(streamed), streamed), 10)
         expect_equal([name for name in streamed if name in names], names, "order in a stream")
         coalesced = [f"{sender.name}-{letter}" for letter in "zyx"]
         for name in coalesced:
             rpc.send("event", {"Name": name, "Payload": "", "Coalesce": True})
-        stage.wait("the events that may coalesce have come",
-                   lambda: (set(coalesced) <= set(orders_of(two, "user")), orders_of(two, "user")), 35)
-        expect_equal([name for name in orders_of(two, "user") if name in coalesced], coalesced, "order of coalesced events")
+        stage.wait("the coalescable events arrive",
+                   lambda: (set(coalesced) <= set(event_names(two, "user")), event_names(two, "user")), 35)
+        expect_equal([name for name in event_names(two, "user") if name in coalesced], coalesced, "order of coalesced events")
         for number in range(3):
             rpc.query(f"{sender.name}-query-{number}", "", 60, lambda record: None)
         queries = [f"{sender.name}-query-{number}" for number in range(3)]
-        stage.wait("the queries have come",
-                   lambda: (set(queries) <= set(orders_of(two, "query")), orders_of(two, "query")), 10)
-        # Handlers do not wait for each other when they answer queries.
+        stage.wait("the queries arrive",
+                   lambda: (set(queries) <= set(event_names(two, "query")), event_names(two, "query")), 10)
+        # Query handlers run concurrently, so check the order only on the stream.
         stage.wait("the stream has all queries", lambda: (set(queries) <= set(streamed), streamed), 10)
         expect_equal([name for name in streamed if name in queries], queries, "order of queries")
         rpc.close()
@@ -71,94 +71,94 @@ def in_order(stage, first, last):
 
 
 @check(60, EACH_KIND)
-def left_running(stage, kind):
-    """What a handler leaves running may go on talking."""
-    mark = stage.directory / "mark"
-    one = stage.started(kind, args=[f"-event-handler=user:go=(sleep 1; echo hi; echo there; echo alive >>{mark}) &"])
+def handler_background_process_keeps_running(stage, kind):
+    """A background process that a handler started can keep writing to its output after the handler exits."""
+    marker = stage.directory / "marker"
+    one = stage.started(kind, args=[f"-event-handler=user:go=(sleep 1; echo hi; echo there; echo alive >>{marker}) &"])
     one.do("event", "-coalesce=false", "go")
-    expect_text(stage, mark, "alive\n")
+    expect_text(stage, marker, "alive\n")
 
 
 @check(60, EACH_KIND)
-def long_handler(stage, kind):
-    """A handler may take as long as it likes."""
-    mark = stage.directory / "mark"
-    one = stage.started(kind, args=[f"-event-handler=user:deploy=sleep 33; echo done >>{mark}"])
+def long_handler_runs_to_completion(stage, kind):
+    """A handler has no timeout."""
+    marker = stage.directory / "marker"
+    one = stage.started(kind, args=[f"-event-handler=user:deploy=sleep 33; echo done >>{marker}"])
     one.do("event", "-coalesce=false", "deploy")
-    expect_text(stage, mark, "done\n", 45)
+    expect_text(stage, marker, "done\n", 45)
 
 
-def ends_alone(stage, kind, signals, status, handler, event):
-    """Stops an agent while `handler` runs; the handler comes to its end."""
-    mark, end = stage.directory / "mark", stage.directory / "end"
-    # Serf's handlers die of their first word when the agent has gone.
-    words = "seq 100000; " if kind == "starling" else ""
+def handler_outlives_agent(stage, kind, signals, status, handler, event):
+    """Stops an agent while `handler` runs. The agent exits without waiting, and the handler runs to completion."""
+    marker, end = stage.directory / "marker", stage.directory / "end"
+    # After a Serf agent exits, its handlers die on their first write.
+    output = "seq 100000; " if kind == "starling" else ""
     one = stage.started(kind, args=[
-        f"-event-handler={handler}=echo begun >>{mark}; {waits_for(stage, end)}; {words}echo done >>{mark}"])
+        f"-event-handler={handler}=echo begun >>{marker}; {shell_wait_for(stage, end)}; {output}echo done >>{marker}"])
     if event:
         one.do("event", "-coalesce=false", "go")
-        expect_text(stage, mark, "begun\n")
+        expect_text(stage, marker, "begun\n")
     one.signal(signals[0])
     for number in signals[1:]:
-        one.expect_logged("Gracefully shutting down")  # two signals that wait together are one
+        one.expect_logged("Gracefully shutting down")  # the kernel merges two pending signals into one
         one.signal(number)
-    # A second signal that is late finds an agent that has left.
+    # If the second signal is delayed, the agent has already left gracefully.
     with stage.about_time() if signals[1:] else contextlib.nullcontext():
-        one.expect_exit(status, 10)  # which waits for no handler
-    expect_text(stage, mark, "begun\n")
+        one.expect_exit(status, 10)  # the agent does not wait for the handler
+    expect_text(stage, marker, "begun\n")
     end.touch()
-    expect_text(stage, mark, "begun\ndone\n")
+    expect_text(stage, marker, "begun\ndone\n")
 
 
 STOPS = {f"{kind}-{name}": (kind, *stop) for kind in EACH_KIND for name, stop in {
     "interrupt": ([signal.SIGINT], 0, "user", True), "terminate": ([signal.SIGTERM], 1, "user", True),
     "twice": ([signal.SIGINT, signal.SIGINT], 1, "user", True)}.items()}
-# A serf agent may be gone before it has begun with the handler of its own leave.
-check(60, STOPS | {"starling-own-leave": ("starling", [signal.SIGINT], 0, "member-leave", False)})(ends_alone)
+# The own-leave case is starling only: a Serf agent may exit before it starts the handler for its own leave.
+check(60, STOPS | {"starling-own-leave": ("starling", [signal.SIGINT], 0, "member-leave", False)})(handler_outlives_agent)
 
 
 @check(60, about_time=True)
-def query_ends_when_all_have_answered(stage):
-    """A query ends with the last answer that can come; who does not answer is waited for."""
+def query_ends_when_all_have_responded(stage):
+    """A query ends as soon as all expected responses have arrived. If a member does not respond, it runs until its timeout."""
     one = stage.started("starling", "one")
     two = stage.started("serf", "two", join=[one])
     three = stage.started("starling", "three", join=[one])
     stage.expect_all_alive([one, two, three])
-    everybody = ["one", "three", "two"]
+    all_names = ["one", "three", "two"]
     for by in EACH_KIND:
-        # No command may take two minutes.
+        # The command timeout is below two minutes, so these queries must end early.
         acks, responses = acks_and_answers(one, "-timeout=2m", "whoami", by=by)
-        expect_equal((acks, sorted(responses)), (everybody, everybody), f"answers by {by}")
+        expect_equal((acks, sorted(responses)), (all_names, all_names), f"responses with the {by} client")
         acks, responses = acks_and_answers(one, "-timeout=2m", "-node=two", "-relay-factor=1", "whoami", by=by)
-        expect_equal((acks, sorted(responses)), (["two"], ["two"]), f"answers of one by {by}")
+        expect_equal((acks, sorted(responses)), (["two"], ["two"]), f"responses to a filtered query with the {by} client")
     start = time.monotonic()
-    expect_equal(acks_and_answers(one, "-timeout=2s", "nobody-answers")[0], everybody, "acks")
-    expect(time.monotonic() - start >= 2, "a handler might have answered")
-    expect("non-running query" not in one.log(), "late copies are known")
+    expect_equal(acks_and_answers(one, "-timeout=2s", "no-responder")[0], all_names, "acks")
+    expect(time.monotonic() - start >= 2, "the query ended before its timeout, although a handler could still have responded")
+    expect("non-running query" not in one.log(), "a late duplicate response was logged as unmatched")
 
 
 @check(60)
-def slow_query_handler(stage):
-    """While one handler takes its time other queries are answered."""
-    mark = stage.directory / "mark"
-    slow = f"echo begun >>{mark}; {waits_for(stage, stage.directory / 'end')}"
+def slow_handler_does_not_block_queries(stage):
+    """A slow handler does not block responses to other queries."""
+    marker = stage.directory / "marker"
+    slow = f"echo begun >>{marker}; {shell_wait_for(stage, stage.directory / 'end')}"
     one = stage.started("starling", "one", args=[f"-event-handler=query:slow={slow}; echo slow", f"-event-handler=user:slow={slow}"])
     two = stage.started("serf", "two", join=[one])
     stage.expect_all_alive([one, two])
     one.do("event", "-coalesce=false", "slow")
-    expect_text(stage, mark, "begun\n")
+    expect_text(stage, marker, "begun\n")
 
     def both_begin():
         two.cli("query", "-timeout=1s", "slow")
-        return text_of(mark).count("begun") > 1, text_of(mark)
-    stage.wait("the query's handler begins as well", both_begin, 10)
+        return text_of(marker).count("begun") > 1, text_of(marker)
+    stage.wait("the query handler starts too", both_begin, 10)
     for _ in range(2):
-        expect_answers(two, ["-node=one", "whoami"], ["one"], {"one": "i am one\n"}, "a query beside slow handlers")
+        expect_answers(two, ["-node=one", "whoami"], ["one"], {"one": "i am one\n"}, "a query during slow handlers")
 
 
 @check(60)
 def tags_survive_reload(stage):
-    """Tags that were set at run time stay when the configuration is read again, without a tags file."""
+    """Tags that were set at run time survive a configuration reload, even without a tags file."""
     one = stage.started("starling", "one", tags={"role": "web", "dc": "east"})
     two = stage.started("serf", "two", join=[one])
     stage.expect_all_alive([one, two])
@@ -167,11 +167,11 @@ def tags_survive_reload(stage):
     settings["tags"]["dc"] = "west"
     (one.directory / "config.json").write_text(json.dumps(settings))
     one.signal(signal.SIGHUP)
-    wanted = {"role": "db", "dc": "west", "version": "42"}
+    expected = {"role": "db", "dc": "west", "version": "42"}
     for viewer in (one, two):
-        stage.wait(f"{viewer.name} sees the tags", lambda: (viewer.members()["one"]["tags"] == wanted, viewer.members()["one"]), 15)
+        stage.wait(f"{viewer.name} sees the tags", lambda: (viewer.members()["one"]["tags"] == expected, viewer.members()["one"]), 15)
 
-    # Tags that do not fit are refused, and come with the next reload when there is room.
+    # Tags that exceed the size limit are rejected. A later reload applies them once they fit.
     one.do("tags", "-set", "filling=" + "x" * 400)
     settings["tags"]["rack"] = "r" * 200
     (one.directory / "config.json").write_text(json.dumps(settings))
@@ -179,11 +179,11 @@ def tags_survive_reload(stage):
     one.expect_logged("Failed to update tags")
     one.do("tags", "-delete", "filling")
     one.signal(signal.SIGHUP)
-    stage.wait("the refused tag comes", lambda: ("rack" in one.members()["one"]["tags"], one.members()["one"]), 15)
+    stage.wait("the rejected tag is applied", lambda: ("rack" in one.members()["one"]["tags"], one.members()["one"]), 15)
 
 
 def children_of(pid):
-    """(pid, state) of each."""
+    """Returns (pid, state) for each child of the process."""
     children = []
     for directory in os.listdir("/proc"):
         if not directory.isdigit():
@@ -199,26 +199,26 @@ def children_of(pid):
 
 
 @check(60)
-def first_process(stage):
-    """As process 1 of a container the agent takes leave of orphans, and its handlers keep their status."""
+def agent_as_pid_1_reaps_orphans(stage):
+    """As PID 1 of a container, the agent reaps orphans without losing the exit status of its handlers."""
     if os.geteuid() != 0:
         raise Skip("namespaces need root")
-    end = stage.directory / "end"  # of the orphans, while a handler runs
+    end = stage.directory / "end"  # creating this file ends the orphans while a handler runs
     one = stage.agent("starling", "one", args=[
-        f"-event-handler=user:go=for i in 1 2 3 4 5; do ({waits_for(stage, end)}) >/dev/null 2>&1 & done",
+        f"-event-handler=user:go=for i in 1 2 3 4 5; do ({shell_wait_for(stage, end)}) >/dev/null 2>&1 & done",
         f"-event-handler=query:late=touch {end}; sleep 1.5; echo late"])
     one.command = ["unshare", "--pid", "--fork", "--kill-child", *one.command]
     one.start()
     (agent, _), = children_of(one.process.pid)
     one.do("event", "-coalesce=false", "go")
-    stage.wait("orphans have come", lambda: (len(children_of(agent)) == 5, children_of(agent)), 10)
-    expect_answers(one, ["late"], ["one"], {"one": "late\n"}, "a query meanwhile", seconds=5)
-    stage.wait("they are gone", lambda: (not children_of(agent), children_of(agent)), 10)
+    stage.wait("the agent adopts the orphans", lambda: (len(children_of(agent)) == 5, children_of(agent)), 10)
+    expect_answers(one, ["late"], ["one"], {"one": "late\n"}, "a query while orphans exit", seconds=5)
+    stage.wait("the orphans are reaped", lambda: (not children_of(agent), children_of(agent)), 10)
 
 
 @check(40, EACH_KIND)
-def inherited_signals(stage, kind):
-    """Whoever starts the agent may ignore or block signals: handlers run all the same, and a stop stops."""
+def agent_works_with_inherited_signal_mask(stage, kind):
+    """If the agent inherits ignored or blocked signals, handlers still run and SIGINT still stops it."""
     one = stage.agent(kind, "one")
     one.command = ["env", "--ignore-signal=CHLD,INT,HUP,PIPE", "--block-signal=TERM,CHLD", *one.command]
     one.start()
@@ -228,8 +228,8 @@ def inherited_signals(stage, kind):
 
 
 @check(60, EACH_KIND)
-def mounted_files(stage, kind):
-    """Files that are mounted one by one, as a container's are, take a new key and new tags."""
+def bind_mounted_files_are_updated(stage, kind):
+    """The keyring and tags files can be updated when each is a separate bind mount, as in a container."""
     if os.geteuid() != 0:
         raise Skip("mounts need root")
     key, fresh = new_key(), new_key()
@@ -256,8 +256,8 @@ def mounted_files(stage, kind):
 
 
 @check(60)
-def few_descriptors(stage):
-    """An agent that may open few files says so and ends, or runs; it never breaks down."""
+def low_descriptor_limit_does_not_crash(stage):
+    """With a low file descriptor limit, the agent either runs or exits with an error. It never crashes."""
     address = stage.addresses.take()
     for limit in range(4, 40):
         command = ["prlimit", f"--nofile={limit}", BINARIES["starling"], "agent", "-node=one", f"-bind={address}",
@@ -272,5 +272,5 @@ def few_descriptors(stage):
         if agent.poll() is None:
             agent.terminate()
             agent.wait(timeout=60)
-        expect(agent.returncode in (1, 127), f"with {limit} descriptors it ended with {agent.returncode}: "
+        expect(agent.returncode in (1, 127), f"with {limit} descriptors the agent exited with status {agent.returncode}: "
                f"{text_of(stage.directory / f'limit-{limit}')[-300:]}")

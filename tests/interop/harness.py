@@ -1,7 +1,7 @@
-"""Real agents as processes: starting, asking, signalling, ending; waiting with a limit.
+"""The harness of the interoperability checks: starts, queries, signals and stops real agent processes.
 
-A check gets a Stage. The stage hands out loopback addresses that no other check or run uses, starts agents of two kinds
-("starling", "serf"), and ends every process it started when the check is over, however it ended.
+Each check receives a Stage. The stage allocates loopback addresses that no other check or run uses, and starts agents of
+two kinds ("starling" and "serf"). It kills every process that it started when the check ends, whatever the outcome.
 """
 import base64
 import contextlib
@@ -21,7 +21,7 @@ import threading
 import time
 
 ROOT = pathlib.Path(__file__).parents[2]
-# Arguments of every starling agent: the same checks with other settings.
+# Extra arguments for every starling agent, to run the same checks with other settings.
 EVERY_STARLING = os.environ.get("STARLING_ARGUMENTS", "").split()
 BINARIES = {
     "starling": os.environ.get("STARLING", str(ROOT / "build/agent/starling")),
@@ -30,11 +30,11 @@ BINARIES = {
 KINDS = ("starling", "serf")
 OTHER = {"starling": "serf", "serf": "starling"}
 POLL_SECONDS = 0.2
-# The bounds of a check say what a quiet machine needs. Others may slow this one down tenfold, or stop a process for a while.
+# Added to the timeouts in checks, which assume an idle machine. Other load can slow a machine tenfold or stall a process.
 PATIENCE_SECONDS = 40.0
-# What ten such seconds add to a bound that the protocol promises; more would hide a broken promise.
+# Added to a bound that the protocol guarantees, to allow for a stalled machine. More slack would hide a violation.
 SLACK_SECONDS = 10.0
-# How often a check runs that fails because of time.
+# The maximum number of attempts for a check that fails because of timing.
 TRIES_MAX = 3
 
 
@@ -43,11 +43,11 @@ class Failure(Exception):
 
 
 class Untimely(Failure):
-    """It may have failed because something stood still: the check is tried again, with other agents."""
+    """A failure that a stalled machine may have caused. The check is retried with new agents."""
 
 
 class Skip(Exception):
-    """This machine lacks what the check needs; the text says what."""
+    """The machine lacks a prerequisite of the check. The message names it."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,10 +61,11 @@ PROFILES = {"local": Profile(1.0, 3), "lan": Profile(1.0, 4), "wan": Profile(5.0
 
 
 def detection_bound(profile, members):
-    """Seconds after which a killed member of so many is failed for everyone (protocol/memberlist sections 11 and 13).
+    """Returns the seconds within which a cluster of this size marks a killed member as failed on all members.
 
-    Round robin with a reshuffle between rounds asks a given member at the latest in tick 2(n-1); the failed probe lasts up to
-    two intervals at a health score of one; then the longest suspicion.
+    Round-robin probing with a reshuffle between passes reaches a given member by tick 2(n-1). The failed probe takes up to
+    two intervals at a health score of one. The maximum suspicion timeout follows. See protocol/memberlist sections 11 and
+    13.
     """
     constants = PROFILES[profile]
     confirmations = constants.suspicion_multiplier - 2
@@ -74,36 +75,39 @@ def detection_bound(profile, members):
 
 
 class Addresses:
-    """127.A.B.1 to 254 for one run, then others; A and B are drawn. A socket at 127.A.B.255 keeps other runs out."""
+    """Allocates 127.A.B.1 to 127.A.B.254 for random A and B, and picks another network when these run out.
+
+    A socket bound to 127.A.B.255 reserves the network against concurrent runs.
+    """
 
     def __init__(self):
         self._lock = threading.Lock()
-        self._marks = []
+        self._reservations = []
         self._free = []
 
-    def _draw(self):
-        draw = random.SystemRandom()
+    def _reserve_network(self):
+        rng = random.SystemRandom()
         while True:
-            network = f"127.{draw.randint(16, 250)}.{draw.randint(1, 250)}"
-            mark = socket.socket()
+            network = f"127.{rng.randint(16, 250)}.{rng.randint(1, 250)}"
+            reservation = socket.socket()
             try:
-                mark.bind((f"{network}.255", 7946))
-                with socket.socket() as probe:  # a run that was killed may have left an agent
+                reservation.bind((f"{network}.255", 7946))
+                with socket.socket() as probe:  # a killed run may have left an agent behind
                     probe.bind((f"{network}.1", 7946))
             except OSError:
-                mark.close()
+                reservation.close()
                 continue
-            self._marks.append(mark)
+            self._reservations.append(reservation)
             return [f"{network}.{last}" for last in range(254, 0, -1)]
 
     def take(self):
         with self._lock:
-            self._free = self._free or self._draw()
+            self._free = self._free or self._reserve_network()
             return self._free.pop()
 
 
 class Stage:
-    """One check's agents, files and time limit. Used by the check's own thread only."""
+    """The agents, files and deadline of one check. Only the check's own thread may use it."""
 
     def __init__(self, addresses, directory, seconds):
         self.addresses = addresses
@@ -115,19 +119,23 @@ class Stage:
         self.directory = directory
         self.directory.mkdir(parents=True, exist_ok=True)
         self.patience = PATIENCE_SECONDS
-        self.deadline = time.monotonic() + 4 * self._seconds + 60  # so that it ends at all
+        self.deadline = time.monotonic() + 4 * self._seconds + 60  # a hard limit, so that every check terminates
         self._processes = []
         self._undo = []
         self._names = 0
 
     def begin_again(self):
-        """Ends everything; what follows has a directory of its own."""
+        """Stops all processes, runs the cleanup actions, and switches to a new directory for a retry."""
         self._end()
         self._begin(self.directory.with_name(f"{self.directory.name}-again"))
 
     @contextlib.contextmanager
     def about_time(self, patience=PATIENCE_SECONDS):
-        """What fails in here is Untimely. With patience=0 the bounds in here are the product's promise."""
+        """Turns each Failure in the block into Untimely, which retries the check.
+
+        `patience` is the number of seconds added to each timeout in the block. Use 0 for bounds that the product
+        guarantees.
+        """
         before, self.patience = self.patience, patience
         try:
             yield
@@ -137,7 +145,7 @@ class Stage:
             self.patience = before
 
     def agent(self, kind, name=None, **options):
-        """A new agent, not yet started."""
+        """Returns a new agent that is not started yet."""
         if name is None:
             self._names += 1
             name = f"{kind}-{self._names}"
@@ -149,7 +157,7 @@ class Stage:
         return agent
 
     def pair(self, first="starling", second="serf", **options):
-        """Two agents, the second joined to the first, each seeing the other alive."""
+        """Starts two agents, joins the second to the first, and waits until each lists both as alive."""
         one = self.started(first, **options)
         two = self.started(second, join=[one], **options)
         self.expect_all_alive([one, two])
@@ -159,7 +167,7 @@ class Stage:
         self._undo.append(action)
 
     def spawn(self, command, log_name, **options):
-        """A process whose output goes to a file; it is ended with the stage."""
+        """Starts a process with its output in the file `log_name`. The process is killed when the stage ends."""
         log = open(self.directory / log_name, "ab")
         try:
             process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
@@ -173,40 +181,40 @@ class Stage:
         return self.deadline - time.monotonic()
 
     def run(self, command, seconds=15, **options):
-        """Runs a command to its end; its result has returncode, stdout, stderr."""
+        """Runs a command to completion and returns its CompletedProcess."""
         limit = max(1.0, min(seconds + PATIENCE_SECONDS, self.remaining()))
         try:
             return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=limit, **options)
         except subprocess.TimeoutExpired:
-            raise Failure(f"{' '.join(map(str, command))[-120:]} did not end within {limit:.0f} s") from None
+            raise Failure(f"{' '.join(map(str, command))[-120:]} did not exit within {limit:.0f} s") from None
 
     def wait(self, what, probe, seconds):
-        """Until probe() returns (True, _); the second value says what was seen."""
+        """Polls probe() until it returns (True, _). The second value is the observed state, for the failure message."""
         start = time.monotonic()
         limit = min(start + seconds + self.patience, self.deadline)
         while True:
-            late = time.monotonic() > limit  # what counts is a question asked after the limit: we may stand still as well
+            late = time.monotonic() > limit  # fail only on a probe that starts after the limit: this process may stall too
             try:
                 done, seen = probe()
-            except LookupError as error:  # an agent that does not answer lists nobody
+            except LookupError as error:  # an agent that does not respond has an empty member list
                 done, seen = False, repr(error)
             if done:
                 return
             if late:
-                raise Failure(f"{what}: not within {limit - start:.1f} s; seen: {seen}")
+                raise Failure(f"{what}: timed out after {limit - start:.1f} s; last seen: {seen}")
             time.sleep(POLL_SECONDS)
 
     def hold(self, what, probe, seconds):
-        """probe() must stay true for so long."""
+        """Expects probe() to keep returning (True, _) for `seconds`."""
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             done, seen = probe()
             if not done:
-                raise Failure(f"{what}: did not last; seen: {seen}")
+                raise Failure(f"{what}: no longer true; seen: {seen}")
             time.sleep(POLL_SECONDS)
 
     def expect_status(self, viewers, name, status, seconds):
-        """Each viewer comes to list `name` with this status (None: not at all)."""
+        """Waits until each viewer lists `name` with this status. None means not listed."""
         start = time.monotonic()
         for viewer in viewers:
             def probe():
@@ -216,7 +224,7 @@ class Stage:
             self.wait(f"{viewer.name} sees {name} as {status}", probe, start + seconds - time.monotonic())
 
     def expect_all_alive(self, agents, seconds=40, names=None):
-        """Everybody lists exactly these members, all alive. A lost datagram is repaired by push/pull, every 15 to 30 s."""
+        """Waits until each agent lists exactly these members, all alive. Push/pull repairs a lost datagram within 15 to 30 s."""
         names = sorted(names or [agent.name for agent in agents])
         start = time.monotonic()
         for viewer in agents:
@@ -230,23 +238,23 @@ class Stage:
         self._end()
 
     def _end(self):
-        self.deadline = time.monotonic() + 60  # for what is undone by commands
+        self.deadline = time.monotonic() + 60  # time for cleanup actions that run commands
         for process in self._processes:
             with contextlib.suppress(ProcessLookupError):
-                process.kill()  # a stopped process takes it as well
+                process.kill()  # SIGKILL also ends a stopped process
         for process in self._processes:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(timeout=10)
         for action in reversed(self._undo):
-            with contextlib.suppress(Failure, OSError):  # the others are to be undone all the same
+            with contextlib.suppress(Failure, OSError):  # run the remaining actions even if one fails
                 action()
 
 
 class Agent:
-    """One agent process and its command line client.
+    """One agent process and its command-line client.
 
-    The lan profile unless told otherwise: what is gossiped once and never repaired (events, queries, intents) goes out at
-    least four times there. With the two times of the local profile some three in a thousand are lost in a small cluster.
+    The default profile is lan, which transmits each broadcast at least four times. That matters for events, queries and
+    intents, whose loss is not repaired. The local profile transmits twice and loses about 0.3% of them in a small cluster.
     """
 
     def __init__(self, stage, kind, name, *, address=None, tags=None, args=(), config=None, profile="lan", key=None,
@@ -270,7 +278,7 @@ class Agent:
         if handle:
             handler = directory / "handler"
             handler.write_text(
-                # In one piece: several queries are handled at the same time.
+                # Write each record with one printf, because query handlers run concurrently.
                 "#!/bin/sh\ntext=$(tr '\\n' ';')\nprintf '%s|%s|%s|%s\\n' \"$SERF_EVENT\" \"$SERF_USER_EVENT$SERF_QUERY_NAME\" "
                 "\"$SERF_USER_LTIME$SERF_QUERY_LTIME\" \"$text\" >> " + f"'{self.event_file}'\n")
             handler.chmod(0o755)
@@ -284,7 +292,7 @@ class Agent:
         self.command += args
 
     def start(self, join=(), wait=True):
-        """`join`: agents to join at start."""
+        """Starts the process. `join` lists the agents to join at startup."""
         joins = [f"-join={agent.address}" for agent in join]
         self.process = self.stage.spawn([*self.command, *joins], self.log_name, env=self.environment)
         if wait:
@@ -293,49 +301,51 @@ class Agent:
     def wait_ready(self):
         def ready():
             if self.process.poll() is not None:
-                raise Failure(f"{self.name} ended with {self.process.returncode} at start: {self.log_tail()}")
+                raise Failure(f"{self.name} exited with status {self.process.returncode} at startup: {self.log_tail()}")
             done = self.cli("members")
             return done.returncode == 0, done.stdout.strip()
-        self.stage.wait(f"{self.name} answers", ready, 20)
+        self.stage.wait(f"{self.name} responds to RPC", ready, 20)
 
     def cli(self, command, *arguments, by=None, seconds=15, environment=None):
-        """Runs a client command against this agent, with the client of its own kind or of `by`."""
+        """Runs a client command against this agent. `by` selects the kind of client; the default is the agent's kind."""
         full = [*self.prefix, BINARIES[by or self.kind], command, f"-rpc-addr={self.rpc}", *arguments]
         return self.stage.run(full, seconds, env=os.environ | (environment or {}))
 
     def do(self, command, *arguments, by=None, seconds=15):
-        """As cli, but must succeed; returns its standard output."""
+        """Like cli(), but the command must succeed. Returns its standard output."""
         done = self.cli(command, *arguments, by=by, seconds=seconds)
         if done.returncode != 0:
-            raise Failure(f"{by or self.kind} {command} {' '.join(arguments)} at {self.name} ended with {done.returncode}: "
+            raise Failure(f"{by or self.kind} {command} {' '.join(arguments)} at {self.name} exited with {done.returncode}: "
                           f"{(done.stdout + done.stderr).strip()[:300]}")
         return done.stdout
 
     def members(self, *arguments, by=None):
-        """name -> record, as the JSON output has it; empty if the agent does not answer."""
+        """Returns the JSON records of `members` by name, or an empty dict if the agent does not respond."""
         done = self.cli("members", "-format=json", *arguments, by=by)
         if done.returncode != 0:
             return {}
         try:
             return {member["name"]: member for member in json.loads(done.stdout)["members"] or []}
         except (ValueError, KeyError, TypeError) as error:
-            raise Failure(f"members -format=json of {self.name} is not what it should be ({error!r}): {done.stdout[:200]}") from None
+            raise Failure(f"malformed output of members -format=json from {self.name} ({error!r}): {done.stdout[:200]}") from None
 
     def events(self, kind=None):
-        """What the event handler saw so far: (kind, name, ltime, text) each."""
+        """Returns the events that the handler has recorded so far, as (kind, name, ltime, text)."""
         if not self.event_file.exists():
             return []
         lines = [line.split("|", 3) for line in self.event_file.read_text().splitlines()]
         return [tuple(line) for line in lines if len(line) == 4 and kind in (None, line[0])]
 
     def member_events(self):
-        """(kind, member name) for each member in each member event."""
+        """Returns (kind, member name) for each member in each member event."""
         return [(kind, row.split("\t")[0]) for kind, _, _, text in self.events() if kind.startswith("member-")
                 for row in text.split(";") if row]
 
     def kill(self):
-        """As a crash: no goodbye. Its address is free for another agent afterwards: the kernel clears an io_uring away in the
-        background, and the sockets of a killed process live on until then."""
+        """Simulates a crash with SIGKILL, then waits until another agent can bind the address.
+
+        The kernel tears down an io_uring asynchronously, and the sockets of the killed process stay open until it is done.
+        """
         self.process.kill()
         self.process.wait(timeout=60)
         if not self.prefix:
@@ -365,15 +375,15 @@ class Agent:
         try:
             code = self.process.wait(timeout=max(0.1, min(seconds + self.stage.patience, self.stage.remaining())))
         except subprocess.TimeoutExpired:
-            raise Failure(f"{self.name} still runs after {seconds + self.stage.patience:.0f} s") from None
-        if code != status and not (self.kind == "serf" and code == 2 and "\ngoroutine " in self.log()):  # now and then it panics at its end
-            raise Failure(f"{self.name} ended with {code}, not {status}: {self.log_tail()}")
+            raise Failure(f"{self.name} is still running after {seconds + self.stage.patience:.0f} s") from None
+        if code != status and not (self.kind == "serf" and code == 2 and "\ngoroutine " in self.log()):  # Serf sometimes panics on exit
+            raise Failure(f"{self.name} exited with status {code}, expected {status}: {self.log_tail()}")
 
     def log(self):
         return (self.stage.directory / self.log_name).read_text(errors="replace")
 
     def expect_logged(self, text, seconds=10):
-        """A thread writes the log: lines come later than what they tell of, and an agent that ends waits a second for them."""
+        """Waits until the log contains `text`. Logging is asynchronous, and an exiting agent waits only one second for it."""
         with self.stage.about_time():
             self.stage.wait(f"{self.name} logs {text!r}", lambda: (text in self.log(), self.log_tail()), seconds)
 
@@ -382,7 +392,7 @@ class Agent:
 
 
 def needs(condition, text):
-    """What the machine lacks is skipped, not failed."""
+    """Skips the check, with `text` as the reason, unless `condition` holds."""
     if not condition:
         raise Skip(text)
 
@@ -396,20 +406,20 @@ def expect(condition, text):
         raise Failure(text)
 
 
-def expect_equal(seen, wanted, what):
-    if seen != wanted:
-        raise Failure(f"{what}: {seen!r}, not {wanted!r}")
+def expect_equal(seen, expected, what):
+    if seen != expected:
+        raise Failure(f"{what}: got {seen!r}, expected {expected!r}")
 
 
 class Space:
-    """A network namespace for a check, gone with its stage. Needs root; what the machine lacks skips the check."""
+    """A network namespace that is deleted when its stage ends. Skips the check without root or if a setup command fails."""
 
     def __init__(self, stage, name):
         if os.geteuid() != 0:
             raise Skip("network namespaces need root")
         self.stage = stage
         self.name = f"starling-{secrets.token_hex(3)}-{name}"
-        self.prefix = ["ip", "netns", "exec", self.name]  # of a command in it
+        self.prefix = ["ip", "netns", "exec", self.name]  # runs a command inside the namespace
         self._must(["ip", "netns", "add", self.name])
         stage.at_end(lambda: stage.run(["ip", "netns", "del", self.name]))
         self.ip("link set lo up")
@@ -421,7 +431,7 @@ class Space:
         self._must([*self.prefix, *command])
 
     def cable_to(self, other, own_end, other_end):
-        """A virtual cable between the two, both ends up."""
+        """Connects this namespace to `other` with a veth pair and brings both ends up."""
         self.ip(f"link add {own_end} type veth peer name {other_end} netns {other.name}")
         self.ip(f"link set {own_end} up")
         other.ip(f"link set {other_end} up")
@@ -432,7 +442,7 @@ class Space:
             raise Skip(f"{' '.join(command)}: {(done.stderr or done.stdout).strip()[:100]}")
 
 
-# ---- the list of checks -------------------------------------------------------------------------------------------
+# ---- check registry -----------------------------------------------------------------------------------------------
 
 @dataclasses.dataclass
 class Check:
@@ -445,21 +455,22 @@ CHECKS = []
 
 
 def check(seconds, cases=None, about_time=False):
-    """Registers a function as a check with a time limit; with cases {label: arguments} as one check each.
+    """Registers a function as a check with a time limit. `cases`, as {label: arguments}, registers one check per entry.
 
-    What is Untimely runs anew, and with about_time whatever fails: a member that stands still is rightly taken for dead.
+    A check that raises Untimely is retried. With `about_time`, every failure is retried, because a member on a stalled
+    machine is correctly declared dead.
     """
-    excused = (Failure, OSError) if about_time else Untimely
+    retryable = (Failure, OSError) if about_time else Untimely
 
     def run(function, stage, arguments):
         before = ""
         for tries_left in reversed(range(TRIES_MAX)):
             try:
                 return "; ".join(filter(None, [function(stage, *arguments), before]))
-            except excused as failure:
+            except retryable as failure:
                 if tries_left == 0 or stage.closed:
                     raise
-                before = f"tried again after: {failure}"
+                before = f"retried after: {failure}"
                 stage.begin_again()
 
     def register(function):
@@ -470,7 +481,7 @@ def check(seconds, cases=None, about_time=False):
     return register
 
 
-# Both kinds in both roles.
+# Cases for @check: both kinds in both roles, and each kind alone.
 BOTH_WAYS = {"starling-serf": ("starling", "serf"), "serf-starling": ("serf", "starling")}
 EACH_KIND = {"starling": ("starling",), "serf": ("serf",)}
 

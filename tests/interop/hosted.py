@@ -1,4 +1,4 @@
-"""Members that a starling agent hosts, as real serf agents see them: ordinary members that share an address."""
+"""Members hosted by a starling agent. Real Serf agents must see them as ordinary members that share an address."""
 import base64
 import json
 import os
@@ -10,12 +10,12 @@ from basics import change_keys
 from harness import check, expect, expect_equal
 
 HOSTED = [f"gw-{number:04}" for number in range(1, 9)]
-# Two probes of every member by a serf agent in a cluster of eleven, and what a probe may take.
+# The time for a Serf agent to probe every member of a cluster of eleven twice, plus the duration of a probe.
 TWO_ROUNDS_SECONDS = 24
 
 
-def crowd(stage, join_from):
-    """A starling agent that hosts eight, and two serf agents; `join_from` says who joins whom."""
+def hosting_cluster(stage, join_from):
+    """Starts a starling agent with eight hosted members, and two Serf agents. `join_from` is the kind that initiates the join."""
     options = {"args": ["-host-members=gw:8", "-hosted-max=10"], "tags": {"role": "host"}}
     if join_from == "starling":
         one = stage.started("serf", "serf-1")
@@ -30,10 +30,10 @@ def crowd(stage, join_from):
 
 
 def expect_no_failure(stage, agents, when):
-    with stage.about_time():  # who stands still for long is rightly taken for dead
+    with stage.about_time():  # a member that stalls for long is correctly declared dead
         for agent in agents:
             bad = [line for line in agent.log().splitlines() if re.search(r"EventMemberFailed|\bhas failed\b|conflict", line)]
-            expect(not bad, f"{when}: {agent.name} says {bad[:2]}")
+            expect(not bad, f"{when}: {agent.name} logged {bad[:2]}")
 
 
 def hosted_names(host):
@@ -41,24 +41,24 @@ def hosted_names(host):
 
 
 @check(110, {"starling-joins": ("starling",), "serf-joins": ("serf",)})
-def hosted_members_are_members(stage, join_from):
-    """Nine members at one address and port, alive for two rounds of probes; then the whole host leaves."""
-    host, one, two = crowd(stage, join_from)
+def hosted_members_look_like_ordinary_members(stage, join_from):
+    """Nine members at one address and port stay alive for two probe rounds. All are marked left when the host leaves."""
+    host, one, two = hosting_cluster(stage, join_from)
     host.expect_logged("Hosted members: 8")
     for viewer in (host, one, two):
         addresses = {member["addr"] for name, member in viewer.members().items() if name in HOSTED or name == host.name}
         expect_equal(addresses, {f"{host.address}:7946"}, f"addresses of the hosted members at {viewer.name}")
-    expect_equal(hosted_names(host), HOSTED, "what is hosted")
+    expect_equal(hosted_names(host), HOSTED, "hosted members")
 
     def all_alive():
         seen = {name: member["status"] for name, member in one.members().items()}
         return set(seen.values()) == {"alive"} and len(seen) == 11, seen
     with stage.about_time():
-        stage.hold("all stay alive", all_alive, TWO_ROUNDS_SECONDS)
+        stage.hold("all members stay alive", all_alive, TWO_ROUNDS_SECONDS)
         expect_no_failure(stage, [one, two], "two rounds of probes")
         expect_equal(json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], "0", "failed probes of the host")
         probed = one.log().count("Failed ping") + one.log().count("Was able to connect to")
-        expect_equal(probed, 0, "pings that serf-1 could not have answered")
+        expect_equal(probed, 0, "pings from serf-1 that were not acked")
 
     host.do("leave", seconds=30)
     host.expect_exit(0, 15)
@@ -68,28 +68,28 @@ def hosted_members_are_members(stage, join_from):
 
 
 @check(90)
-def hosted_name_taken(stage):
-    """A serf that takes the name of a hosted member loses the vote and ends; the member and its host stay."""
+def hosted_member_wins_name_conflict(stage):
+    """A Serf agent that claims a hosted member's name loses the name conflict and exits. The hosted member stays."""
     host = stage.started("starling", "host", args=["-host-members=gw:3", "-hosted-max=10"])
     one = stage.started("serf", "serf-1", join=[host])
     stage.expect_all_alive([host, one], names=[host.name, one.name, *HOSTED[:3]], seconds=30)
-    double = stage.agent("serf", "double", args=[f"-node={HOSTED[0]}"])
-    double.start(join=[one], wait=False)
-    double.expect_exit(0, 30)
-    stage.hold("the member stays", lambda: (one.members()[HOSTED[0]]["addr"] == f"{host.address}:7946", one.members()), 2)
-    expect_equal(hosted_names(host), HOSTED[:3], "what is hosted")
+    duplicate = stage.agent("serf", "double", args=[f"-node={HOSTED[0]}"])
+    duplicate.start(join=[one], wait=False)
+    duplicate.expect_exit(0, 30)
+    stage.hold("the hosted member keeps its name", lambda: (one.members()[HOSTED[0]]["addr"] == f"{host.address}:7946", one.members()), 2)
+    expect_equal(hosted_names(host), HOSTED[:3], "hosted members")
 
 
 @check(90)
-def hosted_name_lost(stage):
-    """A hosted member whose name the majority knows elsewhere is let go; its host and the other hosted members stay."""
+def hosted_member_is_removed_after_losing_name_conflict(stage):
+    """A hosted member that loses a name conflict is removed. Its host and the other hosted members stay."""
     first = stage.started("serf", "first", args=[f"-node={HOSTED[0]}"])
     others = [stage.started("serf", f"serf-{number}", join=[first]) for number in range(1, 5)]
     stage.expect_all_alive(others, names=[HOSTED[0], *(other.name for other in others)], seconds=30)
     host = stage.started("starling", "host", join=[others[0]], args=["-host-members=gw:2", "-hosted-max=10"])
-    stage.wait("the host lets the member go", lambda: ((seen := hosted_names(host)) == HOSTED[1:2], seen), 40)
-    expect(first.process.poll() is None, "who has the name goes on")
-    host.expect_logged("lost its name")
+    stage.wait("the host removes the member", lambda: ((seen := hosted_names(host)) == HOSTED[1:2], seen), 40)
+    expect(first.process.poll() is None, "the original owner of the name exited")
+    host.expect_logged("lost name conflict")
     for viewer in others:
         members = viewer.members()
         expect_equal(members[HOSTED[0]]["addr"], f"{first.address}:7946", f"the address of {HOSTED[0]} at {viewer.name}")
@@ -98,24 +98,25 @@ def hosted_name_lost(stage):
 
 
 @check(120)
-def hosted_members_answer_about_keys(stage):
-    """Serf counts an answer of each member when it lists or changes keys: hosted ones give theirs."""
+def hosted_members_respond_to_keys_commands(stage):
+    """Serf expects a response from every member to a key operation, so hosted members respond too."""
     key, fresh = (base64.b64encode(os.urandom(16)).decode() for _ in range(2))
     host = stage.started("starling", "host", args=["-host-members=gw:8", f"-encrypt={key}"])
     one = stage.started("serf", "serf-1", join=[host], args=[f"-encrypt={key}"])
     stage.expect_all_alive([host, one], names=[host.name, one.name, *HOSTED], seconds=60)
 
-    def expect_listed(asker, wanted):
-        stage.wait(f"{asker.name} lists the key of all", lambda: (f"{wanted}  [10/10]" in (seen := asker.cli("keys", "-list").stdout), seen), 10)
-    for asker in (one, host):
-        expect_listed(asker, key)
+    def expect_listed(agent, expected_key):
+        stage.wait(f"{agent.name} lists the key on all members",
+                   lambda: (f"{expected_key}  [10/10]" in (seen := agent.cli("keys", "-list").stdout), seen), 10)
+    for agent in (one, host):
+        expect_listed(agent, key)
     change_keys(stage, one, "-install", fresh)
     expect_listed(host, fresh)
 
 
 @check(120)
-def a_crowd_leaves(stage):
-    """Sixty members at once: the one peer hears of every leave."""
+def sixty_hosted_members_leave_at_once(stage):
+    """When a host with sixty hosted members leaves, its only peer receives every leave."""
     one = stage.started("serf", "serf-1")
     host = stage.started("starling", "host", join=[one], args=["-host-members=gw:60"])
     names = [host.name, *(f"gw-{number:04}" for number in range(1, 61))]
@@ -126,15 +127,15 @@ def a_crowd_leaves(stage):
     def all_left():
         seen = {name: member["status"] for name, member in one.members().items()}
         odd = {name: status for name, status in seen.items() if status != "left" and name != one.name}
-        return not odd, f"{len(odd)} of {len(names)} are not, such as {dict(list(odd.items())[:3])}"
-    # The peer needs a moment for what it was told; whom it was told nothing of, it would take for failed.
-    stage.wait("all are seen to have left", all_left, 4)
+        return not odd, f"{len(odd)} of {len(names)} are not marked left, such as {dict(list(odd.items())[:3])}"
+    # The peer needs a moment to apply the leaves. It would mark a member as failed if that member's leave was lost.
+    stage.wait("all members are marked left", all_left, 4)
 
 
 @check(100)
-def hosted_members_change_one_by_one(stage):
-    """Tags, a leave, a return, a newcomer and events, each of one member among eight; what cannot be is refused in words."""
-    host, one, two = crowd(stage, "starling")
+def hosted_members_change_individually(stage):
+    """Hosted members can be tagged, removed and added individually. Invalid requests fail with a reason; events arrive once."""
+    host, one, two = hosting_cluster(stage, "starling")
     viewers = [one, two, host]
 
     host.do("tags", "-member", HOSTED[2], "-set", "site=north", "-set", "rack=7")
@@ -154,16 +155,16 @@ def hosted_members_change_one_by_one(stage):
     host.do("host", "late")
     stage.expect_status(viewers, "late", "alive", 15)
 
-    for arguments, reason in ((["host", "serf-1"], "another member is alive under this name"),
-                              (["host", "late"], "this member is hosted already"),
-                              (["host", "one-more"], "no room for another hosted member"),
-                              (["unhost", "nobody"], 'no member "nobody" is hosted here'),
-                              (["tags", "-member", "nobody", "-set", "a=b"], 'no member "nobody" is hosted here')):
+    for arguments, reason in ((["host", "serf-1"], "name is in use by another live member"),
+                              (["host", "late"], "member is already hosted"),
+                              (["host", "one-more"], "hosted member limit reached"),
+                              (["unhost", "missing"], 'no member "missing" is hosted here'),
+                              (["tags", "-member", "missing", "-set", "a=b"], 'no member "missing" is hosted here')):
         done = host.cli(*arguments)
         expect_equal(done.returncode, 1, f"exit status of {arguments}")
         expect(reason in done.stdout, f"{arguments}: {done.stdout.strip()}")
     refused = one.cli("hosted", by="starling")
-    expect("Unsupported command" in refused.stdout, f"hosted at a real agent: {refused.stdout.strip()}")
+    expect("Unsupported command" in refused.stdout, f"unexpected output of hosted against a Serf agent: {refused.stdout.strip()}")
 
     host.do("event", "-coalesce=false", "from-host", "x")
     one.do("event", "-coalesce=false", "from-serf", "y")
@@ -171,21 +172,21 @@ def hosted_members_change_one_by_one(stage):
         def once():
             seen = sorted(name for _, name, _, _ in agent.events("user"))
             return seen == ["from-host", "from-serf"], seen
-        stage.wait(f"{agent.name} gets both events once", once, 35)
-    time.sleep(1.5)  # time for a second delivery to show up
+        stage.wait(f"{agent.name} receives both events once", once, 35)
+    time.sleep(1.5)  # allow time for a duplicate delivery
     for agent in (host, one, two):
         expect_equal(len(agent.events("user")), 2, f"events at {agent.name}")
-    expect_no_failure(stage, [one, two], "changes one by one")
+    expect_no_failure(stage, [one, two], "individual changes")
 
 
 @check(230)
 def hosted_members_fail_with_their_host(stage):
-    """A killed host: all nine are failed for serf, and all are back when it comes back.
+    """When the host is killed, Serf marks all nine members as failed, and as alive again after the host restarts.
 
-    So many failures at once make a serf agent doubt itself: at the worst health score it probes every nine seconds, and nine
-    members are to be probed, then suspected for at most six times four seconds.
+    This many failures degrade a Serf agent's Lifeguard health score. At the worst score it probes every nine seconds. It
+    has to probe nine members, and each suspicion lasts up to 6 x 4 seconds.
     """
-    host, one, two = crowd(stage, "serf")
+    host, one, two = hosting_cluster(stage, "serf")
     host.kill()
     start = time.monotonic()
     for name in [host.name, *HOSTED]:
@@ -197,41 +198,42 @@ def hosted_members_fail_with_their_host(stage):
 
 
 @check(60)
-def a_live_hosted_member_refutes(stage):
-    """force-leave, which a serf agent says of a hosted member that is alive, is refuted by that member."""
-    host, one, two = crowd(stage, "starling")
+def hosted_member_refutes_forced_removal(stage):
+    """A live hosted member refutes a force-leave from a Serf agent."""
+    host, one, two = hosting_cluster(stage, "starling")
     one.do("force-leave", HOSTED[0])
-    time.sleep(1)  # time for the claim to get about
+    time.sleep(1)  # allow time for the leave intent to spread
     stage.expect_status([one, two, host], HOSTED[0], "alive", 30)
     stage.expect_all_alive([one, two, host], names=[host.name, one.name, two.name, *HOSTED], seconds=10)
     expect_no_failure(stage, [one, two], "force-leave of a live member")
 
 
 @check(300)
-def a_hosted_member_moves_to_another_gateway(stage):
-    """The failover of a device: refused while its gateway lives, taken in by another once it has failed, and believed by all.
+def hosted_member_moves_to_another_gateway(stage):
+    """Device failover: a second gateway cannot host a member until the first gateway has failed. All peers then accept the
+    move.
 
-    A serf agent forgets who has failed after 30 s and a round of probes, and hears of the new place with the next push/pull.
+    A Serf agent forgets a dead member after 30 s and one probe round, and learns the new address with the next push/pull.
     """
     one = stage.started("serf", "serf-1")
     two = stage.started("serf", "serf-2", join=[one])
     first = stage.started("starling", "gateway-a", join=[one])
     second = stage.started("starling", "gateway-b", join=[one])
-    everybody = [one, two, first, second]
-    stage.expect_all_alive(everybody)
+    agents = [one, two, first, second]
+    stage.expect_all_alive(agents)
     first.do("host", "lamp", "-tag", "room=12")
-    stage.expect_status(everybody, "lamp", "alive", 35)
+    stage.expect_status(agents, "lamp", "alive", 35)
 
     refused = second.cli("host", "lamp")
-    expect_equal(refused.returncode, 1, f"exit status while the lamp is alive elsewhere: {refused.stdout}")
-    expect("another member is alive under this name" in refused.stdout, f"the reason: {refused.stdout}")
+    expect_equal(refused.returncode, 1, f"exit status of host while another gateway hosts the member: {refused.stdout}")
+    expect("name is in use by another live member" in refused.stdout, f"unexpected output of host: {refused.stdout}")
 
     first.kill()
     viewers = [one, two, second]
     stage.expect_status(viewers, "lamp", "failed", 70)
     expect_equal(second.do("host", "lamp", "-tag", "room=12"), "Hosting lamp\n", "output of host")
     for viewer in viewers:
-        stage.wait(f"{viewer.name} sees the lamp at its new place",
+        stage.wait(f"{viewer.name} sees the lamp at its new address",
                    lambda: ((seen := viewer.members().get("lamp", {})).get("status") == "alive"
                             and seen.get("addr") == f"{second.address}:7946", seen), 120)
-    expect("lamp" in hosted_names(second), "the second gateway has let the lamp go")
+    expect("lamp" in hosted_names(second), "the second gateway no longer hosts the lamp")

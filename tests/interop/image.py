@@ -1,4 +1,4 @@
-"""The container image that scripts/image makes, run in a root that has nothing else."""
+"""Runs the container image built by scripts/image in an otherwise empty root directory."""
 import gzip
 import hashlib
 import io
@@ -11,21 +11,21 @@ from harness import BINARIES, ROOT, check, expect, expect_equal, needs
 
 
 def blob(archive, entry):
-    """What an entry of a manifest stands for; it must be what its digest says."""
+    """Returns the blob that a manifest entry refers to, after verifying its size and digest."""
     content = archive.extractfile(f"blobs/sha256/{entry['digest'][7:]}").read()
     expect_equal((len(content), hashlib.sha256(content).hexdigest()), (entry["size"], entry["digest"][7:]), "size and digest")
     return content
 
 
 @check(90)
-def image_in_an_empty_root(stage):
-    """An agent of the image joins, answers from its root, and leaves when the container is to stop; the image is the same each time."""
-    needs(os.geteuid() == 0, "only root can change the root")
+def image_runs_in_an_empty_root(stage):
+    """The image is reproducible. Its agent joins, serves the image's own client, and leaves on the stop signal."""
+    needs(os.geteuid() == 0, "chroot needs root")
     files = [stage.directory / name for name in ("one.tar", "two.tar")]
     for file in files:
-        made = stage.run([ROOT / "scripts/image", BINARIES["starling"], file], 60)
-        expect_equal((made.returncode, made.stderr), (0, ""), "scripts/image")
-    expect(files[0].read_bytes() == files[1].read_bytes(), "two images of one program differ")
+        built = stage.run([ROOT / "scripts/image", BINARIES["starling"], file], 60)
+        expect_equal((built.returncode, built.stderr), (0, ""), "scripts/image")
+    expect(files[0].read_bytes() == files[1].read_bytes(), "two builds of the image from the same program differ")
 
     root = stage.directory / "root"
     with tarfile.open(files[0]) as archive:
@@ -33,10 +33,10 @@ def image_in_an_empty_root(stage):
         manifest = json.loads(blob(archive, index["manifests"][0]))
         settings = json.loads(blob(archive, manifest["config"]))
         layer = gzip.decompress(blob(archive, manifest["layers"][0]))
-        older = json.load(archive.extractfile("manifest.json"))[0]  # what Docker read before version 25
-        expect_equal(json.load(archive.extractfile(older["Config"])), settings, "the settings for older programs")
-        expect_equal(gzip.decompress(archive.extractfile(older["Layers"][0]).read()) == layer, True, "their layer")
-    expect_equal(settings["rootfs"]["diff_ids"], [f"sha256:{hashlib.sha256(layer).hexdigest()}"], "what is in the layer")
+        legacy = json.load(archive.extractfile("manifest.json"))[0]  # the format of Docker before version 25
+        expect_equal(json.load(archive.extractfile(legacy["Config"])), settings, "the configuration in the legacy format")
+        expect_equal(gzip.decompress(archive.extractfile(legacy["Layers"][0]).read()) == layer, True, "the layer in the legacy format matches")
+    expect_equal(settings["rootfs"]["diff_ids"], [f"sha256:{hashlib.sha256(layer).hexdigest()}"], "the layer's digest")
     with tarfile.open(fileobj=io.BytesIO(layer)) as content:
         content.extractall(root, numeric_owner=True)
 
@@ -47,9 +47,9 @@ def image_in_an_empty_root(stage):
     inside = stage.spawn([*chroot, *run["Entrypoint"], "-node=inside", f"-bind={address}", f"-rpc-addr={address}:7373",
                           f"-join={other.address}", "-snapshot=/var/lib/starling/snapshot"], "inside")
     stage.expect_status([other], "inside", "alive", 20)
-    asked = stage.run([*chroot, "/usr/bin/starling", "members", f"-rpc-addr={address}:7373"])
-    expect("other" in asked.stdout, f"the image's own client says {asked.stdout + asked.stderr}")
+    listed = stage.run([*chroot, "/usr/bin/starling", "members", f"-rpc-addr={address}:7373"])
+    expect("other" in listed.stdout, f"unexpected output of the image's client: {listed.stdout + listed.stderr}")
     inside.send_signal(getattr(signal, run["StopSignal"]))
-    stage.wait("the agent ends", lambda: (inside.poll() is not None, "still there"), 10)
-    expect_equal(inside.returncode, 0, "its exit status")
+    stage.wait("the agent exits", lambda: (inside.poll() is not None, "still running"), 10)
+    expect_equal(inside.returncode, 0, "the agent's exit status")
     stage.expect_status([other], "inside", "left", 10)

@@ -1,14 +1,14 @@
-"""Queries between members one of whom cannot send to the other, so that only relays bring the answer. Needs root."""
+"""Queries across a one-way network failure, where only relays can deliver the response. Needs root."""
 from answers import expect_answers
 from harness import KINDS, Space, check, expect_equal
 
-# The kinds of agents that ask, answer and relay, wherever starling has a part.
-PARTS = {"-".join(kinds): kinds for kinds in ((asker, responder, relay) for asker in KINDS for responder in KINDS for relay in KINDS)
+# Every combination of originator, responder and relay kinds that includes starling.
+ROLES = {"-".join(kinds): kinds for kinds in ((originator, responder, relay) for originator in KINDS for responder in KINDS for relay in KINDS)
          if "starling" in kinds}
 
 
 class Switch:
-    """A namespace for each agent, all on one bridge. What one sends to another can be made to disappear."""
+    """One network namespace per agent, all on one bridge. Can drop the traffic from one agent to another."""
 
     def __init__(self, stage):
         self.stage = stage
@@ -18,7 +18,7 @@ class Switch:
         self.middle.ip("link set bridge up")
 
     def agent(self, kind, name, **options):
-        """A new agent with a namespace of its own, not yet started."""
+        """Returns a new agent in its own namespace, not yet started."""
         number = len(self.spaces) + 1
         space = self.spaces[name] = Space(self.stage, name)
         self.middle.cable_to(space, f"port-{number}", "eth0")
@@ -38,25 +38,25 @@ class Switch:
         self.middle.ip(f"link set port-{agent.address.split('.')[-1]} up")
 
     def lose(self, sender, receiver):
-        """Nobody on the bridge has the address of the Ethernet to which the sender's frames then go."""
+        """Drops all traffic from `sender` to `receiver` by directing it to an unused MAC address."""
         self.spaces[sender.name].ip(f"neigh replace {receiver.address} lladdr 02:00:00:00:00:99 dev eth0 nud permanent")
 
 
-@check(60, PARTS)
-def query_relayed_round_a_lost_path(stage, asker, responder, relay):
-    """What the responder sends to the asker is lost. With relays both its ack and its answer come, without them neither."""
+@check(60, ROLES)
+def query_relayed_around_a_broken_path(stage, originator, responder, relay):
+    """Traffic from the responder to the originator is dropped. The ack and the response arrive only with relays."""
     switch = Switch(stage)
-    one = switch.started(asker, "one")
+    one = switch.started(originator, "one")
     two = switch.started(responder, "two", [one])
     others = [switch.started(relay, name, [one]) for name in ("three", "four")]
     stage.expect_all_alive([one, two, *others])
     switch.lose(two, one)
-    # Of three others each is asked to relay, so that this is not left to chance.
+    # A relay factor of 3 selects all three other members, which makes the result deterministic.
     expect_answers(one, ["-node=two", "-relay-factor=3", "whoami"], ["two"], {"two": "i am two\n"}, "with relays", seconds=3)
     expect_answers(one, ["-node=two", "whoami"], [], {}, "without relays", seconds=3)
-    # The detector goes round the path as well.
+    # Indirect probes also bypass the broken path, so no member fails.
     with stage.about_time():
         for viewer in (one, two):
             states = {name: member["status"] for name, member in viewer.members().items()}
-            expect_equal(set(states.values()), {"alive"}, f"what {viewer.name} sees")
-    stage.wait("a relay says that it relays", lambda: (any("Relaying response to addr" in agent.log() for agent in others), None), 5)
+            expect_equal(set(states.values()), {"alive"}, f"member states at {viewer.name}")
+    stage.wait("a relay logs the relayed response", lambda: (any("Relaying response to addr" in agent.log() for agent in others), None), 5)

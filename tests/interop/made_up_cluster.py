@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""A made-up cluster behind the agent's web page, of any size and in any trouble: to look at the page, and to measure it.
+"""Serves the agent's web page for a fake cluster of any size and state, to inspect and benchmark the page.
 
     tests/interop/made_up_cluster.py --members 1000000 --scene trouble --changes 1000
 
-    tests/interop/made_up_cluster.py --pictures docs      # draws the README's, in the font of this system
+    tests/interop/made_up_cluster.py --pictures docs      # takes screenshots, in this system's fonts
 
-It speaks as much of the HTTP API as the page needs (docs/reference/http-api.md), from this machine only.
+Implements the part of the HTTP API that the page uses (docs/reference/http-api.md). Listens on loopback only.
 """
 import argparse
 import base64
@@ -23,13 +23,13 @@ import urllib.parse
 
 ROOT = pathlib.Path(__file__).parents[2]
 ALIVE, LEAVING, LEFT, FAILED, SUSPECTED = range(1, 6)
-WORDS = ("none", "alive", "leaving", "left", "failed", "alive")
+STATUS_NAMES = ("none", "alive", "leaving", "left", "failed", "alive")
 ZONES = ("ap-south-1a", "ap-south-1b", "eu-central-1a", "eu-central-1b", "eu-west-1a", "eu-west-1b", "us-east-1a", "us-east-1b", "us-west-2a")
 ROLES = ("web", "db", "cache", "edge", "queue")
 HOSTILE = "<img src=x onerror=alert(1)>"
-# Milliseconds from us and a direction, by zone.
-PLACES = dict(zip(ZONES, ((112, 2.5), (113, 2.6), (0.6, 0.3), (1.1, 0.4), (18, 1.4), (19, 1.5), (84, 4.0), (86, 4.1), (141, 5.1))))
-ROWS_AT_ONCE = 49152
+# Zone -> (distance from the local member in milliseconds, angle in radians).
+ZONE_POSITIONS = dict(zip(ZONES, ((112, 2.5), (113, 2.6), (0.6, 0.3), (1.1, 0.4), (18, 1.4), (19, 1.5), (84, 4.0), (86, 4.1), (141, 5.1))))
+ROWS_PER_BATCH = 49152
 
 
 def embed():
@@ -40,31 +40,31 @@ def embed():
 
 
 class Cluster:
-    """Its members, and what changes. Safe to use from several threads."""
+    """The fake members and a log of their state changes. Thread-safe."""
 
     def __init__(self, members, scene="quiet", changes=0, seed=1):
-        self.draw = random.Random(seed)
+        self.rng = random.Random(seed)
         self.lock = threading.Condition()
         self.members, self.scene = members, scene
         self.by = "zone" if members > 12 else "role"
         self.groups = ZONES if self.by == "zone" else ("",)
         weights = [3, 2, 6, 5, 4, 4, 7, 6, 3]
-        self.group = bytes(self.draw.choices(range(len(ZONES)), weights, k=members)) if self.by == "zone" else bytes(members)
+        self.group = bytes(self.rng.choices(range(len(ZONES)), weights, k=members)) if self.by == "zone" else bytes(members)
         self.states = bytearray([ALIVE]) * members
         self.log = []  # [row, byte, name]
         self.accused = {}  # row: (since, accusers)
         self.changes = changes
         if scene == "trouble":
-            for row in self.draw.sample(range(members), max(1, members // 1500)):
+            for row in self.rng.sample(range(members), max(1, members // 1500)):
                 self.states[row] = FAILED
             for row in range(members):
-                if self.by == "zone" and self.group[row] == 6 and self.draw.random() < 0.02:
+                if self.by == "zone" and self.group[row] == 6 and self.rng.random() < 0.02:
                     self.states[row] = FAILED
-            for row in self.draw.sample(range(members), members // 90 if members < 5000 else members // 400):
+            for row in self.rng.sample(range(members), members // 90 if members < 5000 else members // 400):
                 self.states[row] = LEFT
-            for row in self.draw.sample(range(members), members // 300):
+            for row in self.rng.sample(range(members), members // 300):
                 self.states[row] = LEAVING
-            for row in self.draw.sample(range(members), min(3, members // 3)):
+            for row in self.rng.sample(range(members), min(3, members // 3)):
                 self.suspect(row)
 
     def name(self, row):
@@ -90,22 +90,22 @@ class Cluster:
             self.lock.notify_all()
 
     def suspect(self, row):
-        self.accused[row] = (time.time(), [self.name(self.draw.randrange(self.members)) for _ in range(self.draw.randint(1, 3))])
+        self.accused[row] = (time.time(), [self.name(self.rng.randrange(self.members)) for _ in range(self.rng.randint(1, 3))])
         self.change(row, SUSPECTED)
 
-    def live(self):
-        """Changes so many members a second; an outage takes a zone away after three seconds."""
+    def simulate(self):
+        """Changes the state of `changes` members per second. The outage scene fails one zone after three seconds."""
         began = time.monotonic()
-        out = False
+        outage_done = False
         while True:
             time.sleep(0.1)
-            if self.scene == "outage" and not out and time.monotonic() > began + 3:
-                out = True
+            if self.scene == "outage" and not outage_done and time.monotonic() > began + 3:
+                outage_done = True
                 for row in range(self.members):
-                    if self.group[row] == 4 and self.draw.random() < 0.995:
+                    if self.group[row] == 4 and self.rng.random() < 0.995:
                         self.change(row, FAILED)
             for _ in range(round(self.changes / 10)):
-                row = self.draw.randrange(self.members)
+                row = self.rng.randrange(self.members)
                 self.change(row, ALIVE if self.states[row] == FAILED else FAILED)
 
     def info(self, row):
@@ -114,22 +114,22 @@ class Cluster:
         if self.by == "zone":
             tags["zone"] = zone
         return {"name": self.name(row), "addr": f"10.{row >> 16 & 255}.{row >> 8 & 255}.{row & 255}:7946", "port": 7946, "tags": tags,
-                "status": WORDS[self.states[row]], "protocol": {"min": 2, "max": 5, "version": 4}}
+                "status": STATUS_NAMES[self.states[row]], "protocol": {"min": 2, "max": 5, "version": 4}}
 
     def explain(self, row):
         accusers = self.accused.get(row, (0, []))[1]
-        why = {"member": {"changed_s": 41.2}, "probe": {"ago_s": 3.1, "result": "unanswered"}}
+        details = {"member": {"changed_s": 41.2}, "probe": {"ago_s": 3.1, "result": "unanswered"}}
         if self.states[row] < FAILED:
-            why["probe"] |= {"result": "acked", "round_trip_ms": 0.41}
+            details["probe"] |= {"result": "acked", "round_trip_ms": 0.41}
         happened = [[5210.0, "joined"], [5209.9, "is alive, incarnation 1"]]
         if self.states[row] >= FAILED:
-            happened += [[62.0, "a probe was not answered"], [61.6, "suspected by db-3, incarnation 1"], [55.1, "also suspected by web-20"]]
+            happened += [[62.0, "probe failed: no ack"], [61.6, "suspected by db-3, incarnation 1"], [55.1, "also suspected by web-20"]]
         if self.states[row] == FAILED:
             happened += [[41.2, "declared dead by db-3, incarnation 1"], [41.2, "failed"]]
         if self.states[row] == SUSPECTED:
-            why["suspicion"] = {"since_s": 4.1, "ends_in_s": 12.2, "accusers": ", ".join(accusers)}
-        why["history"] = [{"ago_s": ago, "what": what} for ago, what in happened]
-        return {"member": self.info(row), "explain": why}
+            details["suspicion"] = {"since_s": 4.1, "ends_in_s": 12.2, "accusers": ", ".join(accusers)}
+        details["history"] = [{"ago_s": ago, "message": what} for ago, what in happened]
+        return {"member": self.info(row), "explain": details}
 
     def history(self):
         points = []
@@ -137,7 +137,7 @@ class Cluster:
         for i in range(2160):
             share = i / 2160
             value = 0 if self.scene != "trouble" else (failed * 0.2 + failed * 0.8 * (share > 0.86) + failed * 1.6 * math.exp(-((share - 0.45) / 0.02) ** 2) * (share > 0.43))
-            noise = self.draw.random() < 0.06 and self.scene == "trouble"
+            noise = self.rng.random() < 0.06 and self.scene == "trouble"
             points.append([self.members - round(value), round(value), suspected * noise])
         return {"every_s": 10, "last_s_ago": 3, "columns": ["alive", "failed", "suspicions"], "points": points}
 
@@ -151,28 +151,28 @@ class Cluster:
 
     def coordinates(self, sample):
         members = [{"name": self.name(0), "tags": {}, "vector": [0.0] * 8, "error": 0.1, "adjustment": 0.0, "height": 0.00005}]
-        for row in self.draw.sample(range(1, self.members), min(sample, self.members - 1)):
-            milliseconds, angle = PLACES[ZONES[self.group[row]]] if self.by == "zone" else (0.3 + 0.2 * row, 2.1 * row)
-            far, angle = milliseconds * self.draw.lognormvariate(0, 0.12), angle + self.draw.gauss(0, 0.09)
-            vector = [far / 1000 * math.cos(angle), far / 1000 * math.sin(angle)] + [0.0] * 6
+        for row in self.rng.sample(range(1, self.members), min(sample, self.members - 1)):
+            milliseconds, angle = ZONE_POSITIONS[ZONES[self.group[row]]] if self.by == "zone" else (0.3 + 0.2 * row, 2.1 * row)
+            distance, angle = milliseconds * self.rng.lognormvariate(0, 0.12), angle + self.rng.gauss(0, 0.09)
+            vector = [distance / 1000 * math.cos(angle), distance / 1000 * math.sin(angle)] + [0.0] * 6
             members.append({**members[0], "name": self.name(row), "tags": self.info(row)["tags"], "vector": vector})
         return {"coordinates": members}
 
     def stats(self):
         return {"health_score": 0, "syncs": {"equal": 118, "converged": 2, "differing": 0, "failed": 0}, "queue_age_ms": {"membership": 104 if self.changes else 0},
-                "per_second": {"bytes_out": 4100 + self.draw.random() * 300, "bytes_in": 3900 + self.draw.random() * 300}, "packets_dropped": 0}
+                "per_second": {"bytes_out": 4100 + self.rng.random() * 300, "bytes_in": 3900 + self.rng.random() * 300}, "packets_dropped": 0}
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    """One request."""
+    """Handles one HTTP request."""
     protocol_version = "HTTP/1.1"
     cluster = None
-    token = None  # nobody needs one
+    token = None  # None disables authentication
 
     def log_message(self, *_):
         pass
 
-    def answer(self, body, kind="application/json", status=200, **more):
+    def respond(self, body, kind="application/json", status=200, **more):
         text = body.encode() if isinstance(body, str) else json.dumps(body).encode()
         self.send_response(status)
         for name, value in {"Content-Type": kind, "Content-Length": str(len(text)), **more}.items():
@@ -180,42 +180,42 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(text)
 
-    def do_GET(self):  # noqa: N802, its name in the library
+    def do_GET(self):  # noqa: N802, the name is set by http.server
         url = urllib.parse.urlsplit(self.path)
-        wanted = {name: values[0] for name, values in urllib.parse.parse_qs(url.query, keep_blank_values=True).items()}
+        parameters = {name: values[0] for name, values in urllib.parse.parse_qs(url.query, keep_blank_values=True).items()}
         cluster = self.cluster
         if url.path != "/" and self.token and self.headers["Authorization"] != f"Bearer {self.token}":
-            self.answer({"error": "this wants the token"}, status=401)
+            self.respond({"error": "token required"}, status=401)
         elif url.path == "/":
             page = (ROOT / "agent/web/page.html").read_text(encoding="utf-8")
-            self.answer(page, "text/html; charset=utf-8", **{"Content-Security-Policy": embed().policy(page)})
+            self.respond(page, "text/html; charset=utf-8", **{"Content-Security-Policy": embed().policy(page)})
         elif url.path == "/v1/stream":
             self.stream()
         elif url.path == "/v1/members":
-            self.answer({"members": list(self.members(wanted))})
+            self.respond({"members": list(self.members(parameters))})
         elif url.path.startswith("/v1/members/"):
             row = cluster.row(urllib.parse.unquote(url.path.removeprefix("/v1/members/")))
-            self.answer({"error": "no such member"}, status=404) if row is None else self.answer(cluster.explain(row))
+            self.respond({"error": "no such member"}, status=404) if row is None else self.respond(cluster.explain(row))
         elif url.path == "/v1/coordinates":
-            self.answer(cluster.coordinates(int(wanted["sample"])))
+            self.respond(cluster.coordinates(int(parameters["sample"])))
         elif url.path in ("/v1/history", "/v1/suspicions"):
-            self.answer(getattr(cluster, url.path.removeprefix("/v1/"))())
+            self.respond(getattr(cluster, url.path.removeprefix("/v1/"))())
         elif url.path == "/v1/agent":
-            self.answer({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2})
+            self.respond({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2})
         else:
-            self.answer({"error": "no such page"}, status=404)
+            self.respond({"error": "no such page"}, status=404)
 
-    def members(self, wanted):
-        cluster, left = self.cluster, int(wanted.get("limit", 1000))
-        name, status = re.compile(wanted.get("name", ".*")), re.compile(wanted.get("status", ".*"))
-        for row in range(int(wanted.get("from", 0)), cluster.members):
+    def members(self, parameters):
+        cluster, left = self.cluster, int(parameters.get("limit", 1000))
+        name, status = re.compile(parameters.get("name", ".*")), re.compile(parameters.get("status", ".*"))
+        for row in range(int(parameters.get("from", 0)), cluster.members):
             if not left:
                 return
-            if status.fullmatch(WORDS[cluster.states[row]]) and name.fullmatch(cluster.name(row)):
+            if status.fullmatch(STATUS_NAMES[cluster.states[row]]) and name.fullmatch(cluster.name(row)):
                 left -= 1
                 yield cluster.info(row)
 
-    def say(self, event, what):
+    def send_event(self, event, what):
         text = f"event: {event}\ndata: {json.dumps(what, separators=(',', ':'))}\n\n".encode()
         self.wfile.write(b"%x\r\n%s\r\n" % (len(text), text))
 
@@ -230,39 +230,39 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 at = len(cluster.log)
                 rows = bytes(group << 3 | state for group, state in zip(cluster.group, cluster.states))
             few = {"names": [cluster.name(row) for row in range(cluster.members)]} if cluster.members <= 256 else {}
-            self.say("map", {"rows": cluster.members, "by": cluster.by if cluster.by == "zone" else "", "tags": ["release", "role", "zone"], "groups": list(cluster.groups), **few})
-            for begin in range(0, len(rows), ROWS_AT_ONCE):
-                self.say("map-rows", base64.b64encode(rows[begin:begin + ROWS_AT_ONCE]).decode())
+            self.send_event("map", {"rows": cluster.members, "by": cluster.by if cluster.by == "zone" else "", "tags": ["release", "role", "zone"], "groups": list(cluster.groups), **few})
+            for begin in range(0, len(rows), ROWS_PER_BATCH):
+                self.send_event("map-rows", base64.b64encode(rows[begin:begin + ROWS_PER_BATCH]).decode())
             for event, payload in (("deploy", "v42"), ("cache-flush", "")):
-                self.say("event", {"name": event, "payload": payload})
+                self.send_event("event", {"name": event, "payload": payload})
             while True:
-                self.say("stats", cluster.stats())
+                self.send_event("stats", cluster.stats())
                 until = time.monotonic() + 1
                 while time.monotonic() < until:
                     time.sleep(0.25)
                     with cluster.lock:
-                        news, at = cluster.log[at:], len(cluster.log)
-                    if news:
-                        self.say("map-changes", news)
+                        changes, at = cluster.log[at:], len(cluster.log)
+                    if changes:
+                        self.send_event("map-changes", changes)
         except OSError:
             pass
 
 
 class Server(http.server.ThreadingHTTPServer):
-    """The made-up agent; `port` 0 takes a free one."""
+    """The fake agent's HTTP server. `port` 0 picks a free port."""
     daemon_threads = True
 
     def __init__(self, cluster, port=0, token=None):
-        super().__init__(("127.0.0.1", port), type("TheirHandler", (Handler,), {"cluster": cluster, "token": token}))
-        threading.Thread(target=cluster.live, daemon=True).start()
+        super().__init__(("127.0.0.1", port), type("BoundHandler", (Handler,), {"cluster": cluster, "token": token}))
+        threading.Thread(target=cluster.simulate, daemon=True).start()
 
     @property
     def address(self):
         return f"http://127.0.0.1:{self.server_address[1]}/"
 
 
-def draw_pictures(directory):
-    """The page as the README shows it, light and dark."""
+def take_screenshots(directory):
+    """Saves screenshots of the page in the light and the dark theme."""
     import chromium  # pylint: disable=import-outside-toplevel  (nothing else here needs a browser)
     import consumers  # pylint: disable=import-outside-toplevel
     program = consumers.program("chromium-headless-shell", "usr/lib/chromium/chromium-headless-shell")
@@ -274,8 +274,8 @@ def draw_pictures(directory):
             page = browser.page(width=1280, height=800, scale=1.5, dark=dark)
             page.open(server.address)
             page.wait("typeof ready !== 'undefined' && ready && near.length && past.length")
-            ill = cluster.states.index(FAILED)
-            for row, state in ((ill, ALIVE), (ill, FAILED), (cluster.draw.randrange(members), LEFT)):
+            failed_row = cluster.states.index(FAILED)
+            for row, state in ((failed_row, ALIVE), (failed_row, FAILED), (cluster.rng.randrange(members), LEFT)):
                 cluster.change(row, state)
                 page.listen(1.5)
             page.picture(pathlib.Path(directory) / f"{name}.png")
@@ -286,12 +286,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--members", type=int, default=1000)
     parser.add_argument("--scene", choices=("quiet", "trouble", "outage", "hostile"), default="quiet")
-    parser.add_argument("--changes", type=int, default=0, help="a second")
+    parser.add_argument("--changes", type=int, default=0, help="state changes per second")
     parser.add_argument("--port", type=int, default=7380)
     parser.add_argument("--pictures", metavar="DIRECTORY")
     options = parser.parse_args()
     if options.pictures:
-        return draw_pictures(options.pictures)
+        return take_screenshots(options.pictures)
     server = Server(Cluster(options.members, options.scene, options.changes), options.port)
     print(server.address, flush=True)
     return server.serve_forever()

@@ -1,16 +1,16 @@
-"""msgpack, as little of it as RPC and memberlist use: values to bytes and back, and where a value ends.
+"""A minimal msgpack encoder and decoder, for the types that RPC and memberlist use.
 
-Strings and byte strings stay apart (str and bytes), maps keep their order.
+Keeps str and bin distinct (str and bytes), and preserves the order of map keys.
 """
 import struct
 
 
-class Short(Exception):
-    """The value goes on behind the end of the bytes."""
+class Truncated(Exception):
+    """The data ends in the middle of a value."""
 
 
 def pack(value):
-    """In the smallest form; bytes as bin."""
+    """Encodes a value compactly. bytes are encoded as bin."""
     if value is None:
         return b"\xc0"
     if isinstance(value, bool):
@@ -18,9 +18,9 @@ def pack(value):
     if isinstance(value, int):
         if -32 <= value <= 127:
             return struct.pack("b", value)
-        for code, form, least, most in ((0xcc, ">B", 0, 255), (0xcd, ">H", 0, 65535), (0xce, ">I", 0, 2**32 - 1),
-                                        (0xcf, ">Q", 0, 2**64 - 1), (0xd3, ">q", -2**63, -1)):
-            if least <= value <= most:
+        for code, form, low, high in ((0xcc, ">B", 0, 255), (0xcd, ">H", 0, 65535), (0xce, ">I", 0, 2**32 - 1),
+                                      (0xcf, ">Q", 0, 2**64 - 1), (0xd3, ">q", -2**63, -1)):
+            if low <= value <= high:
                 return bytes([code]) + struct.pack(form, value)
     if isinstance(value, float):
         return b"\xcb" + struct.pack(">d", value)
@@ -36,7 +36,7 @@ def pack(value):
 
 
 def raw(value):
-    """Bytes in the old raw family, as gossip has them."""
+    """Encodes bytes or text in the old raw family, which gossip messages use."""
     data = value.encode() if isinstance(value, str) else value
     if len(data) < 32:
         return bytes([0xa0 | len(data)]) + data
@@ -62,11 +62,11 @@ _LENGTHS = {0xc4: ">B", 0xc5: ">H", 0xc6: ">I", 0xd9: ">B", 0xda: ">H", 0xdb: ">
 
 
 def unpack(data, at=0):
-    """(value, where it ends)."""
+    """Decodes the value at offset `at`. Returns (value, end offset)."""
     def take(count):
         nonlocal at
         if at + count > len(data):
-            raise Short
+            raise Truncated
         at += count
         return data[at - count:at]
 
@@ -109,12 +109,12 @@ def unpack(data, at=0):
 
 
 def unpack_all(data):
-    """The whole values at the front, and the bytes behind them."""
+    """Returns (the complete values at the start of `data`, the remaining bytes)."""
     values, at = [], 0
     while at < len(data):
         try:
             value, at = unpack(data, at)
-        except Short:
+        except Truncated:
             break
         values.append(value)
     return values, data[at:]

@@ -1,4 +1,4 @@
-"""The examples of the quick starts (docs/README.md), as they stand in examples/: only places and pauses are others."""
+"""Runs the examples in examples/ that the guides use, changing only addresses, paths and delays."""
 import json
 import os
 import re
@@ -17,7 +17,7 @@ EXAMPLES = ROOT / "examples"
 
 
 def settings(path, changes):
-    """A configuration file of the tree in which some texts stand for others; each of them must be there."""
+    """Loads a JSON configuration file from the tree after applying `changes` {old: new}. Each old text must occur."""
     text = (ROOT / path).read_text()
     for old, new in changes.items():
         expect(old in text, f"{path} has no {old!r}")
@@ -30,7 +30,7 @@ def text_of(path):
 
 
 def with_programs(stage):
-    """What the examples call `starling` is the program under test."""
+    """Returns environment variables that make `starling` resolve to the program under test."""
     programs = stage.directory / "programs"
     programs.mkdir()
     (programs / "starling").symlink_to(BINARIES["starling"])
@@ -38,8 +38,8 @@ def with_programs(stage):
 
 
 @check(60)
-def quick_data_centre(stage):
-    """Three servers with the packaged configuration and a key find each other by a DNS service; a crash is known soon."""
+def data_center_example_detects_crash(stage):
+    """Three packaged servers join through DNS SRV in dry-run mode; with fast detection enabled, a crash is detected within 3 s."""
     needs(os.geteuid() == 0, "a name server needs root")
     names = NameServer(stage)
     service = "_serf._tcp.cluster.example.com"
@@ -59,12 +59,20 @@ def quick_data_centre(stage):
         server.start()
         servers.append(server)
     stage.expect_all_alive(servers)
-    expect_equal(servers[0].members()["two"]["tags"], {"detect": "1s", "role": "web", "zone": "east"}, "tags")
+    expect_equal(servers[0].members()["two"]["tags"], {"detect": "1s,dry-run", "role": "web", "zone": "east"}, "tags")
     page = stage.run([*names.prefix, "curl", "-s", "--fail", "http://127.0.0.12:7380/v1/members"])
     expect_equal(sorted(member["name"] for member in json.loads(page.stdout)["members"]), ["one", "three", "two"], "members by HTTP")
+    for name, server in zip(("one", "two", "three"), servers):  # enable fast detection as README.Debian describes
+        (stage.directory / f"etc-{name}/detect.json").write_text('{"detect": "1s"}')
+        server.signal(1)
+
+    def fast_detection_is_on():
+        seen = [member["tags"].get("detect") for server in servers for member in server.members().values()]
+        return seen == ["1s"] * 9, seen
+    stage.wait("all servers see detect=1s on all members", fast_detection_is_on, 10)
     servers[2].kill()
     stage.expect_status(servers[:2], "three", "failed", 3)
-    # The name leads to the first one alone. After a stop it goes back to the others by itself.
+    # The SRV record points only to the first server, so after a restart that server must rejoin from its snapshot.
     servers[0].signal(2)
     servers[0].expect_exit(0, 20)
     servers[0].start()
@@ -72,40 +80,40 @@ def quick_data_centre(stage):
 
 
 @check(60)
-def quick_edge(stage):
-    """Devices behind a gateway are members while they answer, for a hub that runs serf as well."""
+def edge_example_tracks_devices(stage):
+    """Devices behind a gateway are alive while they respond, also as seen by a hub that runs Serf."""
     hub = stage.started("serf", "hub")
     devices = stage.directory / "devices.json"
     devices.write_text((EXAMPLES / "edge/devices.json").read_text().replace("/run", str(stage.directory / "run")))
     pid_files = {device["name"]: device["pid_file"] for device in json.loads(devices.read_text())}
-    runtime = stage.directory / "run/starling"  # the unit's: it is removed when the agent stops
+    runtime = stage.directory / "run/starling"  # the unit's runtime directory, removed when the agent stops
     runtime.mkdir(parents=True)
     config = settings("examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices})
-    del config["profile"]  # the harness gives one
+    del config["profile"]  # set by the harness
     gateway = stage.started("starling", "gateway", config=config, profile="wan")
     names = ["crane-1", "gate-1"]
-    for name in names:  # a device answers while its file is there
+    for name in names:  # a device responds while its file exists
         (stage.directory / name).touch()
-        watcher = stage.spawn([EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.directory / name], f"{name}.log",
-                              env=os.environ | {"PAUSE": "0.2"})
+        presence = stage.spawn([EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.directory / name], f"{name}.log",
+                               env=os.environ | {"PAUSE": "0.2"})
         stage.at_end((stage.directory / name).unlink)
     stage.expect_all_alive([hub, gateway], names=["hub", "gateway", *names])
-    expect_equal(list(runtime.iterdir()), [], "what a restart of the agent would lose")
+    expect_equal(list(runtime.iterdir()), [], "files that a restart of the agent would remove")
     (stage.directory / "crane-1").rename(stage.directory / "away")
     stage.expect_status([gateway, hub], "crane-1", "failed", 10)
     expect_equal(gateway.members()["gate-1"]["status"], "alive", "the other device")
     (stage.directory / "away").rename(stage.directory / "crane-1")
     stage.expect_status([gateway, hub], "crane-1", "alive", 10)
-    watcher.kill()  # without it nobody knows whether the gate is there
-    watcher.wait()
+    presence.kill()  # without its presence script, the device's state is unknown
+    presence.wait()
     stage.expect_status([gateway, hub], "gate-1", "failed", 15)
 
 
 @check(30)
-def an_old_pid_file_names_no_stranger(stage):
-    """A crash has left it, and later another process gets the number: in a namespace, where one can say which is next."""
+def stale_pid_file_ignores_reused_pid(stage):
+    """A stale pid file does not keep a member alive when its pid is reused. A pid namespace controls the next pid."""
     needs(stage.run(["unshare", "--pid", "--fork", "sh", "-c", "echo 9 >/proc/sys/kernel/ns_last_pid"]).returncode == 0,
-          "numbers of processes cannot be chosen here")
+          "ns_last_pid cannot be set here")
     directory = stage.directory
     (directory / "old.pid").write_text("5000")
     (directory / "first.pid").write_text("1")
@@ -118,47 +126,47 @@ def an_old_pid_file_names_no_stranger(stage):
     stage.expect_status([gateway], "first", "alive", 10)
     (directory / "go").touch()
     stage.expect_status([gateway], "recent", "alive", 10)
-    expect_equal((directory / "recent.pid").read_text(), "5000\n", "the stranger's number")
-    expect("old" not in gateway.members(), "a stranger keeps a member alive")
+    expect_equal((directory / "recent.pid").read_text(), "5000\n", "the reused pid")
+    expect("old" not in gateway.members(), "an unrelated process with a reused pid keeps a member alive")
 
 
 class Provider:
-    """Has the machines: starts and stops agents as the example's commands ask for."""
+    """A fake cloud provider: starts and stops agents as the example's scripts request."""
 
     def __init__(self, stage, keeper):
         self.stage, self.keeper = stage, keeper
-        self.orders = stage.directory / "orders"
+        self.requests = stage.directory / "orders"
         self.done = 0
         self.instances = {}
         for word in ("start", "stop"):
             command = stage.directory / f"{word}-instance"
-            command.write_text(f"#!/bin/sh\necho {word} \"$@\" >>{self.orders}\n")
+            command.write_text(f"#!/bin/sh\necho {word} \"$@\" >>{self.requests}\n")
             command.chmod(0o755)
 
     def work(self):
-        for order in text_of(self.orders).splitlines()[self.done:]:
+        for request in text_of(self.requests).splitlines()[self.done:]:
             self.done += 1
-            if order == "start":
+            if request == "start":
                 name = f"web-{len(self.instances) + 1}"
                 config = settings("examples/autoscaling/instance.json", {"keeper.example.com": self.keeper.address})
                 self.instances[name] = self.stage.agent("starling", name, config=config)
                 self.instances[name].start(wait=False)
             else:
-                self.instances[order.split()[1]].signal(2)
+                self.instances[request.split()[1]].signal(2)
 
     def expect_backend(self, file, names, seconds):
-        """Works until the balancer's file has these instances, and no others."""
+        """Processes requests until the load balancer's file lists exactly these instances."""
         def follows():
             self.work()
-            wanted = sorted(self.instances[name].address for name in names if name in self.instances)
+            expected = sorted(self.instances[name].address for name in names if name in self.instances)
             seen = [line.split()[1] for line in text_of(file).splitlines() if line.startswith("  server ")]
-            return len(wanted) == len(names) and sorted(seen) == wanted, f"{seen}, not {wanted}; {text_of(self.orders)!r}"
+            return len(expected) == len(names) and sorted(seen) == expected, f"{seen}, not {expected}; {text_of(self.requests)!r}"
         self.stage.wait(f"the balancer has {names}", follows, seconds)
 
 
 @check(90)
-def quick_autoscaling(stage):
-    """As many instances as the shared map says; who fails is replaced, and the balancer's file follows all of it."""
+def autoscaling_example_replaces_failed_instance(stage):
+    """The instance count follows the KV store, a failed instance is replaced, and the load balancer's file tracks both."""
     file = stage.directory / "web.cfg"
     keeper = stage.agent("starling", "keeper", handle="", environment=with_programs(stage))
     provider = Provider(stage, keeper)
@@ -177,17 +185,18 @@ def quick_autoscaling(stage):
     gone = time.monotonic() - begun
     provider.expect_backend(file, ["web-1", "web-3", "web-4"], 20)
 
-    # Every member can write to the map. What is no number runs nothing, and stops nobody.
+    # Every member can write to the KV store. A non-numeric value must not run a command or stop an instance.
     for value in (f"names[$(touch {stage.directory}/ran)0]", "", "1-1"):
         keeper.do("kv", "set", "web/instances", value)
         done = stage.run([EXAMPLES / "autoscaling/keep-instances", "web", "echo", "echo"], 30, env=keeper.environment)
-        expect_equal((done.returncode, done.stdout, (stage.directory / "ran").exists()), (1, "", False), f"what {value!r} does")
+        expect_equal((done.returncode, done.stdout, (stage.directory / "ran").exists()), (1, "", False), f"the effect of {value!r}")
 
     keeper.do("kv", "set", "web/instances", "1")
     keeper.do("event", "instances")
     provider.expect_backend(file, ["web-1"], 20)
 
-    # Members choose their names. None passes for an address, an option, a command or another member.
+    # Members choose their own names. A name must not be interpreted as an address, an option, a command or another
+    # member.
     for name in ('db-1 " alive', "--all", "$(id)", "plain"):
         keeper.do("host", "-tag", "role=odd", "--", name)
     keeper.do("kv", "set", "odd/instances", "0")
@@ -195,34 +204,34 @@ def quick_autoscaling(stage):
     stage.run([EXAMPLES / "autoscaling/write-backend", "odd", "80", stage.directory / "odd.cfg"], 30, env=keeper.environment)
     expect_equal(text_of(stage.directory / "odd.cfg"), f"backend odd\n  server {keeper.address} {keeper.address}:80 check\n", "the file")
     done = stage.run([EXAMPLES / "autoscaling/keep-instances", "odd", "echo", "echo"], 30, env=keeper.environment)
-    expect_equal(done.stdout, "plain\n", "who is stopped")
-    return f"a killed instance was out of the balancer's file after {gone:.1f} s"
+    expect_equal(done.stdout, "plain\n", "the stopped instances")
+    return f"a killed instance was removed from the load balancer's file after {gone:.1f} s"
 
 
 @check(60)
-def kubernetes_statefulset(stage):
-    """The pods of the example, as processes: they find each other by the service's name, and answer the probes."""
+def kubernetes_example_forms_cluster(stage):
+    """The example's pods, run as processes, join through the service's DNS name and pass their probes."""
     needs(os.geteuid() == 0, "a name server needs root")
     needs(yaml, "Python has no YAML (python3-yaml)")
     service, pods = yaml.safe_load_all((EXAMPLES / "kubernetes/statefulset.yaml").read_text())
     expect(service["spec"]["publishNotReadyAddresses"] and pods["spec"]["serviceName"] == service["metadata"]["name"], "the service")
     container = pods["spec"]["template"]["spec"]["containers"][0]
     ports = {port["name"]: port["port"] for port in service["spec"]["ports"]}
-    places = {f"{pods['metadata']['name']}-{number}": f"127.0.0.{number + 11}" for number in range(pods["spec"]["replicas"])}
+    addresses = {f"{pods['metadata']['name']}-{number}": f"127.0.0.{number + 11}" for number in range(pods["spec"]["replicas"])}
 
     names = NameServer(stage)
-    # As the cluster's DNS makes them: _PORT._PROTOCOL.SERVICE.NAMESPACE.
+    # Kubernetes names SRV records _PORT._PROTOCOL.SERVICE.NAMESPACE.
     full = f"{service['metadata']['name']}.default.svc.cluster.local"
-    names.serve({f"_serf._tcp.{full}": {"SRV": [[0, 33, ports["serf"], f"{pod}.{full}"] for pod in places]}}
-                | {f"{pod}.{full}": {"A": [address]} for pod, address in places.items()})
+    names.serve({f"_serf._tcp.{full}": {"SRV": [[0, 33, ports["serf"], f"{pod}.{full}"] for pod in addresses]}}
+                | {f"{pod}.{full}": {"A": [address]} for pod, address in addresses.items()})
     secrets = stage.directory / "secrets"
     secrets.mkdir()
     (secrets / "token").write_text("a token\n")
     (secrets / "secrets.json").write_text(json.dumps({"encrypt_key": new_key(), "http_auth_file": str(secrets / "token")}))
     agents = []
-    for pod, address in places.items():
+    for pod, address in addresses.items():
         agent = stage.agent("starling", pod, address=address, prefix=names.prefix)
-        # Pods have a loopback interface each, and a directory for their state.
+        # Real pods each have their own loopback interface and state directory.
         own = {"$(POD_NAME)": pod, "$(POD_IP)": address, "0.0.0.0": address, "/var/lib/starling": str(agent.directory), "/etc/starling": str(secrets)}
         arguments = container["args"]
         for old, new in own.items():
@@ -236,28 +245,28 @@ def kubernetes_statefulset(stage):
         for probe in ("livenessProbe", "readinessProbe"):
             url = f"http://{agent.address}:{ports['http']}{container[probe]['httpGet']['path']}"
             curl = [*names.prefix, "curl", "-s", "--fail", url]
-            if probe == "readinessProbe":  # others may list it before its own join has ended
-                stage.wait(f"{url} says yes", lambda: ((done := stage.run(curl)).returncode == 0, f"curl ended with {done.returncode}"), 15)
+            if probe == "readinessProbe":  # peers may list the agent before its own join completes
+                stage.wait(f"{url} succeeds", lambda: ((done := stage.run(curl)).returncode == 0, f"curl exited with {done.returncode}"), 15)
             else:
                 expect_equal(stage.run(curl).returncode, 0, f"curl {url}")
 
 
 @check(90, about_time=True)
-def the_demo_stays_up(stage):
-    """scripts/demo --keep: the page is at the address that it prints, until an interrupt ends all."""
+def demo_serves_page_until_stopped(stage):
+    """scripts/demo --keep serves the web page at the printed address, and stops all agents when it is terminated."""
     demo = stage.spawn([ROOT / "scripts/demo", "--keep"], "demo", env=os.environ | {"STARLING": BINARIES["starling"]})
 
     def end():
-        """Before the stage kills it: its agents are to end, too."""
+        """Terminates the demo before the stage kills it, so that the demo stops its agents."""
         demo.terminate()
         demo.wait(30)
     stage.at_end(end)
 
     def page():
-        said = text_of(stage.directory / "demo")
-        expect(demo.poll() is None, f"the demo has ended: {said[-300:]}")
-        return re.search(r"http://(\S+):7380/ +its page", said)
-    stage.wait("the demo names its page", lambda: (page() is not None, text_of(stage.directory / "demo")[-300:]), 80)
+        output = text_of(stage.directory / "demo")
+        expect(demo.poll() is None, f"the demo exited: {output[-300:]}")
+        return re.search(r"Web page: +http://(\S+):7380/", output)
+    stage.wait("the demo prints the page's address", lambda: (page() is not None, text_of(stage.directory / "demo")[-300:]), 80)
     address = (page()[1], 7380)
     with socket.create_connection(address, 10) as browser:
         browser.sendall(f"GET / HTTP/1.0\r\nHost: {address[0]}:7380\r\n\r\n".encode())
@@ -265,4 +274,4 @@ def the_demo_stays_up(stage):
     demo.terminate()
     demo.wait(30)
     with socket.socket() as browser:
-        expect(browser.connect_ex(address) != 0, "an agent has outlived the demo")
+        expect(browser.connect_ex(address) != 0, "an agent still runs after the demo exited")

@@ -1,6 +1,6 @@
-"""A client of an agent's RPC socket that keeps one connection: steady traffic without a process for each request.
+"""An RPC client with a persistent connection, to generate steady traffic without a process per request.
 
-Only the part of msgpack and of the protocol (protocol/serf section "RPC") that the checks use: handshake, event, query, tags.
+Implements only the parts of msgpack and of the protocol (protocol/serf section "RPC") that the checks use.
 """
 import socket
 import struct
@@ -8,7 +8,7 @@ import threading
 
 
 def packed(value):
-    """As old msgpack has it: texts and bytes are both raw, which agents of both kinds take."""
+    """Encodes a value in old msgpack, where text and bytes are both raw. Agents of both kinds accept this."""
     if isinstance(value, bool):
         return b"\xc3" if value else b"\xc2"
     if isinstance(value, int):
@@ -23,7 +23,7 @@ def packed(value):
 
 
 class Unpacker:
-    """Reads values from a file of bytes; EOFError at its end."""
+    """Decodes values from a binary file. Raises EOFError at the end of the file."""
     LENGTHS = {0xc4: ">B", 0xc5: ">H", 0xc6: ">I", 0xd9: ">B", 0xda: ">H", 0xdb: ">I", 0xdc: ">H", 0xdd: ">I", 0xde: ">H", 0xdf: ">I"}
     NUMBERS = {0xca: ">f", 0xcb: ">d", 0xcc: ">B", 0xcd: ">H", 0xce: ">I", 0xcf: ">Q", 0xd0: ">b", 0xd1: ">h", 0xd2: ">i", 0xd3: ">q"}
 
@@ -59,7 +59,7 @@ class Unpacker:
 
 
 class Rpc:
-    """One connection. A thread of its own reads the answers; `errors` has what the agent refused."""
+    """One connection. A background thread reads the responses and appends their errors to `errors`."""
 
     def __init__(self, address, seconds=60):
         host, port = address.rsplit(":", 1)
@@ -69,14 +69,14 @@ class Rpc:
         self._lock = threading.Lock()
         self._queries = {}
         self._answered = threading.Condition()
-        self._done = set()  # sequences of requests that were answered
+        self._done = set()  # sequence numbers of requests that have a response
         self.errors = []
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
         self.ask("handshake", {"Version": 1}, seconds)
 
     def send(self, command, body, on_record=None):
-        """Sends a request and does not wait; returns its number. `on_record` gets what a query brings."""
+        """Sends a request without waiting and returns its sequence number. `on_record` receives each streamed record."""
         with self._lock:
             self._sequence += 1
             sequence = self._sequence
@@ -86,11 +86,11 @@ class Rpc:
             return sequence
 
     def ask(self, command, body, seconds=60):
-        """Sends a request and waits until it was answered."""
+        """Sends a request and waits for its response."""
         sequence = self.send(command, body)
         with self._answered:
             if not self._answered.wait_for(lambda: sequence in self._done, seconds):
-                raise TimeoutError(f"no answer to {command} within {seconds} s")
+                raise TimeoutError(f"no response to {command} within {seconds} s")
 
     def event(self, name, payload):
         self.send("event", {"Name": name, "Payload": payload, "Coalesce": False})
@@ -119,7 +119,7 @@ class Rpc:
             pass
 
     def close(self):
-        """Everything that was sent must have been answered."""
+        """Closes the connection. Call only after all responses have arrived."""
         try:
             self._socket.shutdown(socket.SHUT_RDWR)
         except OSError:

@@ -1,6 +1,8 @@
-"""Parts that have checks of their own, at the same time: order, keys and floods; balancers and zones; gateways and DNS; crowds and the page.
+"""Combinations of features that also have their own checks.
 
-    TOGETHER_MEMBERS=1000000 scripts/interop --only together_in_a_crowd
+Covers ordering with key rotation and floods, load balancers with zone failures, gateways with DNS, and a swarm with the web page.
+
+    TOGETHER_MEMBERS=1000000 scripts/interop --only together_in_a_swarm
 """
 import contextlib
 import functools
@@ -19,15 +21,15 @@ from detecting import SLOW_SECONDS, WITHIN, Logs, get_acquainted, names_of, othe
 from failures import Islands
 from harness import BINARIES, Space, check, expect, expect_equal, new_key
 from hosted import hosted_names
-from order import Members, Record, ask
+from order import Members, Record, call
 
-CROWD = int(os.environ.get("TOGETHER_MEMBERS", 5000))
-# What building the crowd up may take, or bringing its table to an agent.
-CROWD_SECONDS = 30 + CROWD / 5000
+SWARM_MEMBERS = int(os.environ.get("TOGETHER_MEMBERS", 5000))
+# Time allowed to bootstrap the swarm, or to transfer its member table to an agent.
+SWARM_SECONDS = 30 + SWARM_MEMBERS / 5000
 DETECT = {"detect": f"{WITHIN:g}s"}
 
-# Datagrams that look sealed, so that each key is tried on them. The kernel cuts a send into 60 (UDP_SEGMENT): that is faster than
-# a shard reads. In waves, which leave the processor to other checks.
+# Sends datagrams that look encrypted, so the agent tries every key on them. The kernel splits each send into 60
+# datagrams (UDP_SEGMENT), which is faster than a shard reads. Pauses between bursts leave CPU time for other checks.
 FLOOD = """
 import socket, sys, time
 sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -40,76 +42,76 @@ for wave in range(400):
 
 
 @contextlib.contextmanager
-def overrun(stage, agent):
-    """Meanwhile the agent is sent more than it can take. It has a network namespace, whose counters show that."""
+def flooded(stage, agent):
+    """Floods the agent while the context is open. The UDP drop counters of its network namespace confirm the overload."""
     def lost():
         rows = pathlib.Path(f"/proc/{agent.process.pid}/net/udp").read_text().splitlines()[1:]
         return sum(int(row.split()[-1]) for row in rows)
     before = lost()
     flood = stage.spawn([*agent.prefix, sys.executable, "-c", FLOOD, agent.address], "flood.log")
     try:
-        stage.wait(f"the socket of {agent.name} runs over", lambda: (lost() > before, "nothing is lost"), 10)
+        stage.wait(f"the socket of {agent.name} overflows", lambda: (lost() > before, "no drops"), 10)
         yield
     finally:
         flood.kill()
 
 
 @check(120)
-def together_order_while_cut_off(stage):
-    """Events are ordered while a part of the cluster is cut off, the key is replaced on both sides, and shards are overrun.
+def together_order_survives_split_and_flood(stage):
+    """Ordering continues during a partition, a key rotation on both sides, and a flood.
 
-    So that part has to catch up on events whose tokens were made with a key that nobody has any more.
+    The side without the sequencer must then catch up on events whose tokens were made with a key that has been removed.
     """
     islands, members = Islands(stage), Members(stage)
     old, new = new_key(), new_key()
-    sequencer = members.placed(islands, "b", 1, members.sequencer)
-    near = members.placed(islands, "b", 2, members.agent)
-    far = members.placed(islands, "a", 1, functools.partial(members.agent, args=["-shards=2"]))
-    reader = members.placed(islands, "a", 2, members.agent)
+    sequencer = members.in_partition(islands, "b", 1, members.sequencer)
+    near = members.in_partition(islands, "b", 2, members.agent)
+    far = members.in_partition(islands, "a", 1, functools.partial(members.agent, args=["-shards=2"]))
+    reader = members.in_partition(islands, "a", 2, members.agent)
     serfs = [islands.agent(side, 3, "serf", profile="lan", handle=None) for side in "ab"]
     starlings = [sequencer, near, far, reader]
     for agent in starlings + serfs:
         (agent.directory / "keys").write_text(json.dumps([old]))
         agent.command.append(f"-keyring-file={agent.directory / 'keys'}")
     start_all(starlings + serfs)
-    members.working([sequencer])
+    members.wait_serving([sequencer])
     record = Record(stage)
     record.follow(starlings)
     change_keys(stage, serfs[0], "-install", new)
 
-    def change_on_both_sides(step, key, wanted):
-        """The commands miss the answers of the other side: the files say who has obeyed."""
-        def obeyed():
+    def change_on_both_sides(step, key, expected):
+        """The other side's responses are lost, so the keyring files show which agents have applied the change."""
+        def applied():
             for agent in near, serfs[0]:
                 agent.cli("keys", step, key)
-            behind = [agent.name for agent in starlings + serfs if re.findall(r'"(.+?)"', (agent.directory / "keys").read_text()) != wanted]
+            behind = [agent.name for agent in starlings + serfs if re.findall(r'"(.+?)"', (agent.directory / "keys").read_text()) != expected]
             return not behind, behind
-        stage.wait(f"all do keys {step}", obeyed, 20)
-        record.goes_on(f"events are ordered after keys {step}")
+        stage.wait(f"all agents apply keys {step}", applied, 20)
+        record.expect_progress(f"events are ordered after keys {step}")
 
     with record.publishing([near, far]):
-        record.goes_on("events are ordered")
+        record.expect_progress("events are ordered")
         islands.cut()
-        with overrun(stage, sequencer):
-            record.goes_on("events are ordered beside the sequencer")
+        with flooded(stage, sequencer):
+            record.expect_progress("events are ordered on the sequencer's side")
             change_on_both_sides("-use", new, [new, old])
         change_on_both_sides("-remove", old, [new])
         stage.expect_status([near], far.name, "failed", 40)
         behind = len(record.acknowledged()) - len(record.payloads(reader))
-        expect(behind > 0, "who is cut off lacks nothing")
-        with overrun(stage, far):
+        expect(behind > 0, "the partitioned reader missed no events")
+        with flooded(stage, far):
             islands.heal()
             record.must_publish(reader, "after")
-    record.judge()
+    record.verify()
     stage.expect_all_alive(starlings + serfs)
-    return f"{len(record.acknowledged())} events, {behind} of them caught up on"
+    return f"{len(record.acknowledged())} events, {behind} recovered after the partition"
 
 
 @check(90, about_time=True)
-def together_haproxy_loses_a_zone(stage):
-    """Twelve web servers in three zones, half of them beside serf. One zone falls silent, and later starts anew.
+def together_haproxy_drops_failed_zone(stage):
+    """Twelve web servers in three zones, half of them with Serf agents. One zone's agents are paused and later restarted.
 
-    Its web servers go on and note who still comes, so HAProxy's own checks are no help to it.
+    That zone's web servers keep running and record their requests, so HAProxy's own health checks cannot detect the failure.
     """
     options = {"profile": "wan", "handle": None}  # see detecting.py
     address = stage.addresses.take()
@@ -124,16 +126,16 @@ def together_haproxy_loses_a_zone(stage):
     everything = Logs(agents)
     load = Load(stage, address, 8000, clients=1)
 
-    def expect_serving(wanted):
+    def expect_serving(expected):
         since = time.monotonic()
-        stage.wait(f"{len(wanted)} servers get requests", lambda: ((seen := load.since(since)) >= set(names_of(wanted)), seen), 20)
+        stage.wait(f"{len(expected)} servers get requests", lambda: ((seen := load.since(since)) >= set(names_of(expected)), seen), 20)
     expect_serving(webs)
     died = time.monotonic()
     known = time_to_fail(agents, zone, lambda: [agent.pause() for agent in zone], 2.2 * WITHIN + SLOW_SECONDS)
     time.sleep(LAST_REQUEST_SECONDS + 1)
     expect_serving(others(webs, *zone))
     last = max(servers[agent].times[-1] for agent in zone) - died
-    expect(last <= known + LAST_REQUEST_SECONDS, f"the zone was known to be dead after {known:.1f} s, and got a request after {last:.1f} s")
+    expect(last <= known + LAST_REQUEST_SECONDS, f"the zone's failure was detected after {known:.1f} s, but it received a request after {last:.1f} s")
     for agent in zone:
         agent.kill()
         agent.start(join=[beside], wait=False)
@@ -141,14 +143,14 @@ def together_haproxy_loses_a_zone(stage):
     load.end()
     everything.expect_failed_only(names_of(zone))
     expect_equal([why for at, why in load.failures if at > died], [], "requests that failed")
-    return f"known everywhere after {known:.1f} s, its last request after {last:.1f} s"
+    return f"detected by all members after {known:.1f} s, last request after {last:.1f} s"
 
 
 @check(150, {"same-address": (True,), "other-address": (False,)})
-def together_gateway_replaced(stage, same_address):
-    """A gateway falls silent: its devices fail with it, for serf and in DNS. Another one starts with its file, and they are back.
+def together_new_gateway_restores_devices(stage, same_address):
+    """A gateway is paused and its devices fail with it, for Serf members and in DNS. A new gateway with the same file restores them.
 
-    At another address that takes a minute: as in memberlist, the failed keep their address for 30 s.
+    At a different address this takes a minute: as in memberlist, a failed member keeps its address for 30 s.
     """
     dig = consumers.program("bind9-dnsutils", "usr/bin/dig")
     ports = {f"meter-{number:02}": str(5000 + number) for number in range(12)}
@@ -161,23 +163,23 @@ def together_gateway_replaced(stage, same_address):
     first = stage.agent("starling", "gateway-1", **options)
     start_all([*viewers, first])
 
-    def expect_in_dns(wanted):
+    def expect_in_dns(expected):
         def answered():
             done = stage.run([dig.path, f"@{office.address}", "-p", "8600", "+short", "_meter._tcp.service.starling", "SRV",
                               "meter-00.node.starling", "A"], env=dig.environment)
             seen = sorted(words[2 if len(words) == 4 else 0] for words in map(str.split, done.stdout.splitlines()) if words)
-            return done.returncode == 0 and seen == sorted(wanted), seen
-        stage.wait(f"DNS has {len(wanted)} records", answered, 5)
+            return done.returncode == 0 and seen == sorted(expected), seen
+        stage.wait(f"DNS has {len(expected)} records", answered, 5)
 
     def expect_behind(gateway):
         for viewer in viewers:
             def there():
                 seen = viewer.members("-status=alive")
                 missing = [name for name in ports if seen.get(name, {}).get("addr") != f"{gateway.address}:7946"]
-                return not missing, f"not {missing}"
+                return not missing, f"missing {missing}"
             stage.wait(f"{viewer.name} sees the devices behind {gateway.name}", there, 120)
         expect_in_dns([gateway.address, *ports.values()])
-        expect_equal(hosted_names(gateway), sorted(ports), f"what {gateway.name} hosts")
+        expect_equal(hosted_names(gateway), sorted(ports), f"members hosted by {gateway.name}")
     expect_behind(first)
     get_acquainted(stage, viewers)
     logs = Logs(viewers)
@@ -196,67 +198,68 @@ def together_gateway_replaced(stage, same_address):
     return f"failed everywhere after {failed:.1f} s, back after {back:.1f} s"
 
 
-@check(3 * CROWD_SECONDS)
-def together_in_a_crowd(stage):
-    """Three agents join a swarm. With the page of one of them open, events and ordered events go round, and one agent crashes."""
-    space = Space(stage, "crowd")  # every swarm has the same addresses
+@check(3 * SWARM_SECONDS)
+def together_in_a_swarm(stage):
+    """Three agents join a swarm. One agent's web page stays open while events and ordered events spread and an agent crashes."""
+    space = Space(stage, "swarm")  # every swarm uses the same addresses
     page = browser_for(stage, space.prefix).page()
-    swarm = stage.spawn([*space.prefix, BINARIES["starling"], "swarm", f"-members={CROWD}", "-engines=4", "-threads=1", "-port=sockets",
-                         f"-period={max(5, CROWD // 20_000)}s", "-acts=wait 1h", "-no-view"], "swarm.log")
-    said = stage.directory / "swarm.log"
-    stage.wait("the swarm is built up", lambda: ("wait 1h" in said.read_text(), said.read_text()[-300:]), CROWD_SECONDS)
+    swarm = stage.spawn([*space.prefix, BINARIES["starling"], "swarm", f"-members={SWARM_MEMBERS}", "-engines=4", "-threads=1", "-transport=sockets",
+                         f"-probe-interval={max(5, SWARM_MEMBERS // 20_000)}s", "-scenario=wait 1h", "-no-view"], "swarm.log")
+    swarm_log = stage.directory / "swarm.log"
+    stage.wait("the swarm has bootstrapped", lambda: ("wait 1h" in swarm_log.read_text(), swarm_log.read_text()[-300:]), SWARM_SECONDS)
     members = Members(stage)
-    options = {"prefix": space.prefix, "args": [f"-members-max={CROWD + 64}", "-retry-join=127.77.0.1", "-retry-interval=1s", "-log-level=warn"]}
+    options = {"prefix": space.prefix, "args": [f"-members-max={SWARM_MEMBERS + 64}", "-retry-join=127.77.0.1", "-retry-interval=1s", "-log-level=warn"]}
     viewer = members.agent("viewer", config={"http_addr": "127.0.0.1:7380"}, **options)
     sequencer = members.sequencer("sequencer", **options)
-    speaker = members.agent("speaker", tags={"detect": "10s"}, **options)
-    agents = [viewer, sequencer, speaker]
+    sender = members.agent("sender", tags={"detect": "10s"}, **options)
+    agents = [viewer, sequencer, sender]
     times, last = [], time.monotonic()
 
-    def note(what):
+    def record_time(what):
         nonlocal last
         times.append(f"{what} {time.monotonic() - last:.1f} s")
         last = time.monotonic()
 
-    def expect_members(agent, least):
+    def expect_members(agent, minimum):
         def knows():
             with contextlib.suppress(OSError, EOFError):
-                seen = int(ask(agent, "stats")[1]["serf"]["members"])
-                return seen >= least, seen
+                seen = int(call(agent, "stats")[1]["serf"]["members"])
+                return seen >= minimum, seen
             return False, agent.log_tail()
-        stage.wait(f"{agent.name} knows {least} members", knows, CROWD_SECONDS)
+        stage.wait(f"{agent.name} knows {minimum} members", knows, SWARM_SECONDS)
     for agent in agents:
         agent.start(wait=False)
-        expect_members(agent, CROWD)
-    note("joined in")
-    # Gossip goes to members drawn by chance, nearly all of whom are the swarm's: the three would wait for a comparison of tables.
-    members.working([sequencer])
-    for agent, peer in (speaker, sequencer), (viewer, speaker), (viewer, sequencer):
+        expect_members(agent, SWARM_MEMBERS)
+    record_time("joined in")
+    # Gossip targets are random and nearly all in the swarm. Join the agents directly, or they would wait for
+    # anti-entropy.
+    members.wait_serving([sequencer])
+    for agent, peer in (sender, sequencer), (viewer, sender), (viewer, sequencer):
         stage.wait(f"{agent.name} joins {peer.name}",
-                   lambda: ((done := agent.cli("join", peer.address, seconds=CROWD_SECONDS)).returncode == 0, done.stdout), CROWD_SECONDS)
+                   lambda: ((done := agent.cli("join", peer.address, seconds=SWARM_SECONDS)).returncode == 0, done.stdout), SWARM_SECONDS)
     for agent in agents:
-        expect_members(agent, CROWD + len(agents))
-    note("acquainted in")
+        expect_members(agent, SWARM_MEMBERS + len(agents))
+    record_time("agents synchronized in")
     address = "http://127.0.0.1:7380/"
     page.open(address)
-    page.wait("typeof ready !== 'undefined' && ready", CROWD_SECONDS)
-    says(stage, page, f"All {page.run(f'count({CROWD + len(agents)})')} members are alive.", 10)
-    note("painted in")
+    page.wait("typeof ready !== 'undefined' && ready", SWARM_SECONDS)
+    says(stage, page, f"All {page.run(f'count({SWARM_MEMBERS + len(agents)})')} members are alive.", 10)
+    record_time("page rendered in")
 
-    speaker.do("event", "-coalesce=false", "deploy", "v42")
-    stage.wait("the page tells of the event", lambda: ("v42" in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
-    note("an event shown in")
+    sender.do("event", "-coalesce=false", "deploy", "v42")
+    stage.wait("the page shows the event", lambda: ("v42" in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
+    record_time("an event shown in")
     record = Record(stage)
     record.follow(agents)
-    with record.publishing([viewer, speaker]):
+    with record.publishing([viewer, sender]):
         stage.wait("a hundred events are ordered", lambda: (len(record.acknowledged()) >= 100, record.published[-1:]), 30)
-    record.judge()
-    note(f"{len(record.acknowledged())} ordered events everywhere in")
+    record.verify()
+    record_time(f"{len(record.acknowledged())} ordered events everywhere in")
 
-    speaker.kill()
-    says(stage, page, "speaker has failed.", 10)
-    note("a crash shown in")
-    page.picture(stage.directory / "crowd.png")
+    sender.kill()
+    says(stage, page, "sender has failed.", 10)
+    record_time("a crash shown in")
+    page.picture(stage.directory / "swarm.png")
     expect_clean(page, address)
-    expect(swarm.poll() is None, f"the swarm has ended: {said.read_text()[-300:]}")
-    return f"{CROWD} members: " + ", ".join(times)
+    expect(swarm.poll() is None, f"the swarm exited: {swarm_log.read_text()[-300:]}")
+    return f"{SWARM_MEMBERS} members: " + ", ".join(times)

@@ -8,7 +8,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-TEST(AcceptPause, GrowsWithEachFailureUpToASecond) {
+TEST(AcceptPause, DelayDoublesPerFailureUpToOneSecond) {
   AcceptPause pause;
   Instant now{};
   for (const int wanted : {5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000}) {
@@ -23,7 +23,7 @@ TEST(AcceptPause, GrowsWithEachFailureUpToASecond) {
   EXPECT_EQ(pause.until(), now + milliseconds(5));
 }
 
-TEST(AcceptPause, IsNotProlongedByWhatFailsMeanwhile) {
+TEST(AcceptPause, FailureDuringPauseDoesNotExtendIt) {
   AcceptPause pause;
   EXPECT_TRUE(pause.failed(ENFILE, Instant{}));
   EXPECT_FALSE(pause.failed(ENFILE, Instant{milliseconds(4)}));
@@ -32,7 +32,7 @@ TEST(AcceptPause, IsNotProlongedByWhatFailsMeanwhile) {
   EXPECT_TRUE(pause.active());
 }
 
-TEST(AcceptPause, APeerThatWentAwayIsNoReason) {
+TEST(AcceptPause, AbortedConnectionStartsNoPause) {
   AcceptPause pause;
   EXPECT_FALSE(pause.failed(ECONNABORTED, Instant{}));
   EXPECT_FALSE(pause.active());

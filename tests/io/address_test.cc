@@ -20,13 +20,13 @@ TEST(Address, TextRoundTrips) {
   }
 }
 
-TEST(Address, TheDefaultPortFillsIn) {
+TEST(Address, MissingPortUsesDefault) {
   EXPECT_EQ(to_text(parsed("10.0.0.1")), "10.0.0.1:7946");
   EXPECT_EQ(to_text(parsed("::1")), "[::1]:7946");
   EXPECT_EQ(to_text(parsed("[::1]")), "[::1]:7946");
 }
 
-TEST(Address, RefusesWhatIsNoAddress) {
+TEST(Address, RejectsMalformedText) {
   for (const char* text :
        {"", ":", "localhost:80", "1.2.3:80", "1.2.3.4:", "1.2.3.4:65536", "1.2.3.4:-1",
         "1.2.3.4:80x", "[::1", "[::1]80", "[::1]:", "[1.2.3.4]:80", "::1]:80", "1.2.3.4%lo:80",
@@ -36,7 +36,7 @@ TEST(Address, RefusesWhatIsNoAddress) {
   }
 }
 
-TEST(Address, AZoneIsANameOrANumber) {
+TEST(Address, ParsesZoneAsNameOrIndex) {
   const auto named = endpoint_from("[fe80::1%lo]:80", 0);
   ASSERT_TRUE(named);
   EXPECT_EQ(named->zone, Zone{1});
@@ -47,7 +47,7 @@ TEST(Address, AZoneIsANameOrANumber) {
   EXPECT_FALSE(is_link_local(parsed("::1").address));
 }
 
-TEST(Address, Ipv4IsGivenInFourBytesWhateverTheSocket) {
+TEST(Address, Ipv4RoundTripsAsFourBytesForBothSocketFamilies) {
   for (const int family : {AF_INET, AF_INET6}) {
     for (const char* text : {"1.2.3.4:5", "[::ffff:1.2.3.4]:5"}) {
       SocketAddress address;
@@ -58,7 +58,7 @@ TEST(Address, Ipv4IsGivenInFourBytesWhateverTheSocket) {
   }
 }
 
-TEST(Address, Ipv6HasNoWayOverAnIpv4Socket) {
+TEST(Address, RejectsIpv6ForIpv4Socket) {
   SocketAddress address;
   EXPECT_FALSE(to_socket_address(parsed("::1"), AF_INET, Zone::none, address));
   EXPECT_TRUE(to_socket_address(parsed("::1"), AF_INET6, Zone::none, address));
@@ -75,7 +75,7 @@ TEST(Address, OnlyLinkLocalAddressesGetTheZone) {
   EXPECT_EQ(reinterpret_cast<const sockaddr_in6&>(address.storage).sin6_scope_id, 0U);
 }
 
-TEST(Address, OtherFamiliesAreEmpty) {
+TEST(Address, NonIpFamilyYieldsEmptyEndpoint) {
   sockaddr_storage storage{};
   storage.ss_family = AF_UNIX;
   EXPECT_EQ(to_endpoint(storage), Endpoint{});

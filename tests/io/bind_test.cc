@@ -19,7 +19,7 @@ TransportOptions impatient(const Endpoint& taken) {
   return {.bind = taken, .bind_patience = Duration::zero()};
 }
 
-TEST(Bind, PortZeroGivesBothTheSameNumber) {
+TEST(Bind, PortZeroBindsUdpAndTcpToSamePort) {
   for (int i = 0; i < 20; ++i) {
     const auto sockets = bind_sockets(at("127.0.0.1:0"));
     ASSERT_TRUE(sockets) << sockets.error();
@@ -31,7 +31,7 @@ TEST(Bind, PortZeroGivesBothTheSameNumber) {
   }
 }
 
-TEST(Bind, SaysWhatIsTaken) {
+TEST(Bind, AddressInUseErrorNamesAddress) {
   const auto first = bind_sockets(at("127.0.0.1:0"));
   ASSERT_TRUE(first);
   const auto second = bind_sockets(impatient(first->bound));
@@ -39,13 +39,13 @@ TEST(Bind, SaysWhatIsTaken) {
   EXPECT_EQ(second.error(), "bind tcp " + to_text(first->bound) + ": address already in use");
 }
 
-TEST(Bind, WaitsForAnAddressThatIsGivenUpSoon) {
+TEST(Bind, RetriesUntilAddressIsReleased) {
   auto first = bind_sockets({.bind = loopback_v4()});
   ASSERT_TRUE(first);
   TransportOptions same;
   same.bind = first->bound;
   EXPECT_GE(same.bind_patience, std::chrono::seconds(1));
-  same.bind_patience = patience;  // who leaves may be held up
+  same.bind_patience = patience;  // the closing thread may be delayed
   std::thread leaving([&] {
     std::this_thread::sleep_for(std::chrono::milliseconds(400));
     first->datagrams.close();
@@ -56,8 +56,8 @@ TEST(Bind, WaitsForAnAddressThatIsGivenUpSoon) {
   EXPECT_TRUE(second) << second.error();
 }
 
-TEST(Bind, AnotherUdpSocketIsNotSharedWith) {
-  // Only the UDP half is taken.
+TEST(Bind, FailsIfOnlyUdpPortIsInUse) {
+  // Leave only the UDP port in use.
   auto first = bind_sockets({.bind = loopback_v4()});
   ASSERT_TRUE(first);
   first->listener.close();
@@ -66,7 +66,7 @@ TEST(Bind, AnotherUdpSocketIsNotSharedWith) {
   EXPECT_EQ(second.error(), "bind udp " + to_text(first->bound) + ": address already in use");
 }
 
-TEST(Bind, SaysWhenTheAddressIsNotOurs) {
+TEST(Bind, NonLocalAddressIsAnError) {
   const auto sockets = bind_sockets(at("192.0.2.1:0"));
   ASSERT_FALSE(sockets);
   EXPECT_EQ(sockets.error(), "bind tcp 192.0.2.1:0: cannot assign requested address");

@@ -19,7 +19,7 @@ TEST(MappedMemory, IsZeroedAlignedAndWritable) {
   EXPECT_EQ(bytes[12'345], std::byte{7});
 }
 
-TEST(MappedMemory, MovesItsBlock) {
+TEST(MappedMemory, MoveTransfersBlock) {
   auto memory = MappedMemory::map({.bytes = 4096});
   ASSERT_TRUE(memory);
   const std::byte* const start = memory->bytes().data();
@@ -30,13 +30,13 @@ TEST(MappedMemory, MovesItsBlock) {
   EXPECT_EQ(memory->bytes().data(), start);
 }
 
-TEST(MappedMemory, GivesBackWholePagesOfAPart) {
+TEST(MappedMemory, ReleasePagesZeroesOnlyWholePages) {
   auto memory = MappedMemory::map({.bytes = 16 * 4096});
   ASSERT_TRUE(memory);
   const MutableBytes bytes = memory->bytes();
   std::ranges::fill(bytes, std::byte{7});
   MappedMemory::give_back(bytes.subspan(100, 8 * 4096));
-  EXPECT_EQ(bytes[4095], std::byte{7}) << "the rest of the page is somebody else's";
+  EXPECT_EQ(bytes[4095], std::byte{7}) << "a partially covered page must keep its contents";
   EXPECT_EQ(bytes[4096], std::byte{0});
   EXPECT_EQ(bytes[8 * 4096 - 1], std::byte{0});
   EXPECT_EQ(bytes[8 * 4096], std::byte{7});
@@ -44,7 +44,7 @@ TEST(MappedMemory, GivesBackWholePagesOfAPart) {
   EXPECT_EQ(bytes[0], std::byte{7});
 }
 
-TEST(MappedMemory, SaysWhatItCouldNotMap) {
+TEST(MappedMemory, MapFailureReportsSizeAndCause) {
   const auto memory = MappedMemory::map({.bytes = std::size_t{1} << 62});
   ASSERT_FALSE(memory);
   EXPECT_EQ(memory.error(), "map 4611686018427387904 bytes of memory: cannot allocate memory");

@@ -17,7 +17,7 @@ namespace starling::io {
 
 namespace {
 
-// What containers do: io_uring_setup is answered with EPERM from here on, in this process.
+// Makes io_uring_setup fail with EPERM in this process, as container runtimes do.
 bool forbid_uring() {
   std::array<sock_filter, 4> program{{
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
@@ -34,29 +34,29 @@ TransportOptions loopback(TransportChoice choice) {
   return {.bind = {IpAddress::v4(127, 0, 0, 1), 0}, .choice = choice};
 }
 
-TEST(Open, SocketsWhenAskedFor) {
+TEST(Open, SocketsChoiceOpensSockets) {
   const auto opened = open_transport(loopback(TransportChoice::sockets));
   ASSERT_TRUE(opened) << opened.error();
   EXPECT_EQ(opened->transport->name(), "sockets");
-  EXPECT_EQ(opened->reason, "sockets: asked for");
+  EXPECT_EQ(opened->reason, "sockets: selected explicitly");
   EXPECT_NE(opened->transport->bound().port, 0);
 }
 
-TEST(Open, AutomaticAlwaysOpensAndSaysWhatItTook) {
+TEST(Open, AutomaticChoiceOpensAndReportsTransport) {
   const auto opened = open_transport(loopback(TransportChoice::automatic));
   ASSERT_TRUE(opened) << opened.error();
   EXPECT_TRUE(opened->reason.starts_with(std::string(opened->transport->name()) + ": "))
       << opened->reason;
 }
 
-TEST(Open, AContainerThatForbidsUringGetsSockets) {
+TEST(Open, FallsBackToSocketsWhenUringIsForbidden) {
   enum Verdict { fine = 0, no_filter = 10, wrong = 11 };
   const pid_t child = ::fork();
   ASSERT_GE(child, 0);
   if (child == 0) {
     if (!forbid_uring()) ::_exit(no_filter);
     constexpr std::string_view why =
-        "io_uring_setup: operation not permitted (switched off by the system or the container)";
+        "io_uring_setup: operation not permitted (disabled by the system or the container)";
     const auto automatic = open_transport(loopback(TransportChoice::automatic));
     const auto uring = open_transport(loopback(TransportChoice::uring));
     const bool right = automatic && automatic->transport->name() == "sockets" &&
@@ -71,7 +71,7 @@ TEST(Open, AContainerThatForbidsUringGetsSockets) {
   EXPECT_EQ(WEXITSTATUS(status), fine);
 }
 
-TEST(Open, ATakenAddressIsAnErrorForEveryChoice) {
+TEST(Open, AddressInUseFailsForEveryChoice) {
   const auto first = open_transport(loopback(TransportChoice::sockets));
   ASSERT_TRUE(first);
   for (const TransportChoice choice : {TransportChoice::sockets, TransportChoice::automatic}) {
@@ -84,7 +84,7 @@ TEST(Open, ATakenAddressIsAnErrorForEveryChoice) {
   }
 }
 
-TEST(Open, TheAddressOfAProcessThatWasKilledIsThereForTheNext) {
+TEST(Open, RebindsAddressOfKilledProcess) {
   int ends[2];
   ASSERT_EQ(::pipe(ends), 0);
   const pid_t child = ::fork();
@@ -105,7 +105,7 @@ TEST(Open, TheAddressOfAProcessThatWasKilledIsThereForTheNext) {
   ::kill(child, SIGKILL);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
   ASSERT_TRUE(told);
-  same.bind_patience = std::chrono::minutes(1);  // the kernel, too, may be busy
+  same.bind_patience = std::chrono::minutes(1);  // a busy kernel may be slow to release the sockets
   const auto next = open_transport(same);
   EXPECT_TRUE(next) << next.error();
 }

@@ -21,7 +21,7 @@ std::size_t run_of(std::initializer_list<std::uint32_t> sizes) {
   return Segmentation().run(packets_of(sizes));
 }
 
-TEST(Segmentation, TakesEqualSizesAndOneShorterAtTheEnd) {
+TEST(Segmentation, RunHasEqualSizesAndOneShorterLastPacket) {
   EXPECT_EQ(run_of({10}), 1U);
   EXPECT_EQ(run_of({10, 10, 10}), 3U);
   EXPECT_EQ(run_of({10, 10, 3, 3}), 3U);
@@ -29,19 +29,19 @@ TEST(Segmentation, TakesEqualSizesAndOneShorterAtTheEnd) {
   EXPECT_EQ(run_of({10, 11}), 1U);
 }
 
-TEST(Segmentation, StopsAtBlanksLeftEmpty) {
+TEST(Segmentation, RunEndsAtEmptyPacket) {
   EXPECT_EQ(run_of({0, 10}), 1U);
   EXPECT_EQ(run_of({10, 10, 0, 10}), 2U);
 }
 
-TEST(Segmentation, StopsAtAnotherPeer) {
+TEST(Segmentation, RunEndsAtDifferentDestination) {
   std::vector<TxPacket> packets = packets_of({10, 10, 10, 10});
   packets[2].to.port = 7947;
   EXPECT_EQ(Segmentation().run(packets), 2U);
   EXPECT_EQ(Segmentation().run(std::span(packets).subspan(2)), 1U);
 }
 
-TEST(Segmentation, KeepsTheKernelsBounds) {
+TEST(Segmentation, RunStaysWithinKernelLimits) {
   const std::vector<TxPacket> small(100, {.to = peer, .bytes = 10});
   EXPECT_EQ(Segmentation().run(small), 64U);
   const std::vector<TxPacket> large(100, {.to = peer, .bytes = 1400});
@@ -51,7 +51,7 @@ TEST(Segmentation, KeepsTheKernelsBounds) {
   EXPECT_EQ(run_of({65'507, 1}), 1U);
 }
 
-TEST(Segmentation, ARefusedSizeAndThoseAboveAreNotTriedAgain) {
+TEST(Segmentation, RefusalDisablesThatSizeAndLarger) {
   Segmentation segmentation;
   segmentation.refused(EMSGSIZE, 1400);
   EXPECT_EQ(segmentation.run(packets_of({1400, 1400})), 1U);
@@ -62,7 +62,7 @@ TEST(Segmentation, ARefusedSizeAndThoseAboveAreNotTriedAgain) {
   EXPECT_EQ(segmentation.run(packets_of({1, 1})), 1U);
 }
 
-TEST(Segmentation, TellsARefusalFromALoss) {
+TEST(Segmentation, DistinguishesRefusalFromOtherSendErrors) {
   EXPECT_TRUE(Segmentation::is_refusal(EINVAL));
   EXPECT_TRUE(Segmentation::is_refusal(EMSGSIZE));
   EXPECT_TRUE(Segmentation::is_refusal(EIO));

@@ -15,7 +15,7 @@ using Phase = StreamRows::Phase;
 
 std::string_view text_of(StreamRows::Task::Kind kind) {
   constexpr std::array<std::string_view, 6> names{"connect",    "write",      "read",
-                                                  "end output", "keep alive", "let go"};
+                                                  "end output", "keep alive", "close"};
   return names[static_cast<std::size_t>(kind)];
 }
 
@@ -25,7 +25,7 @@ std::string_view text_of(StreamEvent::Kind kind) {
   return names[static_cast<std::size_t>(kind)];
 }
 
-// Plays the shard and the port of a table for two streams of each kind.
+// Acts as both the shard and the transport of a table with streams_max = 2.
 class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
  protected:
   static constexpr StreamId dialled{7};
@@ -41,24 +41,24 @@ class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
     rows.submit({.kind = kind, .stream = id, .to = peer, .bytes = as_bytes(text)}, now);
   }
   void write(std::string_view text) { submit(StreamOp::Kind::write, dialled, text); }
-  // "connect 0, write 0": what the port is asked to do.
+  // Drains the transport's tasks and returns them as text: "connect 0, write 0".
   std::string tasks() {
     std::string all;
     while (const auto task = rows.next_task()) {
       if (!all.empty()) all += ", ";
       all += std::string(text_of(task->kind)) + " " + std::to_string(task->row);
-      if (task->kind == StreamRows::Task::Kind::let_go) rows.free(task->row);
+      if (task->kind == StreamRows::Task::Kind::close_socket) rows.free(task->row);
     }
     return all;
   }
-  // "connected, written": what the shard hears.
+  // Delivers the shard's events and returns them as text: "connected, written".
   std::string events() {
     said.clear();
     const std::size_t reported = rows.deliver(now, *this);
     EXPECT_EQ(reported == 0, said.empty());
     return said;
   }
-  // A dialled stream in row 0 that is open.
+  // Opens an outbound stream in row 0.
   void open_stream() {
     submit(StreamOp::Kind::connect);
     ASSERT_EQ(tasks(), "connect 0");
@@ -73,7 +73,7 @@ class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
   StreamId last{};
 };
 
-TEST_F(StreamRowsTest, CarriesAQuestionAndItsAnswer) {
+TEST_F(StreamRowsTest, CarriesRequestAndResponse) {
   open_stream();
   write("state?");
   EXPECT_EQ(tasks(), "write 0");
@@ -89,11 +89,11 @@ TEST_F(StreamRowsTest, CarriesAQuestionAndItsAnswer) {
   EXPECT_EQ(tasks(), "read 0");
   rows.peer_ended(0);
   EXPECT_EQ(events(), "closed");
-  EXPECT_EQ(tasks(), "let go 0");
+  EXPECT_EQ(tasks(), "close 0");
   EXPECT_TRUE(rows.idle());
 }
 
-TEST_F(StreamRowsTest, OneThatIsToLastLeavesItsPlaceToOthers) {
+TEST_F(StreamRowsTest, LongLivedStreamDoesNotCountAgainstLimit) {
   const auto come = [&] { return rows.accepted(peer).has_value(); };
   EXPECT_TRUE(come() && come() && !come());
   EXPECT_EQ(events(), "accepted, accepted");
@@ -105,14 +105,14 @@ TEST_F(StreamRowsTest, OneThatIsToLastLeavesItsPlaceToOthers) {
   EXPECT_EQ(events(), "accepted");
   submit(StreamOp::Kind::keep, last);
   EXPECT_EQ(tasks(), "keep alive 2");
-  EXPECT_FALSE(come()) << "only one of them may last";
+  EXPECT_FALSE(come()) << "only one stream may be long-lived";
   rows.peer_ended(1);
   EXPECT_EQ(events(), "closed");
-  EXPECT_EQ(tasks(), "let go 1");
-  EXPECT_FALSE(come()) << "it had taken no place";
+  EXPECT_EQ(tasks(), "close 1");
+  EXPECT_FALSE(come()) << "the closed stream did not count against streams_max";
 }
 
-TEST_F(StreamRowsTest, OurEndFollowsWhatIsBeingWritten) {
+TEST_F(StreamRowsTest, FinishHalfClosesAfterPendingWrite) {
   open_stream();
   write("bye");
   submit(StreamOp::Kind::finish);
@@ -126,7 +126,7 @@ TEST_F(StreamRowsTest, OurEndFollowsWhatIsBeingWritten) {
   EXPECT_EQ(events(), "closed");
 }
 
-TEST_F(StreamRowsTest, OurEndMayBeWantedBeforeThereIsAConnection) {
+TEST_F(StreamRowsTest, FinishBeforeConnectHalfClosesOnceConnected) {
   submit(StreamOp::Kind::connect);
   submit(StreamOp::Kind::finish);
   EXPECT_EQ(tasks(), "connect 0");
@@ -135,7 +135,7 @@ TEST_F(StreamRowsTest, OurEndMayBeWantedBeforeThereIsAConnection) {
   EXPECT_EQ(tasks(), "end output 0");
 }
 
-TEST_F(StreamRowsTest, ThePeersEndWaitsForOurAnswer) {
+TEST_F(StreamRowsTest, ClosedEventWaitsForPendingWrite) {
   open_stream();
   write("answer");
   rows.peer_ended(0);
@@ -144,7 +144,7 @@ TEST_F(StreamRowsTest, ThePeersEndWaitsForOurAnswer) {
   EXPECT_EQ(events(), "written, closed");
 }
 
-TEST_F(StreamRowsTest, AClosedStreamLingersUntilThePeerEnds) {
+TEST_F(StreamRowsTest, ClosedStreamLingersUntilPeerEnds) {
   open_stream();
   rows.received(0, as_bytes("never read"));
   submit(StreamOp::Kind::close);
@@ -152,15 +152,15 @@ TEST_F(StreamRowsTest, AClosedStreamLingersUntilThePeerEnds) {
   rows.received(0, as_bytes("dropped"));
   EXPECT_EQ(tasks(), "read 0");
   EXPECT_EQ(events(), "");
-  // The id is free at once.
+  // The id can be reused immediately.
   submit(StreamOp::Kind::connect);
   EXPECT_EQ(tasks(), "connect 1");
   rows.peer_ended(0);
   EXPECT_EQ(events(), "");
-  EXPECT_EQ(tasks(), "let go 0");
+  EXPECT_EQ(tasks(), "close 0");
 }
 
-TEST_F(StreamRowsTest, LingeringHasAnEnd) {
+TEST_F(StreamRowsTest, LingeringEndsAfterLingerMax) {
   open_stream();
   submit(StreamOp::Kind::finish);
   const auto accepted = rows.accepted(peer);
@@ -171,41 +171,41 @@ TEST_F(StreamRowsTest, LingeringHasAnEnd) {
   EXPECT_EQ(tasks(), "end output 0, end output 1");
   EXPECT_EQ(rows.next_due(), now + milliseconds(600));
   now = rows.next_due();
-  EXPECT_EQ(events(), "closed");  // the shard still knows that one
-  EXPECT_EQ(tasks(), "let go 0");
+  EXPECT_EQ(events(), "closed");  // the shard finished this stream but did not close it
+  EXPECT_EQ(tasks(), "close 0");
   now = rows.next_due();
   EXPECT_EQ(events(), "");
-  EXPECT_EQ(tasks(), "let go 1");
+  EXPECT_EQ(tasks(), "close 1");
   EXPECT_EQ(rows.next_due(), Instant::max());
 }
 
-TEST_F(StreamRowsTest, WhatIsNotWrittenIsAbandonedByClose) {
+TEST_F(StreamRowsTest, CloseAbandonsPendingWrite) {
   open_stream();
   write("half of it");
   rows.wrote(0, 4);
   submit(StreamOp::Kind::close);
-  EXPECT_EQ(tasks(), "write 0, let go 0");
+  EXPECT_EQ(tasks(), "write 0, close 0");
   EXPECT_EQ(events(), "");
 }
 
-TEST_F(StreamRowsTest, AFailureIsToldAfterWhatCameBefore) {
+TEST_F(StreamRowsTest, FirstFailureIsDeliveredAfterPendingInput) {
   open_stream();
   write("question");
   rows.failed(0, EPIPE);
   rows.received(0, as_bytes("no"));
   rows.failed(0, ECONNRESET);
-  rows.wrote(0, 1);  // late news of what went before
+  rows.wrote(0, 1);  // a late completion of the earlier write
   EXPECT_EQ(events(), "readable no, failed " + std::to_string(EPIPE));
 }
 
-TEST_F(StreamRowsTest, AFailedConnectIsAllThatIsSaid) {
+TEST_F(StreamRowsTest, FailedConnectDeliversOnlyFailedEvent) {
   submit(StreamOp::Kind::connect);
   rows.failed(0, ECONNREFUSED);
   EXPECT_EQ(events(), "failed " + std::to_string(ECONNREFUSED));
-  EXPECT_EQ(tasks(), "connect 0, let go 0");
+  EXPECT_EQ(tasks(), "connect 0, close 0");
 }
 
-TEST_F(StreamRowsTest, DialsBeyondTheLimitAreRefusedUnlessTheyWereClosed) {
+TEST_F(StreamRowsTest, ConnectsBeyondLimitFailUnlessAlreadyClosed) {
   for (std::uint32_t id = 0; id < 4; ++id) submit(StreamOp::Kind::connect, StreamId{id});
   EXPECT_EQ(tasks(), "connect 0, connect 1");
   submit(StreamOp::Kind::close, StreamId{3});
@@ -213,14 +213,14 @@ TEST_F(StreamRowsTest, DialsBeyondTheLimitAreRefusedUnlessTheyWereClosed) {
   EXPECT_EQ(last, StreamId{2});
 }
 
-TEST_F(StreamRowsTest, TheOldestThatLingersMakesBuffer) {
+TEST_F(StreamRowsTest, OldestLingeringStreamIsEvictedAtLimit) {
   for (int i = 0; i < 3; ++i) {
     ASSERT_TRUE(rows.accepted(peer));
     ASSERT_EQ(events(), "accepted");
     now += milliseconds(1);
     submit(StreamOp::Kind::close, last);
   }
-  EXPECT_EQ(tasks(), "end output 0, end output 1, end output 2, let go 0");
+  EXPECT_EQ(tasks(), "end output 0, end output 1, end output 2, close 0");
 }
 
 TEST_F(StreamRowsTest, PeersBeyondTheLimitAreNotAccepted) {
@@ -231,24 +231,24 @@ TEST_F(StreamRowsTest, PeersBeyondTheLimitAreNotAccepted) {
   EXPECT_FALSE(rows.accepted(peer));
 }
 
-TEST_F(StreamRowsTest, NewsOfAStreamThatIsOverChangeNothing) {
+TEST_F(StreamRowsTest, ResultsForEndedStreamAreIgnored) {
   open_stream();
   const std::uint32_t serial = rows[0].serial;
   write("bytes");
   submit(StreamOp::Kind::close);
-  // The port has not let go yet.
+  // The transport has not closed the socket yet.
   rows.wrote(0, 5);
   rows.received(0, as_bytes("late"));
   rows.peer_ended(0);
   rows.failed(0, ECANCELED);
   EXPECT_EQ(rows[0].phase, Phase::gone);
   EXPECT_EQ(events(), "");
-  EXPECT_EQ(tasks(), "write 0, let go 0");
+  EXPECT_EQ(tasks(), "write 0, close 0");
   EXPECT_EQ(rows[0].phase, Phase::free);
   EXPECT_NE(rows[0].serial, serial);
 }
 
-// A shard and a kernel that do whatever they may, in any order.
+// Simulates a shard and a kernel that perform random legal actions in random order.
 class Dice : public StreamTransport::Sink {
  public:
   explicit Dice(unsigned seed) : draw_(seed) {}
@@ -261,7 +261,7 @@ class Dice : public StreamTransport::Sink {
       EXPECT_FALSE(stream.open);
       stream.open = true;
     } else if (event.kind != StreamEvent::Kind::failed) {
-      EXPECT_TRUE(stream.open) << "it was never announced, or has ended";
+      EXPECT_TRUE(stream.open) << "the stream was never announced, or has already ended";
     }
     if (event.kind == StreamEvent::Kind::written) {
       EXPECT_TRUE(std::exchange(stream.writing, false));
@@ -275,21 +275,21 @@ class Dice : public StreamTransport::Sink {
     now_ += milliseconds(pick(300));
     pick(3) == 0 ? kernel() : shard();
     while (const auto task = rows_.next_task()) {
-      if (task->kind == StreamRows::Task::Kind::let_go) rows_.free(task->row);
+      if (task->kind == StreamRows::Task::Kind::close_socket) rows_.free(task->row);
     }
     if (pick(2) == 0) rows_.deliver(now_, *this);
   }
 
-  // Everything is closed and its time passes: no row may stay behind.
+  // Closes every stream, lets the linger time pass, and expects all rows to be free.
   void end() {
-    rows_.deliver(now_, *this);  // what was accepted and not yet announced
+    rows_.deliver(now_, *this);  // announces the streams that were just accepted
     for (const auto& [id, stream] : known_) submit(StreamOp::Kind::close, id);
     known_.clear();
     now_ += milliseconds(1'000);
     rows_.deliver(now_, *this);
     EXPECT_TRUE(known_.empty());
     while (const auto task = rows_.next_task()) {
-      if (task->kind == StreamRows::Task::Kind::let_go) rows_.free(task->row);
+      if (task->kind == StreamRows::Task::Kind::close_socket) rows_.free(task->row);
     }
     for (std::size_t row = 0; row < rows_.size(); ++row) EXPECT_EQ(rows_[row].phase, Phase::free);
     EXPECT_TRUE(rows_.idle());
@@ -358,7 +358,7 @@ class Dice : public StreamTransport::Sink {
   std::uint32_t next_id_ = 0;
 };
 
-TEST(StreamRows, InAnyOrderEveryRowIsFreeInTheEnd) {
+TEST(StreamRows, RandomOperationsLeaveAllRowsFree) {
   for (unsigned seed = 0; seed < 300 && !testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Dice dice(seed);

@@ -6,7 +6,7 @@ namespace starling::io {
 
 namespace {
 
-TEST(TransportOptions, NamesItsChoices) {
+TEST(TransportOptions, ParsesChoiceNames) {
   EXPECT_EQ(transport_choice_from("auto"), TransportChoice::automatic);
   EXPECT_EQ(transport_choice_from("uring"), TransportChoice::uring);
   EXPECT_EQ(transport_choice_from("sockets"), TransportChoice::sockets);

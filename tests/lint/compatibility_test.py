@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""docs/reference/serf-compatibility.md says the truth, as far as programs can tell: about flags, keys, commands and the RPC.
+"""Checks the flags, keys, commands and RPC commands in docs/reference/serf-compatibility.md against the programs.
 
   compatibility_test.py STARLING
 
-STARLING is the program. Serf is asked, too, where it is installed (or named by SERF).
+STARLING is the path of the starling program. Serf is also checked if it is on the PATH or named by SERF.
 """
 import json
 import os
@@ -19,12 +19,12 @@ ROOT = pathlib.Path(__file__).parents[2]
 STARLING = ""
 SERF = os.environ.get("SERF", shutil.which("serf") or "")
 VERDICTS = {"same", "more", "differs", "none", "own"}
-# Understood by Serf's agent, but not in its help.
+# Flags that Serf's agent accepts but does not list in its help.
 SERF_HIDDEN_FLAGS = {"-replay", "-tags-file"}
 
 
 def tables():
-    """Title -> {name: (verdict, remark)}, of the names in code spans."""
+    """Returns {section title: {name: (verdict, remark)}} for the table rows that start with a code span."""
     found, title = {}, ""
     for line in (ROOT / "docs/reference/serf-compatibility.md").read_text().splitlines():
         if line.startswith("## "):
@@ -32,7 +32,7 @@ def tables():
         row = re.fullmatch(r"\| `([^`]+)` \| (\w+) \| ?(.*?) ?\|", line)
         if row:
             names = found.setdefault(title, {})
-            assert row[1] not in names, f"{title}: {row[1]} twice"
+            assert row[1] not in names, f"{title}: {row[1]} is listed twice"
             names[row[1]] = (row[2], row[3])
     return found
 
@@ -57,41 +57,41 @@ class Compatibility(unittest.TestCase):
         self.tables = tables()
 
     def compare(self, title, ours):
-        """What starling has and what the table says it has."""
+        """Checks that the table lists exactly the names that starling supports."""
         claimed = {name for name, (verdict, _) in self.tables[title].items() if verdict != "none"}
         self.assertEqual(ours - claimed, set(), f"{title}: in the program, not in the table")
         self.assertEqual(claimed - ours, set(), f"{title}: in the table, not in the program")
 
     def compare_serf(self, title, theirs):
-        """What Serf has stands in the table, and what it lacks is not said to be the same."""
+        """Checks that the table lists all of Serf's names, and marks exactly the others as "own"."""
         table = self.tables[title]
-        self.assertEqual(theirs - set(table), set(), f"{title}: Serf has it, the table does not")
+        self.assertEqual(theirs - set(table), set(), f"{title}: in Serf, not in the table")
         for name, (verdict, _) in table.items():
             if name not in theirs | SERF_HIDDEN_FLAGS:
-                self.assertEqual(verdict, "own", f"{title}: {name} is not Serf's")
+                self.assertEqual(verdict, "own", f"{title}: {name} does not exist in Serf")
             if name in theirs:
-                self.assertNotEqual(verdict, "own", f"{title}: {name} is Serf's")
+                self.assertNotEqual(verdict, "own", f"{title}: {name} exists in Serf")
 
-    def test_verdicts(self):
+    def test_verdicts_are_valid_and_differences_have_a_reason(self):
         for title, rows in self.tables.items():
             for name, (verdict, remark) in rows.items():
                 self.assertIn(verdict, VERDICTS, f"{title}: {name}")
                 if verdict in ("differs", "none"):
                     self.assertTrue(remark, f"{title}: {name} needs a reason")
 
-    def test_flags(self):
+    def test_flags_match_starling(self):
         self.compare("Flags of the agent", flags_of(STARLING))
 
-    def test_commands(self):
+    def test_commands_match_starling(self):
         self.compare("Commands", commands_of(STARLING))
 
     @unittest.skipUnless(SERF, "serf is not installed")
-    def test_serfs_flags_and_commands(self):
+    def test_flags_and_commands_match_serf(self):
         self.compare_serf("Flags of the agent", flags_of(SERF))
         self.compare_serf("Commands", commands_of(SERF))
 
-    def test_keys(self):
-        """A key with null for a value is known or not, and means nothing else."""
+    def test_keys_match_starling(self):
+        """A key set to null has no effect, so the only possible error is an unknown key."""
         rows = self.tables["Keys of configuration files"]
         with tempfile.TemporaryDirectory() as directory:
             file = pathlib.Path(directory) / "all.json"
@@ -107,22 +107,22 @@ class Compatibility(unittest.TestCase):
         self.compare("Keys of configuration files", known)
 
     @unittest.skipUnless(SERF, "serf is not installed")
-    def test_serfs_keys(self):
-        """Serf's decoder complains of keys that it does not know, before it starts anything."""
+    def test_keys_match_serf(self):
+        """Serf's decoder reports unknown keys before the agent starts."""
         rows = self.tables["Keys of configuration files"]
         with tempfile.TemporaryDirectory() as directory:
             file = pathlib.Path(directory) / "all.json"
             file.write_text(json.dumps(dict.fromkeys(rows)))
-            # A faulty key makes sure that it ends here.
+            # The invalid key ensures that Serf exits instead of starting.
             file.write_text(json.dumps(dict.fromkeys([*rows, "no_such_key"])))
-            said = text_of(SERF, "agent", f"-config-file={file}")
-        listed = re.search(r"has invalid keys: (.*)", said)
-        self.assertTrue(listed, said)
+            output = text_of(SERF, "agent", f"-config-file={file}")
+        listed = re.search(r"has invalid keys: (.*)", output)
+        self.assertTrue(listed, output)
         unknown = set(listed[1].split(", ")) - {"no_such_key"}
         for name, (verdict, _) in rows.items():
             self.assertEqual(verdict == "own", name in unknown, f"{name} is {verdict}")
 
-    def test_rpc(self):
+    def test_rpc_commands_match_starling(self):
         source = (ROOT / "agent/rpc/session.cc").read_text()
         table = re.search(r"Command, \d+> commands(.*?)}};", source, re.DOTALL)[1]
         self.compare("RPC", set(re.findall(r'\("([a-z-]+)"\)', table)))

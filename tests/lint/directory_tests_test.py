@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""`scripts/test DIRECTORY [FILTER]` builds and runs what belongs to a directory, and names the directories where there is nothing.
+"""Tests that `scripts/test DIRECTORY [FILTER]` builds and runs a directory's tests, or lists the valid directories.
 
-Works on the build directory that it is run from: it builds the small programs of wire/base there.
+Uses the build directory given as the argument, and builds the small test programs of wire/base in it.
 """
 import pathlib
 import subprocess
@@ -21,18 +21,18 @@ class DirectoryTests(unittest.TestCase):
             self.assertIn(text, output)
         return output
 
-    def test_an_unknown_directory(self):
+    def test_unknown_directory_lists_valid_ones(self):
         output = self.check(["core/unknown"], 2, "no tests in 'core/unknown'", " core/swim ", " agent/rpc ")
         self.assertNotIn("tests/core", output)
 
-    def test_a_directory_however_it_is_written(self):
+    def test_equivalent_spellings_of_a_directory_are_accepted(self):
         for name in ("wire/base", "tests/wire/base/", "./wire/base"):
             self.check([name], 0, "[  PASSED  ]")
 
-    def test_one_source_and_a_filter(self):
+    def test_selects_by_source_file_and_by_filter(self):
         whole = self.check(["wire/base/types.cc", "*"], 0, "[  PASSED  ]")
         self.assertEqual(whole.count("[  PASSED  ]"), 1)
-        self.check(["wire/base", "Nothing.*"], 2, "no test in 'wire/base' is called 'Nothing.*'")
+        self.check(["wire/base", "Nothing.*"], 2, "no test in 'wire/base' matches 'Nothing.*'")
 
 
 if __name__ == "__main__":

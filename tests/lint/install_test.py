@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""What `meson install` puts where: the program, a manual page for each of its commands, completion for three shells.
+"""Tests what `meson install` installs: the program, a manual page per command, and completion for three shells.
 
-Installs what is built into a directory of its own: the program, what its build made besides, nothing else is built for it.
+Installs the existing build into a temporary directory, without rebuilding.
 """
 import os
 import pathlib
@@ -18,13 +18,13 @@ BUILD = None
 
 
 def commands_of(program):
-    """The names of the commands, as the help lists them."""
+    """Returns the command names listed by --help."""
     shown = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60).stderr
     return sorted(line.split()[0] for line in shown.splitlines() if line.startswith("    ") and line.strip())
 
 
-def typed(shell, setup, keys, wanted, seconds=120):
-    """What an interactive shell shows after `setup` and then `keys`; until `wanted` is there."""
+def typed(shell, setup, keys, expected, seconds=120):
+    """Types `setup` and then `keys` into an interactive shell. Returns the output once it contains `expected`."""
     child, terminal = pty.fork()
     if child == 0:
         os.environ.update(TERM="dumb", PS1="$ ", HOME="/nonexistent")
@@ -38,14 +38,14 @@ def typed(shell, setup, keys, wanted, seconds=120):
             if select.select([terminal], [], [], 0.2)[0]:
                 try:
                     shown += os.read(terminal, 4096)
-                except OSError:  # the shell has ended
+                except OSError:  # the shell has exited
                     break
     try:
         os.write(terminal, f"{setup}; echo re''ady\r".encode())
         read_until(b"ready")
         shown = b""
         os.write(terminal, keys.encode())
-        read_until(wanted.encode())
+        read_until(expected.encode())
     finally:
         os.close(terminal)
         os.kill(child, 9)
@@ -72,20 +72,20 @@ class Installed(unittest.TestCase):
         self.assertEqual(len(found), 1, f"{ending} in {sorted(self.files)}")
         return found[0]
 
-    def test_the_program_runs_from_there(self):
+    def test_installed_program_runs(self):
         done = subprocess.run([self.one("bin/starling"), "version"], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("Agent Protocol", done.stdout)
 
-    def test_each_command_has_its_page(self):
+    def test_each_command_has_a_manual_page(self):
         commands = commands_of(self.one("bin/starling"))
         self.assertGreater(len(commands), 20)
         pages = sorted(pathlib.Path(name).name for name in self.files if "/man/man1/" in name)
         self.assertEqual(pages, sorted(["starling.1", *(f"starling-{name}.1" for name in commands)]))
 
-    def test_pages_can_be_read(self):
+    def test_manual_pages_render_without_warnings(self):
         if not shutil.which("man"):
-            self.skipTest("there is no man")
+            self.skipTest("man is not installed")
         for name, path in self.files.items():
             if "/man/man1/" not in name:
                 continue
@@ -94,7 +94,7 @@ class Installed(unittest.TestCase):
             self.assertEqual((done.returncode, done.stderr), (0, ""), name)
             self.assertIn("starling", done.stdout)
 
-    def test_completion_is_where_shells_look(self):
+    def test_completion_scripts_are_in_standard_paths_and_parse(self):
         for shell, ending in (("bash", "bash-completion/completions/starling"), ("zsh", "zsh/site-functions/_starling"),
                               ("fish", "fish/vendor_completions.d/starling.fish")):
             path = self.one(ending)
@@ -104,26 +104,26 @@ class Installed(unittest.TestCase):
 
     def test_zsh_completes(self):
         if not shutil.which("zsh"):
-            self.skipTest("there is no zsh")
+            self.skipTest("zsh is not installed")
         directory = self.one("zsh/site-functions/_starling").parent
         setup = f"fpath=({directory} $fpath); autoload -U compinit; compinit -D -u"
-        for keys, wanted in (("starling memb\t", "members"), ("starling members -wat\t", "-watch"),
+        for keys, expected in (("starling memb\t", "members"), ("starling members -wat\t", "-watch"),
                              ("starling members -format=j\t", "json")):
-            self.assertIn(wanted, typed(["zsh", "-f", "-i"], setup, keys, wanted))
+            self.assertIn(expected, typed(["zsh", "-f", "-i"], setup, keys, expected))
 
     def test_fish_completes(self):
         if not shutil.which("fish"):
-            self.skipTest("there is no fish")
-        for words, wanted in (("starling memb", ["members"]), ("starling members -wat", ["-watch"])):
+            self.skipTest("fish is not installed")
+        for words, expected in (("starling memb", ["members"]), ("starling members -wat", ["-watch"])):
             done = subprocess.run(["fish", "--no-config", "-c",
                                    f"source {self.one('starling.fish')}; complete -C '{words}'"], capture_output=True,
                                   text=True, timeout=60, env=os.environ | {"HOME": self.directory.name})
-            self.assertEqual(([line.split("\t")[0] for line in done.stdout.splitlines()], done.stderr), (wanted, ""))
+            self.assertEqual(([line.split("\t")[0] for line in done.stdout.splitlines()], done.stderr), (expected, ""))
 
     def test_nothing_else_is_installed(self):
-        places = ("/bin/", "/man/man1/", "/completions/", "/site-functions/", "/vendor_completions.d/", "/starling/",
+        locations = ("/bin/", "/man/man1/", "/completions/", "/site-functions/", "/vendor_completions.d/", "/starling/",
                   "/libstarling.", "/starling.h", "/pkgconfig/starling.pc")
-        self.assertEqual([name for name in self.files if not any(place in f"/{name}" for place in places)], [])
+        self.assertEqual([name for name in self.files if not any(location in f"/{name}" for location in locations)], [])
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The lint checks themselves: a clean tree passes, and each kind of offence is caught in a tree made for it."""
+"""Tests the lint scripts: a clean tree passes, and each kind of violation is reported in a generated tree."""
 import json
 import pathlib
 import subprocess
@@ -35,31 +35,31 @@ def run(script, files, *arguments):
         return done.returncode, done.stdout + done.stderr
 
 
-class Floors(unittest.TestCase):
+class Layers(unittest.TestCase):
     def check(self, changes, expected):
         status, output = run("checks/layers.py", CLEAN | changes, "ROOT")
         self.assertEqual(status, 1 if expected else 0, output)
         self.assertIn(expected, output)
 
-    def test_clean(self):
+    def test_clean_tree_passes(self):
         self.check({}, "")
 
-    def test_upward(self):
+    def test_include_of_higher_layer_is_reported(self):
         self.check({"wire/word.h": '#include "core/swim/rules.h"\n'}, "wire/word.h:1: wire must not include core/swim")
-        self.check({"core/base/time.h": '#include "core/engine/shard.h"\n'}, "stands above")
-        self.check({"io/port.h": '  #  include "sim/world.h"\n'}, "stands above")
+        self.check({"core/base/time.h": '#include "core/engine/shard.h"\n'}, "higher layer")
+        self.check({"io/port.h": '  #  include "sim/world.h"\n'}, "higher layer")
 
-    def test_sideways(self):
-        self.check({"core/swim/rules.h": '#include "core/serf/tags.h"\n'}, "neighbour")
-        self.check({"io/uring/transport.h": '#include "io/sockets/transport.h"\n'}, "neighbour")
+    def test_include_of_sibling_layer_is_reported(self):
+        self.check({"core/swim/rules.h": '#include "core/serf/tags.h"\n'}, "sibling layer")
+        self.check({"io/uring/transport.h": '#include "io/sockets/transport.h"\n'}, "sibling layer")
 
-    def test_tests_are_above_everything(self):
-        self.check({"agent/agent.h": '#include "tests/support/pair.h"\n'}, "stands above")
+    def test_tests_are_the_top_layer(self):
+        self.check({"agent/agent.h": '#include "tests/support/pair.h"\n'}, "higher layer")
         self.check({"tests/wire/word_test.cc": '#include "agent/agent.h"\n'}, "")
 
-    def test_paths_start_at_the_root(self):
+    def test_include_paths_must_start_at_the_root(self):
         self.check({"wire/other.h": '#include "word.h"\n'}, "not a path from the root")
-        self.check({"wire/other.h": '#include "core/unknown/word.h"\n'}, "stands above")
+        self.check({"wire/other.h": '#include "core/unknown/word.h"\n'}, "higher layer")
         self.check({"core/swim/rules.h": '#include "order2/word.h"\n'}, "not a path from the root")
 
 
@@ -70,10 +70,10 @@ class Tidy(unittest.TestCase):
         self.assertEqual(status, 1 if expected else 0, output)
         self.assertIn(expected, output)
 
-    def test_clean(self):
+    def test_clean_tree_passes(self):
         self.check({}, "")
 
-    def test_banned_words(self):
+    def test_banned_constructs_are_reported(self):
         for directory, line, expected in [
             ("core/swim", "auto now = std::chrono::steady_clock::now();", "a clock"),
             ("sim", "std::thread thread;", "a thread"),
@@ -89,7 +89,7 @@ class Tidy(unittest.TestCase):
                 self.check({f"{directory}/bad.h": f"// one\n{line}\n"}, f"{directory}/bad.h:2:")
                 self.check({f"{directory}/bad.h": f"// one\n{line}\n"}, expected)
 
-    def test_where_the_words_belong(self):
+    def test_banned_constructs_are_accepted_where_allowed(self):
         self.check({"io/dpdk/eal.h": "rte_mbuf* packet;\n", "io/thread/pin.h": "std::thread thread;\n",
                     "agent/agent.h": "void f() { throw 1; }\n",
                     "core/base/arena.h": "void f(void* p) { ::new (p) int; }\nvoid* operator new(unsigned long);\n"}, "")
@@ -101,54 +101,57 @@ class Tidy(unittest.TestCase):
         self.check({"wire/meson.build": "files('sword.cc')\n"}, "wire/word.cc: no meson.build names it")
         self.check({"tests/meson.build": ""}, "tests/wire/word_test.cc: no meson.build names it")
 
-    def test_control_characters(self):
+    def test_control_characters_are_reported(self):
         self.check({"wire/word.h": "#pragma once\n\tint x;\n"}, "wire/word.h:2: control character 0x09")
         self.check({"README.md": "# title\x07\n"}, "control character 0x07")
 
-    def test_one_title(self):
+    def test_a_page_needs_exactly_one_title(self):
         self.check({"README.md": "# one\n# two\n"}, "README.md: 2 level-1 titles")
         self.check({"core/NOTES.md": "## none\n"}, "core/NOTES.md: 0 level-1 titles")
 
-    def test_short_shard(self):
+    def test_shard_impl_is_limited_to_400_lines(self):
         files = {"core/shard/shard_impl.cc": "\n" * 401, "core/meson.build": "files('shard/shard_impl.cc')\n",
                  "tests/core/shard/shard_impl_test.cc": "", "tests/core/meson.build": "files('shard/shard_impl_test.cc')\n"}
         self.check(files, "401 lines")
         self.check(files | {"core/shard/shard_impl.cc": "\n" * 400}, "")
 
-    def test_short_sources(self):
+    def test_sources_are_limited_to_500_lines(self):
         files = {"core/long.h": "\n" * 501}
         self.check(files, "core/long.h: 501 lines")
         self.check({"core/long.h": "\n" * 500}, "")
         self.check({"tests/core/long.h": "\n" * 501}, "tests/core/long.h: 501 lines")
         self.check({"bench/long.h": "\n" * 501}, "bench/long.h: 501 lines")
 
-    def test_parts_of_node(self):
-        self.check({"core/rounds/gossip.h": "int f(Node& node) { return node.gossiping.rounds; }\n"}, "")
-        self.check({"core/rounds/reap.h": "int f(Node& node) { return node.gossiping.rounds; }\n"},
-                   "core/rounds/reap.h:1: node.gossiping belongs to core/node/send and core/rounds/gossip")
+    def test_private_shard_state_field_is_reported_outside_its_owners(self):
+        self.check({"core/rounds/gossip.h": "int f(ShardState& shard) { return shard.gossiping.rounds; }\n"}, "")
+        self.check({"core/rounds/reap.h": "int f(ShardState& shard) { return shard.gossiping.rounds; }\n"},
+                   "core/rounds/reap.h:1: shard.gossiping belongs to core/node/send and core/rounds/gossip")
+
+    def test_private_field_that_no_longer_exists_is_reported(self):
+        self.check({"core/node/shard_state.h": "struct ShardState { int probing; };\n"}, "no field gossiping")
 
 
 class Headers(unittest.TestCase):
-    def test_clean_then_cached_then_broken(self):
+    def test_results_are_cached_until_a_header_changes(self):
         with tempfile.TemporaryDirectory() as cache:
             def check(files, *arguments):
                 return run("checks/headers.py", files, "--root", "ROOT", "--cache", cache, *arguments)
             end = "do not compile alone\n"
-            self.assertEqual(check(CLEAN), (0, f"3 headers, 1 proved by the build, 0 known from before, 0 {end}"))
-            self.assertEqual(check(CLEAN), (0, f"3 headers, 1 proved by the build, 2 known from before, 0 {end}"))
-            self.assertEqual(check(CLEAN, "--all"), (0, f"3 headers, 0 proved by the build, 2 known from before, 0 {end}"))
-            # Only the lowest header changes, and all that include it are compiled again.
+            self.assertEqual(check(CLEAN), (0, f"3 headers, 1 verified by the build, 0 cached, 0 {end}"))
+            self.assertEqual(check(CLEAN), (0, f"3 headers, 1 verified by the build, 2 cached, 0 {end}"))
+            self.assertEqual(check(CLEAN, "--all"), (0, f"3 headers, 0 verified by the build, 2 cached, 0 {end}"))
+            # Changing the lowest header recompiles every header that includes it.
             broken = CLEAN | {"wire/word.h": "#pragma once\nstd::size_t words();\n"}
             status, output = check(broken, "--all")
             self.assertEqual(status, 1)
             for name in ("wire/word.h", "core/swim/rules.h", "core/serf/tags.h"):
                 self.assertIn(f"{name} does not compile alone", output)
-            # What comes before the header may hide that it lacks something.
+            # An earlier include can hide a missing one, so such a source does not verify the header.
             broken |= {"wire/word.cc": '#include <cstddef>\n#include "wire/word.h"\n',
                        "tests/wire/word_test.cc": '#include <cstddef>\n#include "wire/word.h"\n'}
             self.assertIn("wire/word.h does not compile alone", check(broken)[1])
 
-    def test_a_header_without_guard(self):
+    def test_header_without_include_guard_is_reported(self):
         with tempfile.TemporaryDirectory() as cache:
             status, output = run("checks/headers.py", {"wire/word.h": "struct Word {};\n"}, "--root", "ROOT", "--cache", cache)
             self.assertEqual(status, 1)
@@ -156,11 +159,11 @@ class Headers(unittest.TestCase):
 
 
 class Format(unittest.TestCase):
-    def test_good_and_bad(self):
+    def test_check_accepts_formatted_and_rejects_unformatted_code(self):
         good = {"wire/word.h": "#pragma once\n\nstruct Word {};\n"}
         status, output = run("format", good, "--check", "--root", "ROOT")
         if status == 77:
-            self.skipTest("no clang-format")
+            self.skipTest("clang-format is not installed")
         self.assertEqual(status, 0, output)
         status, output = run("format", {"wire/word.h": "struct   Word{ };\n"}, "--check", "--root", "ROOT")
         self.assertNotEqual(status, 0)
@@ -176,14 +179,14 @@ class CountTests(unittest.TestCase):
             self.assertEqual(done.stdout.strip(), expected)
             return done.stderr
 
-    def test_shows_why_a_case_failed_long_before_the_end(self):
+    def test_prints_failure_followed_by_many_passing_tests(self):
         output = ("[ RUN      ] A.b\na_test.cc:7: Failure\n[  FAILED  ] A.b (1 ms)\n" + "[ RUN      ] A.c\n[       OK ] A.c (1 ms)\n" * 50 +
                   "[  PASSED  ] 50 tests.\n[  FAILED  ] 1 test, listed below:\n")
-        said = self.check([{"result": "FAIL", "stdout": output}], "50 1 0")
-        self.assertIn("a_test.cc:7", said)
-        self.assertNotIn("A.c", said)
+        printed = self.check([{"result": "FAIL", "stdout": output}], "50 1 0")
+        self.assertIn("a_test.cc:7", printed)
+        self.assertNotIn("A.c", printed)
 
-    def test_counts(self):
+    def test_counts_passed_failed_and_skipped_tests(self):
         googletest = "[  PASSED  ] 12 tests.\n[  SKIPPED ] 2 tests, listed below:\n"
         self.check([], "0 1 0")
         self.check([{"result": "OK", "stdout": "fine"}], "1 0 0")
@@ -195,16 +198,16 @@ class CountTests(unittest.TestCase):
 
 
 class Progress(unittest.TestCase):
-    def check(self, said, steps, expected):
+    def check(self, printed, steps, expected):
         with tempfile.TemporaryDirectory() as directory:
             log, output = pathlib.Path(directory) / "log", pathlib.Path(directory) / "output"
-            output.write_text(said)  # it tells of a pipe that is silent for a second
+            output.write_text(printed)  # a file, because the script prints extra progress if a pipe is idle for a second
             with output.open() as source:
                 done = subprocess.run([SCRIPTS / "checks/progress", "building", log, steps], stdin=source, capture_output=True, text=True)
             self.assertEqual([line.rsplit("  ", 1)[0].strip() for line in done.stdout.splitlines()], expected)
-            self.assertEqual(log.read_text(), said)
+            self.assertEqual(log.read_text(), printed)
 
-    def test_steps_of_ninja_and_packages(self):
+    def test_counts_ninja_and_apt_steps(self):
         self.check("[1/8] one\n[2/8] two\nwarning: odd\n[8/8] last\n", "0",
                    ["building  1 of 8", "building  2 of 8", "building  8 of 8"])
         self.check("Reading lists\nGet:1 x\nUnpacking x\nSetting up x\n", "3",
@@ -213,10 +216,10 @@ class Progress(unittest.TestCase):
 
 
 class Setup(unittest.TestCase):
-    def test_an_unknown_purpose(self):
+    def test_unknown_purpose_is_rejected(self):
         done = subprocess.run([SCRIPTS / "setup", "--check", "dinner"], capture_output=True, text=True)
         self.assertEqual((done.returncode, done.stdout), (2, ""))
-        self.assertIn("'dinner' is neither an option nor demo, build, package or test", done.stderr)
+        self.assertIn("unknown argument 'dinner': expected an option, demo, build, package or test", done.stderr)
 
 
 if __name__ == "__main__":

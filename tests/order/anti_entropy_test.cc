@@ -13,7 +13,8 @@ struct Comparing : testing::Test, DirectSender {
   void answer(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
   void send_to_anybody(Bytes note) override { sent.emplace_back(note.begin(), note.end()); }
 
-  // What a member that has come so far says to one that has not proven its address.
+  // Runs one exchange from an unverified member at `here` to a peer at `there`. Returns the overdue
+  // heads.
   Positions further(const Positions& here, const Positions& there) {
     for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [&] { return here; });
     std::vector<std::byte> buffer(sent.back().size());
@@ -24,7 +25,8 @@ struct Comparing : testing::Test, DirectSender {
           here, [&](const auto& head) { return head.first == topic && head.second >= mark; });
     };
     rounds.take(now, std::get<Heads>(*decode_order_message(out.written())), 2s, 0, has);
-    EXPECT_EQ(rounds.turn(now += 4s, [&] { return here; }), Positions{}) << "gossip may bring it";
+    EXPECT_EQ(rounds.turn(now += 4s, [&] { return here; }), Positions{})
+        << "gossip may still deliver it";
     return rounds.turn(now += 1s, [&] { return here; });
   }
 
@@ -33,21 +35,21 @@ struct Comparing : testing::Test, DirectSender {
   Instant now{};
 };
 
-TEST_F(Comparing, GoesOnEveryTenSecondsOrSo) {
+TEST_F(Comparing, RunsAboutEveryTenSeconds) {
   EXPECT_EQ(rounds.next_due(), Instant::max());
   for (; now < Instant{1'000s}; now += 100ms) rounds.turn(now, [] { return Positions{}; });
   EXPECT_NEAR(static_cast<double>(sent.size()), 100, 10);
   EXPECT_LT(sent.back().size(), 200u);
 }
 
-TEST_F(Comparing, ShowsWhatGossipShouldHaveBrought) {
+TEST_F(Comparing, ReportsHeadsThatGossipMissed) {
   const std::string unknown(topic_bytes_max, 'u');
   const Positions here{{"ahead", Hlc{9}}, {"behind", Hlc{5}}};
   const Positions there{{"ahead", Hlc{8}}, {"behind", Hlc{7}}, {unknown, Hlc{6}}};
   EXPECT_EQ(further(here, there), (Positions{{"behind", Hlc{7}}, {unknown, Hlc{6}}}));
 }
 
-TEST_F(Comparing, ComesToAnOldTopicAmongThousands) {
+TEST_F(Comparing, FindsOldTopicAmongThousands) {
   Positions here;
   for (int i = 0; i < 4'096; ++i) here.emplace_back("t" + std::to_string(i), Hlc{9});
   Positions there = here;
@@ -58,9 +60,9 @@ TEST_F(Comparing, ComesToAnOldTopicAmongThousands) {
   EXPECT_EQ(found, Positions{there[4'000]});
 }
 
-TEST_F(Comparing, AHeadThatHasComeShutsOutNoNewerOne) {
+TEST_F(Comparing, DeliveredHeadDoesNotBlockNewerOne) {
   std::array<std::byte, direct_message_bytes_max> buffer;
-  // Gossip is so slow that the first is still awaited when the second is told.
+  // The first head is still awaited when the second is reported.
   for (const Hlc head : {Hlc{8}, Hlc{9}}) {
     for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [] { return Positions{}; });
     Writer out(buffer);
@@ -72,7 +74,7 @@ TEST_F(Comparing, AHeadThatHasComeShutsOutNoNewerOne) {
   EXPECT_EQ(rounds.turn(now + 2min, [] { return Positions{}; }), (Positions{{"bill", Hlc{9}}}));
 }
 
-TEST_F(Comparing, TakesNoAnswerToNothing) {
+TEST_F(Comparing, IgnoresUnsolicitedResponse) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   begin_heads(DirectMessageKind::heads, out);

@@ -15,7 +15,7 @@ struct Entry {
   std::string payload = "p";
 };
 
-// The next batch behind what the archive has, as a sequencer makes it.
+// Builds the archive's next batch, as a sequencer would.
 Journal::Content batch_of(const Archive& archive, const std::vector<Entry>& entries) {
   std::vector<std::byte> buffer(batch_bytes_max);
   Writer out(buffer);
@@ -75,7 +75,7 @@ TEST(Archives, FindEventsByTopicAndBySubmission) {
   EXPECT_EQ(marks_between(archive, 102, 1'000), (std::vector<std::uint64_t>{}));
 }
 
-TEST(Archives, KnowTheLastOfASender) {
+TEST(Archives, TrackLastSubmissionPerSender) {
   Archive archive({});
   EXPECT_EQ(archive.last_submitted("web", "a"), Hlc{});
   ASSERT_TRUE(archive.add(batch_of(archive, {{"web", "b", 50, 100}, {"web", "b", 60, 101, 100}})));
@@ -86,8 +86,8 @@ TEST(Archives, KnowTheLastOfASender) {
   EXPECT_EQ(archive.forgotten(), Hlc{});
 }
 
-// Whoever is unknown after something was forgotten may have been marked then.
-TEST(Archives, KeepTheNewestAndRememberThatThereWasMore) {
+// After an eviction, a submission from an unknown sender may be a retry.
+TEST(Archives, EvictOldestAndKeepWatermark) {
   const std::string large(1'000, 'x');
   Archive archive({.bytes_max = 10'000});
   std::vector<Journal::Content> all;
@@ -104,10 +104,10 @@ TEST(Archives, KeepTheNewestAndRememberThatThereWasMore) {
   EXPECT_EQ(kept.back(), 149u);
   EXPECT_EQ(archive.topic("web")->events.size(), kept.size());
   EXPECT_EQ(archive.find("web", "n100", Hlc{50}), nullptr);
-  EXPECT_EQ(archive.forgotten(), Hlc{kept.front() - 51}) << "the last forgotten";
+  EXPECT_EQ(archive.forgotten(), Hlc{kept.front() - 51}) << "the last evicted submission";
   EXPECT_EQ(archive.last_submitted("web", "n149"), Hlc{99});
 
-  // The same from a journal that has only the last batches.
+  // A restart from only the last batches also yields a watermark.
   Archive restarted({});
   for (auto batch = all.end() - 3; batch != all.end(); ++batch) ASSERT_TRUE(restarted.add(*batch));
   EXPECT_EQ(restarted.forgotten(), Hlc{96});
@@ -126,13 +126,13 @@ TEST(Archives, HeadsOutliveTheEventsOfAQuietTopic) {
     ASSERT_TRUE(archive.add(all.back()));
   }
   Archive restarted({});
-  ASSERT_TRUE(restarted.add(all.back()));  // the only one that is needed
+  ASSERT_TRUE(restarted.add(all.back()));  // the only batch that is needed
   ASSERT_NE(restarted.topic("quiet"), nullptr);
   EXPECT_EQ(restarted.topic("quiet")->last, Hlc{100});
   EXPECT_TRUE(restarted.topic("quiet")->events.empty());
 }
 
-TEST(Archives, TakeOverWhatOthersKnow) {
+TEST(Archives, AdoptHigherHeadsFromPeers) {
   Archive archive({});
   ASSERT_TRUE(archive.add(batch_of(archive, {{"web", "a", 1, 100}})));
   archive.level("web", Hlc{90});
@@ -140,7 +140,7 @@ TEST(Archives, TakeOverWhatOthersKnow) {
   archive.level("web", Hlc{500});
   archive.level("db", Hlc{400});
   EXPECT_EQ(archive.last(), Hlc{500});
-  // The next batch says so, for the next start.
+  // The next batch persists the heads.
   const Journal::Content next = batch_of(archive, {{"web", "a", 2, 501, 500}});
   Archive restarted({});
   ASSERT_TRUE(restarted.add(next));
@@ -148,7 +148,7 @@ TEST(Archives, TakeOverWhatOthersKnow) {
   EXPECT_EQ(restarted.needed(), Hlc{501});
 }
 
-TEST(Archives, ForgetTheQuietestOfTooManyTopics) {
+TEST(Archives, EvictLongestIdleTopicAtLimit) {
   Archive archive({.bytes_max = 2'000, .topics_max = 3});
   std::uint64_t mark = 100;
   for (const char* const topic : {"a", "b", "c", "a", "d", "b", "a", "b", "c", "d"}) {
@@ -162,14 +162,14 @@ TEST(Archives, ForgetTheQuietestOfTooManyTopics) {
   EXPECT_NE(archive.topic("d"), nullptr);
 }
 
-TEST(Archives, RefuseWhatIsNoBatch) {
+TEST(Archives, RejectMalformedBatches) {
   Archive archive({});
   const Journal::Content good =
       batch_of(archive, {{"web", "a", 1, 100}, {"web", "a", 2, 101, 100}});
   ASSERT_TRUE(archive.add(good));
-  EXPECT_FALSE(archive.add(good)) << "its marks were there";
+  EXPECT_FALSE(archive.add(good)) << "its ids are already in use";
   EXPECT_EQ(archive.last(), Hlc{101});
-  // Cut off anywhere, it is refused, or it is a shorter batch.
+  // A truncated batch is either rejected or a valid shorter batch.
   for (std::size_t size = 0; size < good->size(); ++size) {
     Archive other({});
     const auto cut = std::make_shared<const std::vector<std::byte>>(

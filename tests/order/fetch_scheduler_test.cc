@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(FetchScheduler, AreAskedLessAndLessOften) {
+TEST(FetchScheduler, RetriesWithExponentialBackoff) {
   FetchScheduler questions;
   const std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{7}}};
   std::vector<Duration> asked;
@@ -22,7 +22,7 @@ TEST(FetchScheduler, AreAskedLessAndLessOften) {
   EXPECT_EQ(asked,
             (std::vector<Duration>{100ms, 300ms, 700ms, 1500ms, 3100ms, 6100ms, 9100ms, 12100ms}));
   EXPECT_EQ(questions.next_due(), Instant{15100ms});
-  // There is more: in a moment.
+  // More events exist, so the next request follows shortly.
   questions.answered(Instant{15s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
   EXPECT_EQ(questions.next_due(), Instant{15005ms});
   questions.turn(Instant{15s}, {},
@@ -31,7 +31,7 @@ TEST(FetchScheduler, AreAskedLessAndLessOften) {
   EXPECT_EQ(questions.next_due(), Instant::max());
 }
 
-TEST(FetchScheduler, OneFollowsAnAnswerOfManyNotesAndGoesToWhoHasAnswered) {
+TEST(FetchScheduler, MultipartResponseTriggersOneRequestToSameSequencer) {
   FetchScheduler questions;
   std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{100}}};
   std::vector<std::uint32_t> attempts;
@@ -52,16 +52,16 @@ TEST(FetchScheduler, OneFollowsAnAnswerOfManyNotesAndGoesToWhoHasAnswered) {
     }
     pass(20ms);
   };
-  pass(750ms);  // the third sequencer is the one that works
+  pass(750ms);  // only the third sequencer responds
   answer();
   EXPECT_EQ(attempts, (std::vector<std::uint32_t>{0, 1, 2, 2}));
   answer();
-  EXPECT_EQ(attempts.size(), 4u) << "the same notes again";
+  EXPECT_EQ(attempts.size(), 4u) << "duplicate messages trigger no request";
   pass(200ms);
-  EXPECT_EQ(attempts.back(), 3u) << "it has fallen silent";
+  EXPECT_EQ(attempts.back(), 3u) << "the sequencer has stopped responding";
 }
 
-TEST(FetchScheduler, APartOfAnAnswerSaysNothingOfThePartsBefore) {
+TEST(FetchScheduler, LaterPartDoesNotDeclareEarlierPartsLost) {
   const std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{7}}};
   const auto lost_until = [&](std::string_view topic, std::uint64_t after) {
     return FetchScheduler::lost_until({.topic = topic, .after = Hlc{after}, .until = Hlc{20}},
@@ -72,7 +72,7 @@ TEST(FetchScheduler, APartOfAnAnswerSaysNothingOfThePartsBefore) {
   EXPECT_EQ(lost_until("web", 7), Hlc{});
 }
 
-TEST(FetchScheduler, GoOnForHalfAMinuteWhileAnswersCannotBeUsed) {
+TEST(FetchScheduler, RetriesUnusableResponsesForThirtySeconds) {
   std::array<std::byte, direct_message_bytes_max> buffer, stamp_buffer;
   Writer out(buffer), stamp(stamp_buffer);
   encode_stamp(
@@ -91,11 +91,11 @@ TEST(FetchScheduler, GoOnForHalfAMinuteWhileAnswersCannotBeUsed) {
   EXPECT_FALSE(counts(100s, false));
   EXPECT_TRUE(counts(110s, true));
   EXPECT_FALSE(counts(120s, false));
-  EXPECT_FALSE(counts(121s, true, Hlc{})) << "a later note, of events that gossip has brought";
+  EXPECT_FALSE(counts(121s, true, Hlc{})) << "a later part whose events gossip has delivered";
   EXPECT_FALSE(counts(149s, false));
   EXPECT_TRUE(counts(150s, false));
   questions.answered(Instant{150s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
-  EXPECT_TRUE(counts(150s, false)) << "nor does each note of the answer take so long";
+  EXPECT_TRUE(counts(150s, false)) << "the timeout does not restart for each part";
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ constexpr Hlc after(Hlc mark, std::int64_t us) {
   return Hlc{to_number(mark) + static_cast<std::uint64_t>(us)};
 }
 
-TEST(Marks, FollowTheClockAndNeverStandStill) {
+TEST(HybridClock, FollowsWallClockAndAlwaysAdvances) {
   HybridClock clock;
   EXPECT_EQ(clock.next(now), now);
   EXPECT_EQ(clock.next(now), after(now, 1));
@@ -20,7 +20,7 @@ TEST(Marks, FollowTheClockAndNeverStandStill) {
   EXPECT_EQ(clock.next(after(now, 50)), after(now, 50));
 }
 
-TEST(Marks, AreGreaterThanWhatWasDelivered) {
+TEST(HybridClock, ExceedsDeliveredTimestamps) {
   HybridClock clock(7);
   clock.witness(after(now, 1'000), now);
   EXPECT_EQ(clock.next(now), after(now, 1'008));
@@ -28,13 +28,13 @@ TEST(Marks, AreGreaterThanWhatWasDelivered) {
   EXPECT_EQ(clock.next(now), after(now, 1'009));
 }
 
-TEST(Marks, OneWrongClockDoesNotMoveAll) {
+TEST(HybridClock, IgnoresTimestampsFarAhead) {
   HybridClock clock;
   clock.witness(after(now, 3'600'000'000), now);
   EXPECT_EQ(clock.next(now), now);
 }
 
-TEST(Chains, AreOfASendersLifeOrOfATopic) {
+TEST(Chains, ArePerSenderRunOrPerTopic) {
   const Stamp stamp{.topic = "web", .sender = "a", .mark = Hlc{9}, .first = Hlc{5}};
   const auto changed = [&](auto change) {
     Stamp other = stamp;
@@ -54,7 +54,7 @@ TEST(Chains, AreOfASendersLifeOrOfATopic) {
   EXPECT_EQ(chain_of(total), chain_of(of_another));
 }
 
-TEST(Chains, OfShortNamesDoNotMeet) {
+TEST(Chains, ShortNamesDoNotCollide) {
   std::set<ChainId> chains;
   for (const std::string_view sender : {"db1", "db2", "db3"}) {
     for (std::uint64_t first = 1; first <= 1'000; ++first) {

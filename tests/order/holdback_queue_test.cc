@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 
 constexpr std::array sender_orders{Order::fifo, Order::causal, Order::time};
 
-// Everything that could come was delivered.
+// Expects that every event that could arrive was delivered.
 void expect_complete(OrderWorld& world) {
   for (std::size_t i = 0; i < world.members(); ++i) {
     const OrderWorld::Member& member = world.member(i);
@@ -32,12 +32,12 @@ void publish_for(OrderWorld& world, int events, Duration each) {
   }
 }
 
-TEST(HoldbackQueue, KeepsEveryOrderWhateverGossipDoes) {
+TEST(HoldbackQueue, KeepsEveryOrderUnderReordering) {
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     SCOPED_TRACE(seed);
     OrderWorld world(seed, {});
     for (int i = 0; i < 5; ++i) world.add_member();
-    world.run(20s);  // clocks differ, so only now it is clear who owes what
+    world.run(20s);  // wait out the clock skew around the join time
     publish_for(world, 150, 30ms);
     world.run(10s);
     expect_complete(world);
@@ -45,7 +45,7 @@ TEST(HoldbackQueue, KeepsEveryOrderWhateverGossipDoes) {
   }
 }
 
-TEST(HoldbackQueue, AnnouncesWhatNobodyHasAnyMore) {
+TEST(HoldbackQueue, ReportsGapsForLostEvents) {
   std::uint64_t gaps = 0;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     SCOPED_TRACE(seed);
@@ -60,8 +60,8 @@ TEST(HoldbackQueue, AnnouncesWhatNobodyHasAnyMore) {
   EXPECT_GT(gaps, 20u);
 }
 
-// What was sent before a member joined holds it up for a moment only.
-TEST(HoldbackQueue, WaitsForNothingThatWasSentBeforeItJoined) {
+// Events from before joining delay a member only briefly.
+TEST(HoldbackQueue, DoesNotWaitForEventsSentBeforeJoining) {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     SCOPED_TRACE(seed);
     OrderWorld world(seed, {.slow = 0});
@@ -75,7 +75,7 @@ TEST(HoldbackQueue, WaitsForNothingThatWasSentBeforeItJoined) {
   }
 }
 
-TEST(HoldbackQueue, ARecordingThatIsPlayedBackDoesNothing) {
+TEST(HoldbackQueue, IgnoresReplayedEvents) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     SCOPED_TRACE(seed);
     OrderWorld world(seed, {});
@@ -97,7 +97,7 @@ TEST(HoldbackQueue, ARecordingThatIsPlayedBackDoesNothing) {
   }
 }
 
-TEST(HoldbackQueue, HoldsNoMoreThanItMay) {
+TEST(HoldbackQueue, StaysWithinHeldBytesLimit) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);
     OrderWorld world(seed, {.slow = 0.3, .lost = 0.02}, {.held_bytes_max = 4'000});
@@ -110,7 +110,7 @@ TEST(HoldbackQueue, HoldsNoMoreThanItMay) {
   }
 }
 
-TEST(HoldbackQueue, ForgetsQuietChainsWithoutHarm) {
+TEST(HoldbackQueue, EvictsIdleChainsWithoutGaps) {
   OrderWorld world(1, {.slow = 0}, {.chains_max = 8});
   for (int i = 0; i < 3; ++i) world.add_member();
   world.run(20s);

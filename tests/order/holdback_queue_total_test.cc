@@ -1,4 +1,4 @@
-// An inbox beside a sequencer.
+// The hold-back queue in total order and under clock skew.
 #include "order/holdback_queue.h"
 
 #include <gtest/gtest.h>
@@ -39,7 +39,7 @@ class Reading : public testing::Test, public HoldbackQueue::Reader {
          to);
   }
   void take(std::uint64_t mark, std::uint64_t before) { take(mark, before, mark, holdback); }
-  // By `sender`, in order by time.
+  // Receives an event from `sender` in timestamp order.
   void take_by_time(std::uint64_t mark, std::string_view sender = "a") {
     send({.order = Order::time,
           .topic = "t",
@@ -82,8 +82,8 @@ TEST_F(Reading, TotalOrderWaitsForTheSequencer) {
   EXPECT_EQ(holdback.positions(), (std::vector<std::pair<std::string, Hlc>>{{"bill", Hlc{40}}}));
 }
 
-// What came while the member was away shows only when somebody is asked.
-TEST_F(Reading, AfterARestartItAsksForTheEndOfTheTopic) {
+// Only a fetch reveals the events that were sent while the member was down.
+TEST_F(Reading, FetchesTopicHeadAfterRestart) {
   holdback.resume("bill", Hlc{10});
   ASSERT_EQ(holdback.missing().size(), 1u);
   holdback.ends("bill", Hlc{10});
@@ -95,7 +95,7 @@ TEST_F(Reading, AfterARestartItAsksForTheEndOfTheTopic) {
   holdback.ends("other", Hlc{20});
 }
 
-TEST_F(Reading, GoesOnWithAGapWhenToldTo) {
+TEST_F(Reading, SkipContinuesWithGap) {
   holdback.resume("bill", Hlc{10});
   take(30, 20);
   EXPECT_TRUE(holdback.has("bill", Hlc{10}) && holdback.has("bill", Hlc{30}));
@@ -107,7 +107,7 @@ TEST_F(Reading, GoesOnWithAGapWhenToldTo) {
   EXPECT_EQ(told.size(), 2u);
 }
 
-TEST_F(Reading, TheSequencerSaysWhatItKeepsNoLonger) {
+TEST_F(Reading, ReportsGapsForEventsTheSequencerEvicted) {
   holdback.resume("bill", Hlc{10});
   take(30, 20);
   take(40, 30);
@@ -121,7 +121,7 @@ TEST_F(Reading, TheSequencerSaysWhatItKeepsNoLonger) {
   holdback.lost("other", Hlc{50});
 }
 
-TEST_F(Reading, WhatTheSequencerMarksAfterAllIsNotDeliveredTwice) {
+TEST_F(Reading, FallbackEventSequencedLaterIsDeliveredOnce) {
   holdback.joined(clock);
   send({.order = Order::fifo, .topic = "bill", .sender = "a", .mark = Hlc{7}, .first = Hlc{7}},
        holdback);
@@ -130,30 +130,30 @@ TEST_F(Reading, WhatTheSequencerMarksAfterAllIsNotDeliveredTwice) {
   EXPECT_EQ(told, (Told{"7", "60"}));
 }
 
-// It is not told what was ordered before, though the sequencer still has it.
-TEST_F(Reading, ANewMemberBeginsWhereTheTopicIs) {
+// Earlier events are not delivered, although the sequencer retains them.
+TEST_F(Reading, NewMemberStartsAtCurrentPosition) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock);
   take(start, start - 60'000'000);
   take(start + 1, start);
   take(start - 60'000'000, start - 70'000'000);
   EXPECT_EQ(told, (Told{text(start), text(start + 1)}));
-  // But what was ordered since it came, it wants.
+  // Events sequenced since joining are expected.
   HoldbackQueue later{HoldbackLimits{}, *this};
   later.joined(Hlc{25});
   EXPECT_TRUE(later.missing().empty());
 }
 
-// Its clock may be ahead of the sequencer's, and what was sent since it came may arrive swapped.
-TEST_F(Reading, TheFirstEventsOfANewMemberMayBeSwapped) {
+// The local clock may be ahead of the sequencer's, and events may be reordered.
+TEST_F(Reading, NewMemberReordersItsFirstEvents) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock) - 5'000'000;
   take(start + 2, start + 1);
   take(start + 1, start - 60'000'000);
   EXPECT_EQ(told, (Told{text(start + 1), text(start + 2)}));
-  EXPECT_TRUE(holdback.missing().empty()) << "or it would be told of the past";
+  EXPECT_TRUE(holdback.missing().empty()) << "otherwise past events would be fetched";
 }
-TEST_F(Reading, WhatWasSentBeforeANewMemberCameHoldsNothingUpForLong) {
+TEST_F(Reading, PredecessorFromBeforeJoiningDelaysOnlyBriefly) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock) - 5'000'000;
   take(start + 2, start + 1);
@@ -164,8 +164,7 @@ TEST_F(Reading, WhatWasSentBeforeANewMemberCameHoldsNothingUpForLong) {
   EXPECT_EQ(told.size(), 2u);
 }
 
-// One clock that is an hour ahead does not end the order by time.
-TEST_F(Reading, AWrongClockIsNoMeasure) {
+TEST_F(Reading, FastClockDoesNotBreakTimestampOrder) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock);
   take_by_time(start + 3'600'000'000);
@@ -177,10 +176,10 @@ TEST_F(Reading, AWrongClockIsNoMeasure) {
                         std::to_string(start + 2'000'002)}));
 }
 
-// One of its first events was on its way when it joined, and the sequencer has it.
+// One of the first events was in flight when the member joined, and the sequencer has it.
 class FirstEvents : public Reading, public testing::WithParamInterface<bool> {};
 
-TEST_P(FirstEvents, WhatLacksBetweenThemIsAskedFor) {
+TEST_P(FirstEvents, HoleBetweenThemIsFetched) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock) - 100'000;
   const bool swapped = GetParam();
@@ -195,8 +194,7 @@ TEST_P(FirstEvents, WhatLacksBetweenThemIsAskedFor) {
 }
 INSTANTIATE_TEST_SUITE_P(Swapped, FirstEvents, testing::Bool());
 
-// What was sent since it came, and is lost on the way, the sequencer has.
-TEST_F(Reading, ANewMemberAsksForWhatItMissesFromTheBeginning) {
+TEST_F(Reading, NewMemberFetchesLostFirstEvent) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock);
   pass(2s);
@@ -207,13 +205,13 @@ TEST_F(Reading, ANewMemberAsksForWhatItMissesFromTheBeginning) {
   pass(4s);
   EXPECT_EQ(told, Told{});
   ASSERT_EQ(holdback.missing().size(), 1u);
-  EXPECT_GE(holdback.missing()[0].after, Hlc{start}) << "nothing of the past";
+  EXPECT_GE(holdback.missing()[0].after, Hlc{start}) << "no events from before joining";
   EXPECT_LT(holdback.missing()[0].after, Hlc{lost});
   take(lost, start - 60'000'000);
   EXPECT_EQ(told, (Told{text(lost), text(next)}));
 }
 
-// Our clock is an hour off, or that of who marks the events.
+// The local clock and the remote clock differ by an hour.
 class WrongClocks : public Reading, public testing::WithParamInterface<std::int64_t> {
  protected:
   void SetUp() override {
@@ -230,21 +228,21 @@ class WrongClocks : public Reading, public testing::WithParamInterface<std::int6
           .first = Hlc{there - 600'000'000}},
          holdback);
   }
-  std::uint64_t there = 0;  // what the other clock says
+  std::uint64_t there = 0;  // the remote clock
 };
 
-TEST_P(WrongClocks, TellANewMemberNothingOfThePast) {
+TEST_P(WrongClocks, NewMemberReceivesNoPastEvents) {
   take(there, there - 300'000'000);
   EXPECT_EQ(told, (Told{text(there)}));
   EXPECT_TRUE(holdback.missing().empty());
 }
-TEST_P(WrongClocks, AreNoReasonForAGap) {
+TEST_P(WrongClocks, CauseNoGap) {
   take_from_sender(there, there - 300'000'000);
   EXPECT_EQ(told, (Told{text(there)}));
   pass(1min);
   EXPECT_EQ(told.size(), 1u);
 }
-TEST_P(WrongClocks, LetTheFirstEventsBeSwapped) {
+TEST_P(WrongClocks, FirstEventsAreStillReordered) {
   const Told both{text(there + 1), text(there + 2)};
   take(there + 2, there + 1);
   take(there + 1, there - 300'000'000);
@@ -257,8 +255,8 @@ TEST_P(WrongClocks, LetTheFirstEventsBeSwapped) {
 }
 INSTANTIATE_TEST_SUITE_P(Hours, WrongClocks, testing::Values(-1, 1));
 
-// Ours is an hour behind when we join, and then somebody sets it right.
-TEST_F(Reading, AClockThatIsSetAfterTheStartBringsNothingOfThePast) {
+// The local clock is an hour behind at the join and is then corrected.
+TEST_F(Reading, ClockStepAfterJoinFetchesNoPastEvents) {
   const std::uint64_t right = to_number(clock) + 3'600'000'000;
   holdback.joined(clock);
   pass(1s);
@@ -270,9 +268,8 @@ TEST_F(Reading, AClockThatIsSetAfterTheStartBringsNothingOfThePast) {
   EXPECT_TRUE(holdback.missing().empty());
 }
 
-// The clock of one sender is set back: its events are told at once, and the others keep their
-// order.
-TEST_F(Reading, AClockThatIsSetBackMakesLateEvents) {
+// That sender's events are delivered immediately, and other events keep their order.
+TEST_F(Reading, SenderClockSetBackYieldsLateEvents) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock);
   take_by_time(start, "a");
@@ -288,8 +285,8 @@ TEST_F(Reading, AClockThatIsSetBackMakesLateEvents) {
   EXPECT_EQ(told[4], text(start + 3));
 }
 
-// Somebody has recorded an event by time, and sends it again after thousands of others.
-TEST_F(Reading, AnOldRepeatIsNoLateEvent) {
+// A recorded event is replayed after thousands of others.
+TEST_F(Reading, OldDuplicateIsNotDeliveredAsLate) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock);
   for (std::uint64_t i = 0; i < 20'000; ++i) {
@@ -303,8 +300,8 @@ TEST_F(Reading, AnOldRepeatIsNoLateEvent) {
   EXPECT_EQ(told.size(), 20'000u) << told.back();
 }
 
-// Whoever has the cluster's key can say that events are lost, but not silence a topic.
-TEST_F(Reading, ALieAboutWhatIsLostEndsWithTheNextEvent) {
+// A holder of the gossip key can claim that events are lost, but cannot silence a topic.
+TEST_F(Reading, FalseLossReportEndsWithNextEvent) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock);
   holdback.resume("bill", Hlc{start});
@@ -312,7 +309,8 @@ TEST_F(Reading, ALieAboutWhatIsLostEndsWithTheNextEvent) {
   holdback.lost("bill", Hlc{start + 3'600'000'000});
   holdback.ends("bill", Hlc{start + 3'600'000'000});
   EXPECT_EQ(told.size(), 1u) << "a gap";
-  EXPECT_EQ(holdback.positions().at(0).second, Hlc{start}) << "or it would outlive a restart";
+  EXPECT_EQ(holdback.positions().at(0).second, Hlc{start})
+      << "otherwise it would survive a restart";
   const std::uint64_t next = to_number(clock);
   take(next, start);
   EXPECT_EQ(told.back(), text(next));
@@ -320,8 +318,8 @@ TEST_F(Reading, ALieAboutWhatIsLostEndsWithTheNextEvent) {
   EXPECT_EQ(told.back(), text(next + 1));
 }
 
-// It drops the newest, and asks for them when their turn comes.
-TEST_F(Reading, TotalOrderHoldsNoMoreThanItMay) {
+// The newest events are dropped and fetched again later.
+TEST_F(Reading, TotalOrderStaysWithinHeldBytesLimit) {
   constexpr std::size_t held_bytes_max = 1'500;
   HoldbackQueue small{{.held_bytes_max = held_bytes_max}, *this};
   small.resume("bill", Hlc{10});
@@ -332,7 +330,7 @@ TEST_F(Reading, TotalOrderHoldsNoMoreThanItMay) {
   }
   EXPECT_EQ(told, Told{});
   take(20, 10, 20, small);
-  EXPECT_GT(told.size(), 2u) << "it had kept the oldest";
+  EXPECT_GT(told.size(), 2u) << "the oldest events were kept";
   EXPECT_LT(told.size(), 10u);
   while (!small.missing().empty()) {
     const std::uint64_t after = to_number(small.missing()[0].after);
@@ -344,7 +342,7 @@ TEST_F(Reading, TotalOrderHoldsNoMoreThanItMay) {
   EXPECT_EQ(told, all);
 }
 
-TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
+TEST_F(Reading, EvictedTopicIsRemovedAfterItsLastTimedEvent) {
   HoldbackQueue small{{.chains_max = 4}, *this};
   small.joined(clock);
   for (std::uint64_t i = 0; i < 100; ++i) {
@@ -357,7 +355,7 @@ TEST_F(Reading, ATopicGoesWithItsLastEventByTime) {
   EXPECT_LE(small.topics().size(), 4u);
 }
 
-TEST_P(WrongClocks, DoNotSayWhereATopicBeginsThatWasHeardOf) {
+TEST_P(WrongClocks, DoNotAffectStartOfReportedTopic) {
   pass(60s);
   const Hlc joined{there}, last{there + 30'000'000}, there_now{there + 60'000'000};
   holdback.joined(Hlc{to_number(clock) - 60'000'000});
@@ -367,7 +365,7 @@ TEST_P(WrongClocks, DoNotSayWhereATopicBeginsThatWasHeardOf) {
   holdback.begins(now, clock, "bill", there_now, last);
   ASSERT_EQ(holdback.missing().size(), 1u);
   EXPECT_EQ(holdback.missing()[0].after, joined);
-  EXPECT_TRUE(holdback.heads().empty()) << "a new sequencer would take that for an event's mark";
+  EXPECT_TRUE(holdback.heads().empty()) << "a new sequencer would mistake it for an event id";
   take(to_number(last), 0);
   EXPECT_EQ(told, Told{text(to_number(last))});
   holdback.heard_of("bill", last);
@@ -376,8 +374,8 @@ TEST_P(WrongClocks, DoNotSayWhereATopicBeginsThatWasHeardOf) {
   EXPECT_EQ(holdback.missing().size(), 1u);
 }
 
-// It is set an hour ahead, and the sequencer that answers was replaced before the last event.
-TEST_F(Reading, AClockThatIsSetBringsNothingOfATopicsPast) {
+// The clock is set an hour ahead, and the responding sequencer was deposed before the last event.
+TEST_F(Reading, ClockStepFetchesNoPastEventsOfReportedTopic) {
   holdback.joined(clock);
   pass(1s);
   now += 1s;
@@ -389,7 +387,7 @@ TEST_F(Reading, AClockThatIsSetBringsNothingOfATopicsPast) {
   EXPECT_EQ(holdback.missing()[0].after, last);
 }
 
-TEST_F(Reading, KeepsLittleOfTopicsThatNoSequencerKnows) {
+TEST_F(Reading, UnknownReportedTopicsAreBounded) {
   holdback.joined(clock);
   holdback.heard_of("bill", clock);
   holdback.begins(now, clock, "bill", clock, Hlc{});
@@ -404,7 +402,7 @@ TEST_F(Reading, KeepsLittleOfTopicsThatNoSequencerKnows) {
   EXPECT_NE(holdback.missing().at(0).topic, "bill");
 }
 
-// The first event of its sender, in causal order.
+// The stamp of a sender's first causal event.
 Stamp causal_by(std::string_view sender, Hlc mark, std::vector<Dependency> seen = {}) {
   Stamp stamp{.order = Order::causal, .topic = "t", .sender = sender, .mark = mark, .first = mark};
   std::ranges::sort(seen, {}, &Dependency::chain);
@@ -412,8 +410,8 @@ Stamp causal_by(std::string_view sender, Hlc mark, std::vector<Dependency> seen 
   return stamp;
 }
 
-// Nobody can name what a fast clock has marked, so that cannot stand for what it names.
-TEST_F(Reading, AFastClockCutsNoOrderBetweenOthers) {
+// An event from a fast clock cannot be named, so it must not cover its own dependencies.
+TEST_F(Reading, FastClockDoesNotBreakCausalOrderOfOthers) {
   const Stamp question = causal_by("a", clock);
   send(question, holdback);
   send(causal_by("fast", Hlc{to_number(clock) + 2 * hlc_lead_max},
@@ -425,9 +423,9 @@ TEST_F(Reading, AFastClockCutsNoOrderBetweenOthers) {
   }));
 }
 
-TEST_F(Reading, WhatIsSurelyMissingCountsWhereverItIsNamed) {
+TEST_F(Reading, AnyCertainlyMissingDependencyWaitsGapTime) {
   holdback.joined(clock);
-  const Hlc early{to_number(clock) + 1};  // by another clock this may be before we joined
+  const Hlc early{to_number(clock) + 1};  // with clock skew, possibly before the join
   pass(60s);
   const Hlc late{to_number(clock) - 1};
   send(causal_by("a", clock, {{ChainId{1}, early}, {ChainId{2}, late}}), holdback);

@@ -23,7 +23,7 @@ class MapFiles : public testing::Test {
   LwwMap map_{{}};
 };
 
-TEST_F(MapFiles, BringBackTheMap) {
+TEST_F(MapFiles, RoundTrip) {
   const auto file = MapFile::read(write_map_file(map_, noon));
   ASSERT_TRUE(file) << file.error();
   EXPECT_EQ(file->written(), noon);
@@ -35,14 +35,14 @@ TEST_F(MapFiles, BringBackTheMap) {
   EXPECT_TRUE(MapFile::read(write_map_file(LwwMap({}), noon)));
 }
 
-TEST_F(MapFiles, AreOldWhenDeletedKeysMayBeForgotten) {
+TEST_F(MapFiles, AreOldOnceTombstonesMayHaveExpired) {
   const auto file = MapFile::read(write_map_file(map_, noon));
   EXPECT_FALSE(file->is_old(noon));
-  EXPECT_FALSE(file->is_old(Hlc{1})) << "by a clock that was set back";
+  EXPECT_FALSE(file->is_old(Hlc{1})) << "the clock was set back";
   EXPECT_TRUE(file->is_old(after_a_day));
 }
 
-TEST_F(MapFiles, SayWhereTheyAreDamaged) {
+TEST_F(MapFiles, ReportOffsetOfDamage) {
   const std::string whole = write_map_file(map_, noon);
   for (std::size_t at = 0; at < whole.size(); ++at) {
     std::string flipped = whole;
@@ -50,10 +50,10 @@ TEST_F(MapFiles, SayWhereTheyAreDamaged) {
     EXPECT_NE(validate(flipped), "") << at;
     EXPECT_NE(validate(whole.substr(0, at)), "") << at;
   }
-  EXPECT_EQ(validate("{}"), "damaged at byte 0: not a file of a map");
-  EXPECT_EQ(validate(whole.substr(0, 10)), "damaged at byte 10: it ends");
+  EXPECT_EQ(validate("{}"), "damaged at byte 0: not a KV file");
+  EXPECT_EQ(validate(whole.substr(0, 10)), "damaged at byte 10: unexpected end of file");
   std::string changed = whole;
-  changed[12] = static_cast<char>(changed[12] ^ 1);  // in the time
+  changed[12] = static_cast<char>(changed[12] ^ 1);  // in the timestamp
   EXPECT_EQ(validate(changed), "damaged at byte " + std::to_string(whole.size() - 4) +
                                    ": the checksum does not match");
   std::string longer = whole;

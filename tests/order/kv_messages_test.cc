@@ -25,8 +25,8 @@ class KvMessages : public testing::Test {
     return note ? WireFault{} : note.error().fault;
   }
 
-  std::array<std::byte, direct_message_bytes_max> room_{};
-  Writer out_{room_};
+  std::array<std::byte, direct_message_bytes_max> buffer_{};
+  Writer out_{buffer_};
 };
 
 TEST_F(KvMessages, CarrySums) {
@@ -47,7 +47,7 @@ TEST_F(KvMessages, CarrySums) {
   EXPECT_EQ(fault(), WireFault::malformed);
 }
 
-TEST_F(KvMessages, CarryMarks) {
+TEST_F(KvMessages, CarryKeyVersions) {
   const std::vector<KeyVersion> marks{{KeyNumber{5}, Hlc{50}, 1}, {KeyNumber{9}, Hlc{40}, 2}};
   begin_kv_message(DirectMessageKind::key_versions, true, out_);
   put_map_range({KeyNumber{1}, KeyNumber{4}}, {}, out_);
@@ -64,7 +64,7 @@ TEST_F(KvMessages, CarryMarks) {
   EXPECT_EQ(ranges[1][1], marks[1]);
 }
 
-TEST_F(KvMessages, RefuseRangesWithoutOrder) {
+TEST_F(KvMessages, RejectUnorderedRanges) {
   const auto fault_of = [&](auto... ranges) {
     out_.rewind(0);
     begin_kv_message(DirectMessageKind::key_versions, false, out_);
@@ -81,7 +81,7 @@ TEST_F(KvMessages, RefuseRangesWithoutOrder) {
             WireFault::malformed);
 }
 
-TEST_F(KvMessages, SayHowManyMarksFit) {
+TEST_F(KvMessages, ComputeHowManyVersionsFit) {
   begin_kv_message(DirectMessageKind::key_versions, false, out_);
   const std::vector<KeyVersion> marks(key_versions_in(out_.space()).value());
   EXPECT_EQ(marks.size(), 59U);
@@ -92,7 +92,7 @@ TEST_F(KvMessages, SayHowManyMarksFit) {
   EXPECT_EQ(key_versions_in(16), std::nullopt);
 }
 
-TEST_F(KvMessages, CarryWhatIsWanted) {
+TEST_F(KvMessages, CarryKeyRequests) {
   begin_kv_message(DirectMessageKind::map_wanted, false, out_);
   put_map_wanted(KeyNumber{3}, out_);
   put_map_wanted(KeyNumber{1}, out_);
@@ -119,7 +119,7 @@ TEST_F(KvMessages, CarryEntries) {
   EXPECT_EQ(read, entries);
 }
 
-TEST_F(KvMessages, HaveRoomForAnyEntry) {
+TEST_F(KvMessages, FitTheLargestEntry) {
   const std::string key(map_key_bytes_max, 'k'), value(map_value_bytes_max, 'v');
   const std::string writer(map_entry_bytes_max - key.size() - value.size(), 'w');
   begin_kv_message(DirectMessageKind::map_entries, false, out_);
@@ -128,7 +128,7 @@ TEST_F(KvMessages, HaveRoomForAnyEntry) {
   EXPECT_TRUE(decode_kv_message(out_.written()));
 }
 
-TEST_F(KvMessages, RefuseEntriesThatNoMapHas) {
+TEST_F(KvMessages, RejectInvalidEntries) {
   const auto fault_of = [&](const MapEntry& entry) {
     out_.rewind(0);
     begin_kv_message(DirectMessageKind::map_entries, false, out_);
@@ -144,7 +144,7 @@ TEST_F(KvMessages, RefuseEntriesThatNoMapHas) {
   EXPECT_EQ(fault_of({.key = "k", .value = value}), WireFault::too_large);
 }
 
-TEST_F(KvMessages, AreNothingWhenCutOrOfAnotherKind) {
+TEST_F(KvMessages, RejectTruncatedInputAndOtherKinds) {
   begin_kv_message(DirectMessageKind::map_entries, false, out_);
   put_map_entry({.key = "key", .value = "value", .writer = "writer"}, out_);
   const Bytes whole = written();
@@ -152,7 +152,7 @@ TEST_F(KvMessages, AreNothingWhenCutOrOfAnotherKind) {
     if (size == 2) continue;  // no entries at all
     EXPECT_FALSE(decode_kv_message(whole.first(size))) << size;
   }
-  room_[0] = std::byte{1};
+  buffer_[0] = std::byte{1};
   EXPECT_EQ(fault(), WireFault::unsupported);
 }
 

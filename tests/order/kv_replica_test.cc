@@ -18,7 +18,8 @@ using std::chrono::seconds;
 constexpr Hlc map_sync_noon{1'700'000'000'000'000};
 constexpr std::uint64_t hour_us = 3'600'000'000;
 
-// Members with maps, between whom notes are lost, repeated and delayed. All from a seed.
+// Replicas connected by a network that drops, duplicates and delays messages. Deterministic per
+// seed.
 class Cluster {
  public:
   struct Faults {
@@ -26,7 +27,7 @@ class Cluster {
     double repeated = 0;
     Duration delay_max = milliseconds(1);
   };
-  using Id = std::tuple<Hlc, std::string, std::string>;  // of an entry: mark, writer and value
+  using Id = std::tuple<Hlc, std::string, std::string>;  // timestamp, writer and value of an entry
 
   Cluster(std::uint64_t seed, std::size_t members, const LwwMap::Limits& limits = {})
       : limits_(limits), rng_(seed) {
@@ -41,12 +42,12 @@ class Cluster {
   std::size_t size() const { return members_.size(); }
   LwwMap& map(std::size_t member) { return *members_[member]->map; }
   KvReplica& sync(std::size_t member) { return *members_[member]->sync; }
-  // Members in different groups do not hear each other.
+  // Members in different groups are partitioned from each other.
   void set_group(std::size_t member, int group) { members_[member]->group = group; }
   void set_clock(std::size_t member, std::int64_t us) { members_[member]->clock_us = us; }
 
-  // A new life, with or without the entries of the last one. What nobody else has is kept: the
-  // last copy of a write may be lost with its member, and then an earlier one counts again.
+  // Restarts a member with or without its entries. Entries that no other member has are always
+  // kept, because losing the last copy of a write would revive an earlier one.
   void restart(std::size_t at, bool keeps_entries) {
     Member& member = *members_[at];
     keeps_entries = keeps_entries || !others_have_all_of(member);
@@ -65,7 +66,7 @@ class Cluster {
   bool write(std::size_t at, const std::string& key, const std::string& value,
              bool deletes = false) {
     Member& member = *members_[at];
-    // Whatever was here before is known to this write.
+    // This write supersedes every version that the member has seen.
     const std::set<Id> before = member.known[key];
     const auto entry = member.sync->write(
         {.key = key, .value = value, .writer = member.name, .deletes = deletes}, time_of(member));
@@ -85,7 +86,8 @@ class Cluster {
       for (; !notes_.empty() && notes_.top().at <= now; notes_.pop()) deliver(notes_.top());
       for (const auto& member : members_) {
         if (member->sync->next_turn() > now) continue;
-        EXPECT_GT(member->sync->turn(time_of(*member)), now) << "turns for ever";
+        EXPECT_GT(member->sync->turn(time_of(*member)), now)
+            << "the next deadline must be in the future";
       }
     }
   }
@@ -96,7 +98,7 @@ class Cluster {
     }
     return true;
   }
-  // Whether no key has a value that another write knew of.
+  // Whether no key holds a superseded value.
   bool is_right() {
     bool right = true;
     members_[0]->map->visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
@@ -125,7 +127,9 @@ class Cluster {
         : cluster(its_cluster),
           name("member " + std::to_string(number)),
           at{IpAddress::v4(127, 0, 0, 1), static_cast<std::uint16_t>(number)} {}
-    void send(std::string_view, Bytes) override { FAIL() << "the map knows nobody by name"; }
+    void send(std::string_view, Bytes) override {
+      FAIL() << "the replica must not address a member by name";
+    }
     void send_to_anybody(Bytes note) override {
       if (cluster.size() < 2) return;
       std::size_t to = at.port;
@@ -140,10 +144,10 @@ class Cluster {
     const std::string name;
     const Endpoint at;
     int group = 0;
-    std::int64_t clock_us = 0;  // how far ahead it is
+    std::int64_t clock_us = 0;  // clock offset
     std::unique_ptr<LwwMap> map;
     std::unique_ptr<KvReplica> sync;
-    std::map<std::string, std::set<Id>, std::less<>> known;  // what its map has had, by key
+    std::map<std::string, std::set<Id>, std::less<>> known;  // versions seen, by key
   };
   struct DirectMessage {
     Instant at;
@@ -172,7 +176,7 @@ class Cluster {
                static_cast<std::uint64_t>(passed.count() + member.clock_us)};
   }
   KvReplica::Time time_of(const Member& member) const { return {now, clock_of(member)}; }
-  // What `giver` has given to `taker`.
+  // The cookie that `giver` issued to `taker`.
   static SyncCookie cookie(std::size_t giver, std::size_t taker) {
     return SyncCookie{static_cast<std::uint32_t>(1 + giver * 1000 + taker)};
   }
@@ -215,7 +219,7 @@ class Cluster {
   std::map<std::string, std::set<Id>, std::less<>> overwritten_;
 };
 
-TEST(KvReplica, TellsAWriteToNearlyAllAtOnce) {
+TEST(KvReplica, PushesWriteToNearlyAllMembersQuickly) {
   std::size_t late = 0;
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     Cluster cluster(seed, 30);
@@ -229,16 +233,16 @@ TEST(KvReplica, TellsAWriteToNearlyAllAtOnce) {
   EXPECT_LT(late, 10U) << "of 600";
 }
 
-TEST(KvReplica, SaysLittleWhileMapsAreEqual) {
+TEST(KvReplica, SendsLittleWhileReplicasAreEqual) {
   Cluster cluster(1, 10);
   cluster.write(0, "key", "value");
   cluster.run(seconds(10));
   const std::uint64_t before = cluster.bytes_sent();
   cluster.run(seconds(100));
-  EXPECT_LT(cluster.bytes_sent() - before, 100 * 10 * 25U) << "25 bytes a second and member";
+  EXPECT_LT(cluster.bytes_sent() - before, 100 * 10 * 25U) << "25 bytes per second per member";
 }
 
-TEST(KvReplica, FillsTheMapOfWhoeverJoins) {
+TEST(KvReplica, FillsJoiningMember) {
   Cluster cluster(1, 3);
   const std::string value(240, 'v');
   for (int i = 0; i < 4'000; ++i) {
@@ -265,12 +269,12 @@ TEST(KvReplica, StaysWithinItsRate) {
   }
 }
 
-TEST(KvReplica, AgreesInTheEndWhateverHappens) {
+TEST(KvReplica, ConvergesUnderRandomFaults) {
   constexpr std::uint64_t seeds = starling::test::sanitized ? 1'000 : 3'000;
   for (std::uint64_t seed = 0; seed < seeds; ++seed) {
     Rng rng(seed);
     const std::size_t members = rng.chance(0.02) ? 30 : 3 + rng.below(std::size_t{5});
-    // With others' entries a map finds room for all eight keys.
+    // The doubled limit for remote entries fits all eight keys.
     Cluster cluster(seed, members, {.keys_max = 4 + rng.below(std::size_t{8}), .bytes_max = 2'000});
     cluster.faults = {.lost = 0.4 * rng.uniform(),
                       .repeated = 0.2 * rng.uniform(),
@@ -315,10 +319,10 @@ TEST(KvReplica, StaysWithinItsLimitsWhenOthersHaveTooMuch) {
     ASSERT_TRUE(cluster.is_within_bounds());
   }
   EXPECT_FALSE(cluster.agrees());
-  EXPECT_LT(cluster.bytes_sent() - before, 100 * 10 * 1'500U) << "asks less and less often";
+  EXPECT_LT(cluster.bytes_sent() - before, 100 * 10 * 1'500U) << "comparisons back off";
 }
 
-// One member alone with a stranger, who sees what it sends.
+// A single replica whose outgoing messages are recorded.
 class MapSyncAlone : public testing::Test, public DirectSender {
  protected:
   void send(std::string_view, Bytes) override { FAIL(); }
@@ -347,7 +351,7 @@ class MapSyncAlone : public testing::Test, public DirectSender {
   std::vector<std::vector<std::byte>> answers_;
 };
 
-TEST_F(MapSyncAlone, GivesAStrangerNoMoreThanItGot) {
+TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
   const auto ask = [](Writer& out) { put_map_sums({.asks = true, .parts = {}}, out); };
   const auto answer = [](Writer& out) { put_map_sums({.total = 5, .parts = {}}, out); };
@@ -360,7 +364,7 @@ TEST_F(MapSyncAlone, GivesAStrangerNoMoreThanItGot) {
     begin_kv_message(DirectMessageKind::map_wanted, false, out);
     put_map_wanted(number_of("key"), out);
   };
-  EXPECT_EQ(answered_bytes(false, ask), 10U) << "as long as the question";
+  EXPECT_EQ(answered_bytes(false, ask), 10U) << "as long as the request";
   EXPECT_EQ(answered_bytes(false, answer), 0U);
   EXPECT_EQ(answered_bytes(false, parts), 0U);
   EXPECT_EQ(answered_bytes(false, marks), 0U);
@@ -371,7 +375,7 @@ TEST_F(MapSyncAlone, GivesAStrangerNoMoreThanItGot) {
   EXPECT_GT(answered_bytes(true, wanted), 0U);
 }
 
-TEST_F(MapSyncAlone, AsksAsSoonAsThereAreOthers) {
+TEST_F(MapSyncAlone, ComparesAsSoonAsPeersExist) {
   sync_.turn(time_);
   EXPECT_EQ(questions_, 0U);
   sync_.set_members(2, time_.now);
@@ -381,17 +385,17 @@ TEST_F(MapSyncAlone, AsksAsSoonAsThereAreOthers) {
   EXPECT_LE(sync_.next_turn(), time_.now + milliseconds(250));
 }
 
-TEST_F(MapSyncAlone, TellsNobodyWhenAllOthersHaveGone) {
+TEST_F(MapSyncAlone, PushesNothingAfterAllPeersAreGone) {
   sync_.set_members(2, time_.now);
   sync_.turn(time_);
   ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
   sync_.set_members(0, time_.now);  // this member leaves, too
   sync_.turn(time_);
-  EXPECT_EQ(questions_, 1U) << "the question from before";
+  EXPECT_EQ(questions_, 1U) << "only the earlier request";
   EXPECT_GT(sync_.next_turn(), time_.now + seconds(1));
 }
 
-TEST_F(MapSyncAlone, TellsItsOwnerWhatIsNewOnce) {
+TEST_F(MapSyncAlone, ReportsEachChangeOnce) {
   const auto entry = [](Writer& out) {
     begin_kv_message(DirectMessageKind::map_entries, true, out);
     put_map_entry({.key = "theirs", .value = "value", .writer = "b", .mark = map_sync_noon}, out);
@@ -402,7 +406,7 @@ TEST_F(MapSyncAlone, TellsItsOwnerWhatIsNewOnce) {
   EXPECT_EQ(told_, (std::vector<std::string>{"theirs", "ours"}));
 }
 
-TEST_F(MapSyncAlone, CountsWhatIsGarbled) {
+TEST_F(MapSyncAlone, CountsMalformedMessages) {
   answered_bytes(true, [](Writer& out) { out.u8(17); });
   EXPECT_EQ(sync_.counters().direct_messages_malformed, 1U);
 }

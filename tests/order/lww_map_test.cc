@@ -20,7 +20,7 @@ std::vector<std::string> keys_in(const LwwMap& map, std::string_view prefix = ""
   return keys;
 }
 
-// All of a map, as another one would learn it.
+// All entries of a map, including tombstones.
 std::vector<MapEntry> all_of(const LwwMap& map) {
   std::vector<MapEntry> all;
   map.visit({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}},
@@ -28,7 +28,7 @@ std::vector<MapEntry> all_of(const LwwMap& map) {
   return all;
 }
 
-TEST(LwwMap, KeepsTheSameWhateverTheOrder) {
+TEST(LwwMap, MergeIsCommutativeAndIdempotent) {
   std::vector<MapEntry> universe;
   for (const Hlc mark : {Hlc{1}, Hlc{2}}) {
     for (const std::string_view writer : {"a", "b"}) {
@@ -43,9 +43,9 @@ TEST(LwwMap, KeepsTheSameWhateverTheOrder) {
     const MapEntry found = map.find("k").value();
     for (const MapEntry& entry : entries) {
       EXPECT_TRUE(entry == found || wins(found, entry));
-      if (entry == found) return entry;  // whose views outlive the map
+      if (entry == found) return entry;  // its views outlive the map
     }
-    ADD_FAILURE() << "has made up an entry";
+    ADD_FAILURE() << "the result is none of the inputs";
     return MapEntry{};
   };
   for (const MapEntry& a : universe) {
@@ -58,7 +58,7 @@ TEST(LwwMap, KeepsTheSameWhateverTheOrder) {
   }
 }
 
-TEST(LwwMap, AWriteIsGreaterThanWhatItsWriterKnew) {
+TEST(LwwMap, WriteSupersedesKnownVersion) {
   LwwMap map({});
   const Hlc hour_ahead = later(3'600'000'000);
   map.merge({.key = "k", .value = "old", .writer = "z", .mark = hour_ahead}, midday);
@@ -81,7 +81,7 @@ TEST(LwwMap, ListsInOrderBelowAPrefix) {
   EXPECT_TRUE(map.find("web/a")->deleted);
 }
 
-TEST(LwwMap, AddsUpWholeNumbers) {
+TEST(LwwMap, SumsIntegerValues) {
   LwwMap map({});
   const auto set = [&](std::string_view key, std::string_view value) {
     ASSERT_TRUE(map.write({.key = key, .value = value, .writer = "a"}, midday));
@@ -99,26 +99,26 @@ TEST(LwwMap, AddsUpWholeNumbers) {
   EXPECT_EQ(map.sum("big/").total, INT64_MAX - 1);
 }
 
-TEST(LwwMap, TellsAWriterWhatIsTooLong) {
+TEST(LwwMap, RejectsInvalidWritesWithAnError) {
   LwwMap map({});
   const auto problem = [&](const std::string& key, std::size_t value, std::size_t writer = 1) {
     const std::string text(value, 'v'), name(writer, 'w');
     const auto written = map.write({.key = key, .value = text, .writer = name}, midday);
     return written ? "" : written.error();
   };
-  EXPECT_EQ(problem("", 0), "a key has at least one byte");
-  EXPECT_EQ(problem(std::string(129, 'k'), 0), "a key has at most 128 bytes, not 129");
-  EXPECT_EQ(problem("k", 1001), "a value has at most 1000 bytes, not 1001");
+  EXPECT_EQ(problem("", 0), "key must not be empty");
+  EXPECT_EQ(problem(std::string(129, 'k'), 0), "key must be at most 128 bytes, not 129");
+  EXPECT_EQ(problem("k", 1001), "value must be at most 1000 bytes, not 1001");
   EXPECT_EQ(problem(std::string(128, 'k'), 1000, 57),
-            "key, value and the name of this member have together at most 1184 bytes, not 1185");
+            "key, value and member name together must be at most 1184 bytes, not 1185");
   EXPECT_EQ(problem(std::string(128, 'k'), 1000, 56), "");
   EXPECT_EQ(map.write({.key = "none", .writer = "a", .deletes = true}, midday).error(),
             "there is no key 'none'");
   map.merge({.key = "end", .mark = key_versions_max}, midday);
-  EXPECT_EQ(problem("end", 1), "no mark is greater than that of 'end'");
+  EXPECT_EQ(problem("end", 1), "timestamp overflow for key 'end'");
 }
 
-TEST(LwwMap, RefusesWritersAtItsLimitsAndOthersAtTwice) {
+TEST(LwwMap, RejectsLocalWritesAtLimitAndRemoteAtTwice) {
   LwwMap map({.keys_max = 2, .bytes_max = 40});
   const auto write = [&](std::string_view key, std::string_view value, bool deletes = false) {
     const auto written =
@@ -128,12 +128,12 @@ TEST(LwwMap, RefusesWritersAtItsLimitsAndOthersAtTwice) {
   EXPECT_EQ(write("a", "1"), "");
   EXPECT_EQ(write("b", "1"), "");
   EXPECT_EQ(write("b", "", true), "");
-  EXPECT_EQ(write("c", "1"),
-            "the map is full: it has 2 keys, 1 of them deleted and remembered for a day, and may "
-            "have 2");
+  EXPECT_EQ(
+      write("c", "1"),
+      "the KV store is full: 2 keys, including 1 deleted within the last day; the limit is 2");
   EXPECT_EQ(write("b", "again"), "");
   EXPECT_EQ(write("a", std::string(50, 'x')),
-            "the map is full: it would have 59 bytes, and may have 40");
+            "the KV store is full: it would have 59 bytes; the limit is 40");
 
   const auto merge = [&](std::string_view key, std::size_t bytes) {
     const std::string value(bytes, 'x');
@@ -143,12 +143,12 @@ TEST(LwwMap, RefusesWritersAtItsLimitsAndOthersAtTwice) {
   EXPECT_EQ(merge("d", 50), LwwMap::Merged::refused) << "too many bytes";
   EXPECT_EQ(merge("d", 30), LwwMap::Merged::news);
   EXPECT_EQ(merge("e", 0), LwwMap::Merged::refused) << "too many keys";
-  EXPECT_EQ(write("d", "short"), "") << "whoever makes it smaller may";
+  EXPECT_EQ(write("d", "short"), "") << "a shrinking write is allowed";
   EXPECT_LE(map.bytes(), 80U);
   EXPECT_FALSE(map.has_space());
 }
 
-TEST(LwwMap, ForgetsAfterADayWhatWasDeleted) {
+TEST(LwwMap, DropsTombstonesAfterADay) {
   LwwMap map({});
   ASSERT_TRUE(map.write({.key = "k", .value = "v", .writer = "a"}, midday));
   ASSERT_TRUE(map.write({.key = "lives", .value = "v", .writer = "a"}, midday));
@@ -168,7 +168,7 @@ TEST(LwwMap, ForgetsAfterADayWhatWasDeleted) {
   EXPECT_EQ(map.parts(), before);
 }
 
-TEST(LwwMap, AddsUpToTheSameAsAnyMapWithItsEntries) {
+TEST(LwwMap, ChecksumsDependOnlyOnEntries) {
   Rng rng(1);
   LwwMap map({});
   for (int i = 0; i < 5'000; ++i) {

@@ -19,7 +19,7 @@ ByteVector note_hex(std::string digits) {
   return from_hex(digits);
 }
 
-// What `write` writes.
+// Returns the bytes that `write` produces.
 template <class Write>
 ByteVector note_of(Write&& write) {
   std::array<std::byte, direct_message_bytes_max> buffer;
@@ -40,14 +40,14 @@ Kind read_direct_message(const ByteVector& note) {
   return std::get<Kind>(*read);
 }
 
-// The field that is wrong; "" when nothing is.
+// The name of the field that fails to decode, or "".
 std::string wrong_field(std::string digits) {
   const ByteVector note = note_hex(std::move(digits));
   const auto read = decode_order_message(note);
   return read ? std::string() : read.error().field;
 }
 
-TEST(OrderMessages, EarlyEventsAreLaidOutAsSubmissions) {
+TEST(OrderMessages, OptimisticMessageHasSubmissionLayout) {
   const ByteVector note = note_of([&](Writer& out) {
     begin_optimistic({.withdrawn = true, .topic = "web", .sender = "n1"}, out);
     EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}}, out));
@@ -62,7 +62,7 @@ TEST(OrderMessages, EarlyEventsAreLaidOutAsSubmissions) {
   EXPECT_FALSE(read_direct_message<OptimisticMessage>(early).withdrawn);
 }
 
-TEST(OrderMessages, WhoHasFailedIsAskedAndTold) {
+TEST(OrderMessages, FailedSequencerRequestAndResponseRoundTrip) {
   const ByteVector question = note_of([](Writer& out) {
     put_failed_wanted({.topics = "web"}, out);
     pad_to(6, out);
@@ -81,7 +81,7 @@ TEST(OrderMessages, WhoHasFailedIsAskedAndTold) {
   EXPECT_EQ(wrong_field("0b 01 02 6e31 03 776562 00000000"), "since");
 }
 
-TEST(OrderMessages, SubmissionsAreLaidOutAsTheHeaderSays) {
+TEST(OrderMessages, SubmissionHasDocumentedLayout) {
   const ByteVector payload = note_hex("0102");
   const ByteVector note = note_of([&](Writer& out) {
     begin_submission("web", "n1", out);
@@ -108,7 +108,7 @@ TEST(OrderMessages, SubmissionsAreLaidOutAsTheHeaderSays) {
   EXPECT_TRUE(events[1].coalesce);
 }
 
-TEST(OrderMessages, AnswersAreReadAsTheyWereWritten) {
+TEST(OrderMessages, AcceptedAndRefusedRoundTrip) {
   const ByteVector token = note_hex("a1a2");
   const auto accepted = note_of([&](Writer& out) {
     begin_accepted("web", out);
@@ -137,7 +137,7 @@ TEST(OrderMessages, AnswersAreReadAsTheyWereWritten) {
   EXPECT_EQ(refused.sequencer, "b");
 }
 
-TEST(OrderMessages, QuestionsForEventsAndTheirAnswers) {
+TEST(OrderMessages, FetchRequestAndResponseRoundTrip) {
   const ByteVector question =
       note_of([](Writer& out) { put_after({.topic = "web", .mark = Hlc{9}}, out); });
   const auto after = read_direct_message<FetchRequest>(question);
@@ -147,7 +147,7 @@ TEST(OrderMessages, QuestionsForEventsAndTheirAnswers) {
   const ByteVector stamp = note_hex("0102030405");
   const Events head{.topic = "web", .after = Hlc{9}, .until = Hlc{20}, .last = Hlc{30}};
   const ByteVector empty = note_of([&](Writer& out) { begin_events(head, out); });
-  EXPECT_LE(empty.size(), question.size()) << "an asker without proof gets at least this";
+  EXPECT_LE(empty.size(), question.size()) << "an unverified requester gets at least this";
   const ByteVector answer = note_of([&](Writer& out) {
     begin_events(head, out);
     put(StampedEvent{.name = "go", .stamp = stamp, .coalesce = true}, out);
@@ -160,7 +160,7 @@ TEST(OrderMessages, QuestionsForEventsAndTheirAnswers) {
   EXPECT_TRUE(equal(events.events.begin()->stamp, stamp));
   EXPECT_TRUE(events.events.begin()->coalesce);
 
-  // Nobody knows what becomes of events that are not there yet.
+  // A response cannot cover events beyond the topic's head.
   const auto field = [](const Events& answered) {
     const auto read =
         decode_order_message(note_of([&](Writer& out) { begin_events(answered, out); }));
@@ -171,7 +171,7 @@ TEST(OrderMessages, QuestionsForEventsAndTheirAnswers) {
   EXPECT_EQ(field({.after = Hlc{40}, .until = Hlc{40}, .last = Hlc{30}}), "");
 }
 
-TEST(OrderMessages, HeadsAreAskedForAndSaid) {
+TEST(OrderMessages, HeadsRequestAndResponseRoundTrip) {
   const auto write = [](DirectMessageKind kind) {
     return note_of([&](Writer& out) {
       begin_heads(kind, out);
@@ -188,7 +188,7 @@ TEST(OrderMessages, HeadsAreAskedForAndSaid) {
   EXPECT_EQ(head->last, Hlc{8});
 }
 
-TEST(OrderMessages, MembersSayWhereTheyKnowMore) {
+TEST(OrderMessages, HeadsResponseListsTopicsThatAreAhead) {
   const ByteVector question = note_of([](Writer& out) {
     begin_heads(DirectMessageKind::heads_wanted, out);
     put(TopicHead{.topic = "db", .last = Hlc{7}}, out);
@@ -204,7 +204,7 @@ TEST(OrderMessages, MembersSayWhereTheyKnowMore) {
   EXPECT_EQ(topics, (std::vector<std::string_view>{"web", "mail"}));
 }
 
-TEST(OrderMessages, WhatDoesNotFitIsLeftOut) {
+TEST(OrderMessages, ItemsThatDoNotFitAreOmitted) {
   std::array<std::byte, 40> buffer;
   Writer out(buffer);
   begin_heads(DirectMessageKind::heads, out);
@@ -220,8 +220,8 @@ TEST(OrderMessages, WhatDoesNotFitIsLeftOut) {
   EXPECT_EQ(count, 0);
 }
 
-// The largest event that event_buffer() lets pass, signed, and its answer.
-TEST(OrderMessages, AMarkedEventFitsIntoANote) {
+// The largest event that event_buffer() allows, signed, and its acknowledgment.
+TEST(OrderMessages, LargestSequencedEventFitsInAMessage) {
   const std::string topic(topic_bytes_max, 't');
   const std::string sender(255, 's');
   const std::size_t space = event_buffer(topic, sender);
@@ -257,22 +257,22 @@ TEST(OrderMessages, AMarkedEventFitsIntoANote) {
   EXPECT_EQ(entry, accepted_bytes_max);
 }
 
-TEST(OrderMessages, RefuseWhatCannotBe) {
+TEST(OrderMessages, RejectMalformedInput) {
   EXPECT_EQ(wrong_field(""), "kind");
-  EXPECT_EQ(wrong_field("10"), "kind") << "a note of the map";
+  EXPECT_EQ(wrong_field("10"), "kind") << "a KV message";
   EXPECT_EQ(wrong_field("01 41"), "topic") << "too long";
   EXPECT_EQ(wrong_field("01 00 00 05"), "item");
-  EXPECT_EQ(wrong_field("01 00 00 01 0000000000000000 00 00"), "mark") << "nobody gives 0";
+  EXPECT_EQ(wrong_field("01 00 00 01 0000000000000000 00 00"), "mark") << "0 is never assigned";
   EXPECT_EQ(wrong_field("01 00 00 01 0000000000000001 02 61"), "name") << "cut off";
   EXPECT_EQ(wrong_field("01 00 00 01 0000000000000002 00 00 01 0000000000000002 00 00"), "mark")
-      << "marks grow";
+      << "timestamps must increase";
   EXPECT_EQ(wrong_field("01 00 00 00 01"), "padding");
   EXPECT_EQ(wrong_field("02 00 01 0000000000000001 0000000000000002 02 00 00"), "back");
   EXPECT_EQ(wrong_field("05 00 0000000000000002 0000000000000001 0000000000000003"), "after");
-  EXPECT_EQ(wrong_field("04 00 0000000000000002"), "") << "questions need no padding";
+  EXPECT_EQ(wrong_field("04 00 0000000000000002"), "") << "padding is optional";
 }
 
-TEST(Refusals, HaveASentence) {
+TEST(Refusals, HaveDescriptions) {
   for (std::uint8_t why = 1; why <= 7; ++why) EXPECT_GT(to_text(Refusal{why}).size(), 10u);
   EXPECT_GT(to_text(Refusal{99}).size(), 10u);
   EXPECT_TRUE(is_final(Refusal::forgotten));

@@ -1,5 +1,5 @@
-// A sender that starts again begins a new chain. So what is still on its way of its last life comes
-// all the same. The order checker judges it: each life of a sender is a sequence of its own.
+// A restarted sender begins a new chain, so events of its previous run that are in flight are still
+// delivered. The order checker treats each run as a separate sequence.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -22,7 +22,7 @@ Hlc clock_at(Instant now) {
   return Hlc{static_cast<std::uint64_t>((now - Instant{}) / 1us)};
 }
 
-// The payload of an event is the number of its life and its own in it.
+// A payload is "RUN.INDEX".
 std::string life_of(std::string_view payload) {
   return "life " + std::string(payload.substr(0, 1));
 }
@@ -41,7 +41,7 @@ class LifeReader final : public HoldbackQueue::Reader {
                        .sender = std::string(event.stamp.sender),
                        .payload = std::string(as_text(event.payload))});
   }
-  void on_gap(const Gap&) override { ADD_FAILURE() << "nothing is lost"; }
+  void on_gap(const Gap&) override { ADD_FAILURE() << "no event is lost"; }
 
   HoldbackQueue holdback{{}, *this};
 
@@ -60,8 +60,8 @@ struct Arrival {
   auto operator<=>(const Arrival&) const = default;
 };
 
-// What the checker says of a sender that starts again in the middle of its events. `keeps_chain`:
-// it goes on in its old chain, of which it remembers only how it began.
+// Returns the checker's violations for a sender that restarts between events. With `keeps_chain`,
+// the sender continues its old chain, knowing only its first id.
 std::vector<std::string> told_wrong(std::uint64_t seed, bool keeps_chain) {
   Rng rng(seed);
   sim::OrderChecker checker;
@@ -120,13 +120,13 @@ std::vector<std::string> told_wrong(std::uint64_t seed, bool keeps_chain) {
   return checker.broken();
 }
 
-TEST(NewLives, HideNothingOfTheOldOnes) {
+TEST(SenderRestart, NewChainDeliversEventsOfPreviousRun) {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     EXPECT_EQ(told_wrong(seed, false), std::vector<std::string>()) << "seed " << seed;
   }
 }
 
-TEST(NewLives, HideOldEventsInAnOldChain) {
+TEST(SenderRestart, ReusingOldChainLosesEvents) {
   int noticed = 0;
   for (std::uint64_t seed = 1; seed <= 20; ++seed)
     noticed += told_wrong(seed, true).empty() ? 0 : 1;

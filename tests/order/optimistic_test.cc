@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 constexpr Hlc clock_now{1'800'000'000'000'000};
 
-// Some members, and the notes between them.
+// Several members and the messages in flight between them.
 class EarlyMembers {
  public:
   struct Member final : DirectSender, OptimisticDelivery::Delegate {
@@ -81,17 +81,17 @@ SubmittedEvent event_of(std::uint64_t number, std::string_view name) {
   return {.mark = Hlc{to_number(clock_now) + number}, .name = name, .payload = as_bytes(name)};
 }
 
-TEST(OptimisticDelivery, NearlyEverybodyLearnsOfAnEventOnce) {
+TEST(OptimisticDelivery, ReachesNearlyAllMembersOnce) {
   EarlyMembers all(500);
-  all[0].early.tell(all.now, "bill", event_of(1, "charge"));
+  all[0].early.publish(all.now, "bill", event_of(1, "charge"));
   all.deliver();
   EXPECT_GT(all.told("tentative charge"), 480u);
   EXPECT_LE(all.notes, 4u * 500);
 }
 
-TEST(OptimisticDelivery, WhatItsSenderWithdrawsIsVoid) {
+TEST(OptimisticDelivery, WithdrawnEventBecomesVoid) {
   EarlyMembers all(50);
-  all[0].early.tell(all.now, "bill", event_of(1, "charge"));
+  all[0].early.publish(all.now, "bill", event_of(1, "charge"));
   all.deliver();
   const std::size_t shown = all.told("tentative charge");
   all[0].early.withdraw(all.now, "bill", event_of(1, "").mark);
@@ -101,26 +101,26 @@ TEST(OptimisticDelivery, WhatItsSenderWithdrawsIsVoid) {
   EXPECT_EQ(all.members[0]->told, (std::vector<std::string>{"tentative charge", "void charge"}));
 }
 
-// A sequencer keeps the order of each sender, so what was passed over never gets a place.
-TEST(OptimisticDelivery, ALaterEventOfItsSenderEndsIt) {
+// The sequencer preserves each sender's order, so a skipped event is never sequenced.
+TEST(OptimisticDelivery, LaterEventOfSameSenderVoidsIt) {
   EarlyMembers all(1);
   for (const std::uint64_t number : {1, 2, 3}) {
-    all[0].early.tell(all.now, "bill", event_of(number, std::to_string(number)));
+    all[0].early.publish(all.now, "bill", event_of(number, std::to_string(number)));
   }
-  all[0].early.tell(all.now, "web", event_of(1, "other topic"));
+  all[0].early.publish(all.now, "web", event_of(1, "other topic"));
   EXPECT_TRUE(all[0].early.settle("bill", "n0", event_of(2, "").mark));
   EXPECT_EQ(all[0].told.back(), "void 1");
   EXPECT_FALSE(all[0].early.settle("bill", "n0", event_of(2, "").mark));
   EXPECT_FALSE(all[0].early.settle("bill", "n9", event_of(3, "").mark));
-  // One that no sequencer has ordered says nothing of the others.
+  // An unsequenced event implies nothing about the others.
   EXPECT_FALSE(all[0].early.settle("bill", "n0", event_of(9, "").mark, false));
   EXPECT_EQ(all[0].told.size(), 5u);
 }
 
-TEST(OptimisticDelivery, SilenceEndsItAndNothingStays) {
+TEST(OptimisticDelivery, TimeoutVoidsEventAndFreesMemory) {
   EarlyMembers all(1);
-  all[0].early.tell(all.now, "bill", event_of(1, "lost"));
-  all[0].early.tell(all.now, "bill", event_of(2, "kept"));
+  all[0].early.publish(all.now, "bill", event_of(1, "lost"));
+  all[0].early.publish(all.now, "bill", event_of(2, "kept"));
   EXPECT_EQ(all[0].early.next_due(), all.now + 1min);
   all[0].early.turn(all.now + 59s);
   EXPECT_TRUE(all[0].early.settle("web", "n0", Hlc{1}) == false);
@@ -131,7 +131,7 @@ TEST(OptimisticDelivery, SilenceEndsItAndNothingStays) {
   EXPECT_EQ(all[0].early.next_due(), Instant::max());
 }
 
-TEST(OptimisticDelivery, WhatIsDeliveredOldOrFromTheFutureIsNotShown) {
+TEST(OptimisticDelivery, IgnoresDeliveredOldAndFutureEvents) {
   EarlyMembers all(1);
   const auto take = [&](Hlc mark) {
     std::array<std::byte, direct_message_bytes_max> buffer;
@@ -154,12 +154,12 @@ TEST(OptimisticDelivery, WhatIsDeliveredOldOrFromTheFutureIsNotShown) {
   EXPECT_EQ(all.wire.size(), 4u);
 }
 
-TEST(OptimisticDelivery, AFloodTakesBoundedRoomAndLittleOfTheNetwork) {
+TEST(OptimisticDelivery, FloodUsesBoundedMemoryAndBandwidth) {
   EarlyMembers all(2, {.bytes_max = 100'000, .bytes_per_second = 5'000});
-  for (std::uint64_t i = 0; i < 1'000; ++i) all[0].early.tell(all.now, "bill", event_of(i, "x"));
+  for (std::uint64_t i = 0; i < 1'000; ++i) all[0].early.publish(all.now, "bill", event_of(i, "x"));
   EXPECT_GT(all[0].early.bytes(), 90'000u);
   EXPECT_LE(all[0].early.bytes(), 100'000u);
-  EXPECT_LE(all.wire.size(), 5'000 / 20) << "or there would be 8 notes for each of 380";
+  EXPECT_LE(all.wire.size(), 5'000 / 20) << "unlimited, each of 380 events would take 8 messages";
   all[0].early.turn(all.now + 1min);
   EXPECT_EQ(all[0].early.bytes(), 0u);
 }

@@ -1,5 +1,5 @@
-// Members that publish ordered events to each other over a gossip that delays, loses and repairs,
-// and a checker that remembers who had seen what. For tests of the inbox and outbox.
+// A model for testing HoldbackQueue and Stamper: members that publish ordered events over lossy,
+// delaying gossip, and a checker of the delivery order.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -17,10 +17,10 @@
 namespace starling::order {
 
 struct Weather {
-  double slow = 0.05;                // of the events come by the repair, after a second or two
-  double lost = 0;                   // of the events never come to a member
-  double fast_ms = 300;              // the others
-  std::int64_t skew_us = 3'000'000;  // of the clocks
+  double slow = 0.05;                // share of events repaired after 1 to 2 s
+  double lost = 0;                   // share of events that never reach a member
+  double fast_ms = 300;              // maximum delay of the other events
+  std::int64_t skew_us = 3'000'000;  // maximum clock skew
 };
 
 class OrderWorld {
@@ -30,7 +30,7 @@ class OrderWorld {
     Order order{};
     Hlc mark{}, before{};
     Instant at{};
-    std::set<std::size_t> seen;  // causal: what its sender had delivered in the topic before
+    std::set<std::size_t> seen;  // causal: the topic's events that the sender had delivered
     std::vector<std::byte> raw;
   };
 
@@ -59,9 +59,9 @@ class OrderWorld {
     HoldbackQueue holdback;
     Stamper stamper;
     Instant joined{};
-    std::vector<std::size_t> delivered;  // numbers of events, in order
+    std::vector<std::size_t> delivered;  // event numbers, in order
     std::set<std::size_t> has;
-    std::set<std::size_t> never;  // lost on the way here
+    std::set<std::size_t> never;  // lost in transit
     std::set<std::string> gap_topics;
     std::uint64_t gaps = 0;
   };
@@ -120,7 +120,7 @@ class OrderWorld {
     }
   }
 
-  // Everything that happens until then, in order.
+  // Advances the simulation by `length`.
   void run(Duration length) {
     const Instant end = now_ + length;
     while (true) {
@@ -141,7 +141,7 @@ class OrderWorld {
     now_ = end;
   }
 
-  // Somebody has recorded all events, and sends them again.
+  // Replays all events in random order.
   void play_back() {
     for (std::size_t to = 0; to < members_.size(); ++to) {
       std::vector<std::size_t> numbers(sent_.size());
@@ -179,11 +179,11 @@ class OrderWorld {
         {.raw_stamp = event.raw, .stamp = *stamp, .name = "e", .payload = as_bytes(event.topic)});
   }
 
-  // The rules, by the world's own record.
+  // Checks a delivery against the model's own records.
   void on_event(Member& member, const OrderedEvent& event) {
     std::size_t number = 0;
     while (sent_[number].mark != event.stamp.mark || sent_[number].sender != event.stamp.sender) {
-      ASSERT_LT(++number, sent_.size()) << "nobody has sent this";
+      ASSERT_LT(++number, sent_.size()) << "this event was never sent";
     }
     const Sent& sent = sent_[number];
     EXPECT_EQ(as_text(event.payload), sent.topic);
@@ -191,7 +191,7 @@ class OrderWorld {
     const auto must_come_first = [&](std::size_t other) {
       if (sent_[other].at < member.joined || member.has.contains(other)) return;
       EXPECT_TRUE(member.gap_topics.contains(sent.topic))
-          << member.name << " got " << number << " before " << other << ", and was told of no gap";
+          << member.name << " got " << number << " before " << other << " without a gap";
     };
     if (sent.order != Order::time && sent.before != Hlc{}) {
       for (std::size_t other = 0; other < sent_.size(); ++other) {

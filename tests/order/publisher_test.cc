@@ -12,14 +12,14 @@ using namespace std::chrono_literals;
 
 constexpr Instant begin_at{1h};
 
-// The owner and the way out of a publisher, both written down.
+// A recording delegate and sender for a publisher.
 class PublisherFixture final : public DirectSender, public Publisher::Delegate {
  public:
   struct Sent {
     std::string to;
-    std::vector<std::byte> note;
+    std::vector<std::byte> message;
     std::vector<std::uint64_t> marks() const {
-      const auto read = decode_order_message(note);
+      const auto read = decode_order_message(message);
       std::vector<std::uint64_t> marks;
       for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
         marks.push_back(to_number(event.mark));
@@ -28,11 +28,11 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
     }
   };
 
-  void send(std::string_view member, Bytes note) override {
-    sent.push_back({std::string(member), {note.begin(), note.end()}});
+  void send(std::string_view member, Bytes message) override {
+    sent.push_back({std::string(member), {message.begin(), message.end()}});
   }
-  void send_to_anybody(Bytes) override { ADD_FAILURE() << "it asks nobody else"; }
-  void answer(const ReplyTo&, Bytes) override { ADD_FAILURE() << "nobody asks it"; }
+  void send_to_anybody(Bytes) override { ADD_FAILURE() << "a publisher sends only to sequencers"; }
+  void answer(const ReplyTo&, Bytes) override { ADD_FAILURE() << "a publisher sends no responses"; }
 
   std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
     return sequencers.empty() ? std::string_view() : sequencers[attempt % sequencers.size()];
@@ -50,16 +50,16 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
     reason = why;
   }
 
-  // The answer to the last submission: its events get marks from `mark` on.
+  // Acknowledges the last submission with consecutive ids from the given one.
   std::vector<std::byte> accepted(std::uint64_t mark) const {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    const auto read = decode_order_message(sent.back().note);
+    const auto read = decode_order_message(sent.back().message);
     begin_accepted(std::get<Submission>(*read).topic, out);
     for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
       EXPECT_TRUE(put(AcceptedEvent{.submitted = event.mark, .mark = Hlc{mark++}}, out));
     }
-    EXPECT_LE(out.size(), sent.back().note.size()) << "the question is at least as long";
+    EXPECT_LE(out.size(), sent.back().message.size()) << "the request is at least as long";
     return {out.written().begin(), out.written().end()};
   }
   static std::vector<std::byte> refusal(Hlc event, Refusal why, std::string_view sequencer = "") {
@@ -86,8 +86,8 @@ class Publishers : public testing::Test {
                                                .mark = Hlc{mark}});
     ASSERT_TRUE(taken) << taken.error();
   }
-  void answer(Instant now, const std::vector<std::byte>& note) {
-    EXPECT_TRUE(publisher.on_direct_message(now, note));
+  void answer(Instant now, const std::vector<std::byte>& message) {
+    EXPECT_TRUE(publisher.on_direct_message(now, message));
     publisher.turn(now);
   }
 
@@ -97,14 +97,14 @@ class Publishers : public testing::Test {
 
 using Marks = std::vector<std::uint64_t>;
 
-TEST_F(Publishers, HaveEventsMarkedOneDatagramAtATime) {
+TEST_F(Publishers, SubmitOneDatagramAtATime) {
   publish(5);
   EXPECT_LE(publisher.next_due(), begin_at);
   publisher.turn(begin_at);
   publish(6);
   publish(7);
   publisher.turn(begin_at);
-  ASSERT_EQ(desk.sent.size(), 1u) << "the first has no answer yet";
+  ASSERT_EQ(desk.sent.size(), 1u) << "the first is not acknowledged yet";
   EXPECT_EQ(desk.sent[0].to, "s0");
   EXPECT_EQ(desk.sent[0].marks(), (Marks{5}));
 
@@ -119,7 +119,7 @@ TEST_F(Publishers, HaveEventsMarkedOneDatagramAtATime) {
   EXPECT_EQ(publisher.next_due(), Instant::max());
 }
 
-TEST_F(Publishers, RepeatFromTheOldestOn) {
+TEST_F(Publishers, RetryFromOldestEvent) {
   publish(5);
   publisher.turn(begin_at);
   publish(6);
@@ -131,11 +131,11 @@ TEST_F(Publishers, RepeatFromTheOldestOn) {
   EXPECT_EQ(desk.sent[1].marks(), (Marks{5, 6}));
   const auto answered = desk.accepted(100);
   answer(begin_at + 201ms, answered);
-  answer(begin_at + 202ms, answered);  // the repeated answer changes nothing
+  answer(begin_at + 202ms, answered);  // a duplicate response changes nothing
   EXPECT_EQ(desk.marked.size(), 2u);
 }
 
-TEST_F(Publishers, TryAnotherSequencerAfterAWhileOfSilence) {
+TEST_F(Publishers, TryAnotherSequencerAfterRetriesFail) {
   publish(5);
   Instant now = begin_at;
   for (; desk.sent.size() < 6; now += 200ms) publisher.turn(now);
@@ -143,13 +143,13 @@ TEST_F(Publishers, TryAnotherSequencerAfterAWhileOfSilence) {
   EXPECT_EQ(desk.sent[5].to, "s1");
 }
 
-TEST_F(Publishers, GoWhereTheyAreSent) {
+TEST_F(Publishers, FollowRedirects) {
   publish(5);
   publisher.turn(begin_at);
   answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, "s9"));
   ASSERT_EQ(desk.sent.size(), 2u);
   EXPECT_EQ(desk.sent[1].to, "s9");
-  // Members that name each other are not believed for ever.
+  // Redirect loops are cut off.
   for (int i = 0; i < 10; ++i) {
     answer(begin_at,
            PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, i % 2 == 0 ? "s0" : "s9"));
@@ -158,12 +158,12 @@ TEST_F(Publishers, GoWhereTheyAreSent) {
   EXPECT_TRUE(desk.marked.empty());
 }
 
-TEST_F(Publishers, SayWhetherAnEventMayStillCome) {
+TEST_F(Publishers, DistinguishUnknownFromRefused) {
   publish(5);
   publisher.turn(begin_at);
   publisher.turn(begin_at + 5s);
   EXPECT_EQ(desk.unknown, (Marks{5}));
-  EXPECT_EQ(desk.reason, "the sequencer has not answered in time");
+  EXPECT_EQ(desk.reason, "timed out waiting for the sequencer");
 
   publish(6, "p", begin_at + 5s);
   publisher.turn(begin_at + 5s);
@@ -180,16 +180,16 @@ TEST_F(Publishers, SayWhetherAnEventMayStillCome) {
   EXPECT_EQ(publisher.next_due(), Instant::max());
 }
 
-TEST_F(Publishers, TakeAFinalRefusalForWhatItIs) {
+TEST_F(Publishers, DoNotRetryAfterFinalRefusal) {
   publish(5);
   publish(6);
   publisher.turn(begin_at);
   answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::too_large));
   EXPECT_EQ(desk.refused, (Marks{5}));
-  ASSERT_EQ(desk.sent.size(), 2u) << "the other one goes on at once";
+  ASSERT_EQ(desk.sent.size(), 2u) << "the next event is sent immediately";
   EXPECT_EQ(desk.sent[1].marks(), (Marks{6}));
   answer(begin_at, PublisherFixture::refusal(Hlc{6}, Refusal::forgotten));
-  EXPECT_EQ(desk.unknown, (Marks{6})) << "it may have been marked long ago";
+  EXPECT_EQ(desk.unknown, (Marks{6})) << "it may have been sequenced long ago";
 }
 
 TEST_F(Publishers, AreBounded) {
@@ -215,7 +215,7 @@ TEST_F(Publishers, AreBounded) {
   EXPECT_EQ(mark, 1'024u);
 }
 
-TEST_F(Publishers, LeaveOtherNotesToOthers) {
+TEST_F(Publishers, IgnoreUnrelatedMessages) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   put_after({.topic = "web", .mark = Hlc{1}}, out);
@@ -223,7 +223,7 @@ TEST_F(Publishers, LeaveOtherNotesToOthers) {
   EXPECT_FALSE(publisher.on_direct_message(begin_at, as_bytes("garbage")));
   EXPECT_FALSE(
       publisher.on_direct_message(begin_at, PublisherFixture::refusal(Hlc{}, Refusal::starting)))
-      << "the answer to a question for events";
+      << "the response to a fetch request";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A sequencer with all around it written down: its owner, its way out, and a journal in memory.
+// Test fixture: a sequencer with a recording delegate and sender, and an in-memory journal.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -23,7 +23,7 @@ inline constexpr Hlc clock_start{1'000'000};
 inline const ReplyTo proven{.at = {IpAddress::v4(10, 0, 0, 1), 7946}, .proven = true};
 inline const ReplyTo unproven{.at = {IpAddress::v4(10, 0, 0, 1), 7946}, .proven = false};
 
-// The owner and the way out of a sequencer, both written down.
+// A recording delegate and sender for a sequencer.
 class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
  public:
   using DirectMessage = std::vector<std::byte>;
@@ -45,14 +45,14 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
     states.emplace_back(state, why);
   }
 
-  // Marks that the accepted notes give, in the order in which they came; and forgets the notes.
+  // Returns the acknowledged events in order, and clears the recorded responses.
   std::vector<AcceptedEvent> accepted() {
     std::vector<AcceptedEvent> all;
     for (const DirectMessage& note : std::exchange(answers, {})) {
       const auto read = decode_order_message(note);
       if (const auto* const some = std::get_if<Accepted>(&*read)) {
         for (AcceptedEvent event : some->events) {
-          event.token = {};  // a view of the note
+          event.token = {};  // a view of the message
           all.push_back(event);
         }
       }
@@ -73,7 +73,7 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
   bool everything_arrives = true;
   std::set<std::uint64_t> arrived;
   std::vector<DirectMessage> asked, answers;
-  std::vector<std::string> sent_to;  // of the notes to members by name
+  std::vector<std::string> sent_to;  // recipients of messages sent by name
   Numbers gossiped;
   std::vector<std::pair<Sequencer::State, std::string>> states;
 };
@@ -98,7 +98,7 @@ class Sequencers : public testing::Test {
   static Hlc after_start(Duration after) {
     return Hlc{to_number(clock_start) + static_cast<std::uint64_t>(after / 1us)};
   }
-  // Open, and nobody has come further.
+  // Opens the journal and lets recovery time out.
   void begin_serving() {
     turn(0s);
     turn(1s);

@@ -1,10 +1,10 @@
-// How a sequencer begins: with what its journal holds, and with what members say.
+// Sequencer startup: recovery from the journal and from the heads that peers report.
 #include "tests/order/sequencer_fixture.h"
 
 namespace starling::order {
 namespace {
 
-// What members that were asked say of a topic.
+// A peer's Heads response for one topic.
 std::vector<std::byte> heads_of(std::string_view topic, std::uint64_t last) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
@@ -13,12 +13,12 @@ std::vector<std::byte> heads_of(std::string_view topic, std::uint64_t last) {
   return {out.written().begin(), out.written().end()};
 }
 
-// A disk that is an old copy: members have seen marks that it does not know.
-TEST_F(Sequencers, GiveMarksAboveThoseThatMembersHaveSeen) {
+// The disk is a stale copy, so peers have seen ids that it lacks.
+TEST_F(Sequencers, AssignIdsAboveThosePeersHaveSeen) {
   turn(0s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::recovering);
   ASSERT_EQ(desk.asked.size(), 5u);
-  EXPECT_EQ(desk.asked[0].size(), direct_message_bytes_max) << "so that the answer may be long";
+  EXPECT_EQ(desk.asked[0].size(), direct_message_bytes_max) << "padded to allow a full response";
   ASSERT_TRUE(sequencer->on_direct_message(start, proven, submission("web", "a", {5})));
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::starting);
 
@@ -34,7 +34,7 @@ TEST_F(Sequencers, GiveMarksAboveThoseThatMembersHaveSeen) {
     EXPECT_TRUE(sequencer->on_direct_message(start, asker, out.written()));
   }
   turn(1ms);
-  EXPECT_EQ(sequencer->state(), Sequencer::State::serving) << "all that were asked have answered";
+  EXPECT_EQ(sequencer->state(), Sequencer::State::serving) << "all queried peers have responded";
   submit(submission("web", "a", {5}));
   finish(Result::durable);
   const auto accepted = desk.accepted();
@@ -43,16 +43,16 @@ TEST_F(Sequencers, GiveMarksAboveThoseThatMembersHaveSeen) {
   EXPECT_EQ(accepted[0].before, seen);
 }
 
-// Two have ordered events without knowing of each other. Whoever has seen the marks of the one that
-// stops would take no lesser one.
-TEST_F(Sequencers, GiveMarksAboveThoseOfARival) {
+// Two sequencers were active at once. Members that saw the ids of the one that steps down would
+// drop lower ones.
+TEST_F(Sequencers, AssignIdsAboveThoseOfCompetitor) {
   begin_serving();
   desk.asked.clear();
   sequencer->recover_from("rival", start + 1s);
   turn(1s);
   EXPECT_EQ(desk.sent_to, std::vector<std::string>{"rival"});
   submit(submission("web", "a", {5}));
-  EXPECT_TRUE(desk.accepted().empty()) << "not while it may not have answered";
+  EXPECT_TRUE(desk.accepted().empty()) << "waits for the competitor's response";
   EXPECT_EQ(sequencer->next_due(), start + 1s + 200ms);
   const Hlc seen = after_start(1min);
   EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", to_number(seen))));
@@ -61,12 +61,12 @@ TEST_F(Sequencers, GiveMarksAboveThoseOfARival) {
   const auto accepted = desk.accepted();
   ASSERT_EQ(accepted.size(), 1u);
   EXPECT_EQ(accepted[0].before, seen);
-  // It may go on until it has learnt of us.
+  // The competitor may continue until it learns of this sequencer.
   for (Duration time = 2s; time < 10s; time += 100ms) turn(time);
   EXPECT_GE(desk.sent_to.size(), 10u);
   EXPECT_LE(desk.sent_to.size(), 15u);
 }
-TEST_F(Sequencers, DoNotWaitForARivalForEver) {
+TEST_F(Sequencers, StopWaitingForUnresponsiveCompetitor) {
   begin_serving();
   sequencer->recover_from("rival", start + 1s);
   turn(1s);
@@ -76,8 +76,8 @@ TEST_F(Sequencers, DoNotWaitForARivalForEver) {
   EXPECT_EQ(desk.accepted().size(), 1u);
 }
 
-// Events that were marked right before the sequencer started again. Others have gossiped them, and
-// Serf's members would deliver them twice.
+// Events were sequenced just before a restart. Serf peers would deliver them twice if they were
+// gossiped again.
 class RestartedSequencers : public Sequencers {
  protected:
   void SetUp() override {
@@ -92,7 +92,7 @@ class RestartedSequencers : public Sequencers {
     restart();
     turn(2s);
   }
-  // Serves, and has had the time to look what was gossiped.
+  // Advances until the sequencer serves and has checked which events were gossiped.
   void go_on() {
     turn(3s);
     ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
@@ -101,8 +101,8 @@ class RestartedSequencers : public Sequencers {
   Numbers marks;
 };
 
-TEST_F(RestartedSequencers, GossipNothingAgainThatOthersHave) {
-  // The question says so little that whoever has these events answers.
+TEST_F(RestartedSequencers, DoNotRegossipEventsThatPeersHave) {
+  // The request understates the heads, so that peers with these events respond.
   ASSERT_FALSE(desk.asked.empty());
   const auto asked = decode_order_message(desk.asked[0]);
   ASSERT_TRUE(asked);
@@ -113,8 +113,8 @@ TEST_F(RestartedSequencers, GossipNothingAgainThatOthersHave) {
   go_on();
   EXPECT_EQ(desk.gossiped, Numbers());
 }
-// It has just joined, and does not know yet whom it can ask.
-TEST_F(RestartedSequencers, AskOnUntilTheyHaveToKnow) {
+// The sequencer has just joined and does not know any peer yet.
+TEST_F(RestartedSequencers, KeepQueryingUntilGossipCheckIsDue) {
   turn(3s);
   ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
   desk.asked.clear();
@@ -122,12 +122,12 @@ TEST_F(RestartedSequencers, AskOnUntilTheyHaveToKnow) {
   turn(3s + 200ms);
   EXPECT_FALSE(desk.asked.empty());
   EXPECT_TRUE(sequencer->on_direct_message(start + 3s, proven, heads_of("web", marks[1])));
-  EXPECT_EQ(sequencer->next_due(), start + 4s) << "one answer is enough";
+  EXPECT_EQ(sequencer->next_due(), start + 4s) << "one response is enough";
   turn(4s);
   EXPECT_EQ(desk.gossiped, Numbers());
 }
-// Members ask what they have missed when a sequencer comes back, and say so how far they are.
-TEST_F(RestartedSequencers, LearnFromQuestionsWhatOthersHave) {
+// Members fetch when a sequencer returns, which reveals their positions.
+TEST_F(RestartedSequencers, LearnPeerPositionsFromFetchRequests) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer question(buffer);
   put_after({.topic = "web", .mark = Hlc{marks[1]}}, question);
@@ -135,12 +135,12 @@ TEST_F(RestartedSequencers, LearnFromQuestionsWhatOthersHave) {
   go_on();
   EXPECT_EQ(desk.gossiped, Numbers());
 }
-TEST_F(RestartedSequencers, GossipWhatNobodyHas) {
+TEST_F(RestartedSequencers, GossipEventsThatNoPeerHas) {
   EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[0])));
   go_on();
   EXPECT_EQ(desk.gossiped, (Numbers{marks[1]}));
 }
-// Who stood by all the time knows each event that it lacks.
+// A standby that ran throughout knows exactly which events it has not received.
 TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
   begin_serving();
   sim::MemoryJournal::Handle neighbor(journal, "s1");
@@ -165,8 +165,9 @@ TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
   EXPECT_EQ(next_desk.gossiped, (Numbers{marks[0]}));
 }
 
-// A newer release has written it. Another one of that release must be able to go on.
-TEST_F(Sequencers, LeaveAJournalThatTheyCannotRead) {
+// A newer release wrote the journal, and another sequencer of that release must be able to
+// continue.
+TEST_F(Sequencers, ReleaseUnreadableJournal) {
   sequencer.reset();
   journal.depose();
   sim::MemoryJournal::Handle newer(journal, "s1");
@@ -189,7 +190,7 @@ TEST_F(Sequencers, LeaveAJournalThatTheyCannotRead) {
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::failed);
 }
 
-TEST_F(Sequencers, TellTheirClockAndTheirHeads) {
+TEST_F(Sequencers, ReportClockAndJournalHeads) {
   begin_serving();
   submit(submission("web", "a", {1}));
   finish(Result::durable);
@@ -208,8 +209,8 @@ TEST_F(Sequencers, TellTheirClockAndTheirHeads) {
   EXPECT_EQ(sequencer->with_journal({{"db", Hlc{3}}}), (Positions{{"db", Hlc{3}}, {"web", last}}));
 }
 
-// The one of all topics would follow those that have some of them.
-TEST_F(Sequencers, AreNotLevelledByWhatTheyHaveNotAskedFor) {
+// Otherwise a sequencer of all topics would adopt the heads of more specific sequencers.
+TEST_F(Sequencers, IgnoreUnsolicitedHeads) {
   begin_serving();
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);

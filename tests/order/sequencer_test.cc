@@ -5,7 +5,7 @@
 namespace starling::order {
 namespace {
 
-TEST_F(Sequencers, GiveMarksOnceTheJournalHasThem) {
+TEST_F(Sequencers, AcknowledgeOnlyAfterDurableAppend) {
   begin_serving();
   submit(submission("web", "a", {5, 6}));
   EXPECT_TRUE(handle.appending());
@@ -20,7 +20,7 @@ TEST_F(Sequencers, GiveMarksOnceTheJournalHasThem) {
   EXPECT_EQ(accepted[1].before, accepted[0].mark);
 }
 
-TEST_F(Sequencers, GiveARepeatedEventTheSameMark) {
+TEST_F(Sequencers, GiveRetriedEventTheSameId) {
   begin_serving();
   submit(submission("web", "a", {5}));
   submit(submission("web", "a", {5, 6}));  // while the first is being written
@@ -35,7 +35,7 @@ TEST_F(Sequencers, GiveARepeatedEventTheSameMark) {
   EXPECT_FALSE(handle.appending());
   EXPECT_EQ(desk.accepted().at(1).mark, accepted[1].mark);
 
-  // Another one knows them from the journal.
+  // A restarted sequencer recognizes them from the journal.
   sequencer.reset();
   restart();
   begin_serving();
@@ -43,24 +43,24 @@ TEST_F(Sequencers, GiveARepeatedEventTheSameMark) {
   EXPECT_EQ(desk.accepted().at(0).mark, first);
 }
 
-TEST_F(Sequencers, DoNotLetAnOldEventOvertakeALaterOne) {
+TEST_F(Sequencers, RejectEventOvertakenByLaterOne) {
   begin_serving();
   submit(submission("web", "a", {6}));
   finish(Result::durable);
   desk.answers.clear();
-  submit(submission("web", "a", {5}));  // given up by its sender, and late
+  submit(submission("web", "a", {5}));  // abandoned by its sender, and delayed
   EXPECT_FALSE(handle.appending());
   EXPECT_EQ(desk.refusals().at(0).first, Refusal::forgotten);
 }
 
-// Or somebody has used its name with a mark from the future: that must not shut it out.
-TEST_F(Sequencers, TakeASenderWhoseClockWasAhead) {
+// An impostor could also have used the sender's name with a future timestamp.
+TEST_F(Sequencers, AcceptSenderWhoseClockWasAhead) {
   begin_serving();
   const std::uint64_t now = to_number(after_start(1s));
   submit(submission("web", "a", {now + 3'600'000'000, UINT64_MAX}));
   finish(Result::durable);
   EXPECT_EQ(desk.accepted().size(), 2u);
-  // Twice in one batch, and beside an old one.
+  // Duplicates within one batch, and next to an old event.
   submit(submission("web", "b", {now}));
   submit(submission("web", "a", {now, now + 1}));
   submit(submission("web", "a", {now, now + 1}));
@@ -74,7 +74,7 @@ TEST_F(Sequencers, TakeASenderWhoseClockWasAhead) {
   EXPECT_EQ(sequencer->archive().topic("web")->events.size(), 5u);
 }
 
-TEST_F(Sequencers, WriteInOneBatchWhatComesMeanwhile) {
+TEST_F(Sequencers, BatchSubmissionsThatArriveDuringAWrite) {
   begin_serving();
   submit(submission("web", "a", {5}));
   for (std::uint64_t sender = 0; sender < 300; ++sender) {
@@ -89,7 +89,7 @@ TEST_F(Sequencers, WriteInOneBatchWhatComesMeanwhile) {
   EXPECT_EQ(journal.batches().size(), 3u);
 }
 
-TEST_F(Sequencers, SayThatTheyAreBusy) {
+TEST_F(Sequencers, RejectAsBusyWhenQueueIsFull) {
   restart({.waiting_bytes_max = 10'000});
   begin_serving();
   submit(submission("web", "first", {5}));
@@ -101,7 +101,7 @@ TEST_F(Sequencers, SayThatTheyAreBusy) {
   EXPECT_EQ(refusals.back().first, Refusal::busy);
 }
 
-TEST_F(Sequencers, GoOnAfterAFullDisk) {
+TEST_F(Sequencers, ResumeAfterFullDisk) {
   begin_serving();
   submit(submission("web", "a", {5}));
   desk.states.clear();
@@ -110,13 +110,13 @@ TEST_F(Sequencers, GoOnAfterAFullDisk) {
     EXPECT_EQ(desk.refusals().at(0).first, Refusal::full);
     submit(submission("web", "a", {5}));
   }
-  EXPECT_EQ(desk.states.size(), 1u) << "it says so once";
+  EXPECT_EQ(desk.states.size(), 1u) << "the full disk is reported once";
   finish(Result::durable);
   EXPECT_EQ(desk.accepted().size(), 1u);
-  EXPECT_EQ(desk.states.size(), 2u) << "and when it is over";
+  EXPECT_EQ(desk.states.size(), 2u) << "the recovery is reported";
 }
 
-TEST_F(Sequencers, StopWhereAnotherOneWrites) {
+TEST_F(Sequencers, StepDownWhenAnotherMemberWrites) {
   begin_serving();
   submit(submission("web", "a", {5}));
   journal.depose();
@@ -124,16 +124,16 @@ TEST_F(Sequencers, StopWhereAnotherOneWrites) {
   SequencerFixture other_desk;
   Sequencer successor({}, other, other_desk, other_desk, keys, start);
   submit(submission("web", "b", {5}));
-  finish(Result::durable);  // the journal does not let it
+  finish(Result::durable);  // the journal rejects the append
   EXPECT_EQ(sequencer->state(), Sequencer::State::waiting);
-  EXPECT_EQ(desk.refusals().size(), 2u) << "who is being served, and who waits";
+  EXPECT_EQ(desk.refusals().size(), 2u) << "one in flight and one queued";
   submit(submission("web", "a", {5}));
   EXPECT_EQ(desk.refusals().at(0), std::pair(Refusal::elsewhere, std::string("s1")));
   EXPECT_TRUE(journal.batches().empty());
 }
 
-// Its clock was an hour ahead for a while: marks go on above, and new senders are taken as ever.
-TEST_F(Sequencers, OutliveAWrongClock) {
+// The clock was an hour ahead for a while. Ids keep increasing, and new senders are accepted.
+TEST_F(Sequencers, SurviveTemporarilyWrongClock) {
   restart({.archive = {.bytes_max = 4'000}});
   begin_serving();
   const auto mark_at = [&](Duration clock, std::string_view sender, std::uint64_t submitted) {
@@ -151,7 +151,7 @@ TEST_F(Sequencers, OutliveAWrongClock) {
   EXPECT_EQ(mark_at(1s, "b", to_number(after_start(1s))), last + 1);
 }
 
-TEST_F(Sequencers, GossipWhatItsSenderDoesNot) {
+TEST_F(Sequencers, GossipEventsThatPublisherDidNot) {
   begin_serving();
   submit(submission("web", "a", {5}));
   finish(Result::durable);
@@ -166,7 +166,7 @@ TEST_F(Sequencers, GossipWhatItsSenderDoesNot) {
   EXPECT_EQ(desk.gossiped.size(), 1u);
 }
 
-TEST_F(Sequencers, MarkOnlyTheirTopics) {
+TEST_F(Sequencers, SequenceOnlyTheirTopics) {
   restart({.topics = {"billing/", "orders/"}});
   begin_serving();
   submit(submission("web", "a", {5}));
@@ -190,7 +190,7 @@ class Repairs : public Sequencers {
     Numbers marks;
     Hlc until{}, last{};
   };
-  // What comes of a question; each note goes on where the one before has ended.
+  // Fetches events and checks that the response messages are contiguous.
   Answer ask(Hlc after, const ReplyTo& asker = proven, std::size_t bytes = 0) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
@@ -221,7 +221,7 @@ class Repairs : public Sequencers {
   Numbers marks;
 };
 
-TEST_F(Repairs, GiveWhatFollowsAMark) {
+TEST_F(Repairs, ReturnEventsAfterAnId) {
   fill();
   const Answer all = ask(Hlc{});
   EXPECT_EQ(all.marks.size(), 25u);
@@ -231,29 +231,29 @@ TEST_F(Repairs, GiveWhatFollowsAMark) {
   EXPECT_TRUE(ask(Hlc{marks[48]}).marks.empty());
 }
 
-TEST_F(Repairs, SendStrangersNoMoreThanTheySent) {
+TEST_F(Repairs, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   fill();
   const Answer first = ask(Hlc{}, unproven);
   EXPECT_TRUE(first.marks.empty());
-  EXPECT_EQ(first.until, Hlc{}) << "nothing is claimed";
-  EXPECT_EQ(first.last, Hlc{marks[48]}) << "but there is more";
+  EXPECT_EQ(first.until, Hlc{}) << "no events are declared lost";
+  EXPECT_EQ(first.last, Hlc{marks[48]}) << "more events exist";
   const Answer second = ask(Hlc{}, unproven, direct_message_bytes_max);
   EXPECT_GE(second.marks.size(), 3u);
   EXPECT_EQ(second.until, Hlc{second.marks.back()});
 }
 
-TEST_F(Repairs, SayWhatIsGone) {
+TEST_F(Repairs, DeclareEvictedEventsLost) {
   restart({.archive = {.bytes_max = 4'000}});
   fill();
   const Answer all = ask(Hlc{marks[0]});
   EXPECT_LT(all.marks.size(), 10u);
   EXPECT_GT(all.marks.size(), 2u);
   EXPECT_GT(all.marks.front(), marks[2]);
-  EXPECT_EQ(all.until, Hlc{marks[48]}) << "so what is not among them is kept no longer";
+  EXPECT_EQ(all.until, Hlc{marks[48]}) << "omitted events are no longer retained";
 }
 
-// It has opened the journal, and another one writes it by now: it does not know that yet.
-TEST_F(Repairs, CallNothingGoneThatAnotherMayHaveMarked) {
+// Another member has taken over the journal, and this sequencer has not noticed.
+TEST_F(Repairs, DoNotDeclareLostWhatAnotherMayHaveSequenced) {
   fill();
   sequencer.reset();
   restart();
@@ -271,17 +271,17 @@ TEST_F(Repairs, CallNothingGoneThatAnotherMayHaveMarked) {
   EXPECT_EQ(known.until, Hlc{marks[48]});
   EXPECT_EQ(known.last, Hlc{last});
   ask(Hlc{marks[48]});
-  EXPECT_TRUE(desk.answers.empty()) << "who asks again comes to another one";
+  EXPECT_TRUE(desk.answers.empty()) << "the retry goes to another sequencer";
   EXPECT_EQ(ask(Hlc{last}).last, Hlc{last});
-  // The journal takes its batch, so there is no other: the disk is an old copy.
+  // The append succeeds, so there is no other writer: the disk is a stale copy.
   submit(submission("db", "a", {100}));
   finish(Result::durable);
   EXPECT_EQ(ask(Hlc{marks[48]}).until, Hlc{last});
 }
 
 TEST_F(Sequencers, HaveNamesForTheirStates) {
-  EXPECT_EQ(to_text(Sequencer::State::waiting), "waiting");
-  EXPECT_EQ(to_text(Sequencer::State::recovering), "levelling");
+  EXPECT_EQ(to_text(Sequencer::State::waiting), "standby");
+  EXPECT_EQ(to_text(Sequencer::State::recovering), "recovering");
   EXPECT_EQ(to_text(Sequencer::State::serving), "serving");
 }
 

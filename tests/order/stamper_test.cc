@@ -31,7 +31,7 @@ TEST(Stamper, ChainsTheEventsOfEachTopicAndOrder) {
   EXPECT_EQ(stamper.stamp(Order::causal, "web", now, holdback)->before, Hlc{});
 }
 
-TEST(Stamper, ForgetsWhatWasNotSent) {
+TEST(Stamper, RollsBackUnsentEvent) {
   Nobody nobody;
   const HoldbackQueue holdback({}, nobody);
   Stamper stamper("a", 3);
@@ -45,11 +45,11 @@ TEST(Stamper, ForgetsWhatWasNotSent) {
   stamper.take_back(Order::fifo, "web", second.mark);
   EXPECT_EQ(next().before, first.mark);
   stamper.take_back(Order::fifo, "web", first.mark);
-  EXPECT_GT(next().before, first.mark) << "others have followed it";
+  EXPECT_GT(next().before, first.mark) << "other events have followed it";
   stamper.take_back(Order::fifo, "db", first.mark);
 }
 
-TEST(Stamper, WhatNobodyOrdersKeepsItsMark) {
+TEST(Stamper, FallbackEventKeepsItsTimestamp) {
   Nobody nobody;
   const HoldbackQueue holdback({}, nobody);
   Stamper stamper("a", 3);
@@ -61,19 +61,19 @@ TEST(Stamper, WhatNobodyOrdersKeepsItsMark) {
   EXPECT_EQ(two.before, first);
   EXPECT_EQ(two.first, first);
   const Stamp usual = *stamper.stamp(Order::fifo, "web", Hlc{1'000}, holdback);
-  EXPECT_EQ(usual.before, Hlc{}) << "its chain has no holes where events were ordered";
+  EXPECT_EQ(usual.before, Hlc{}) << "fallback events use a separate chain";
 }
 
-TEST(Stamper, RefusesWhatDoesNotFit) {
+TEST(Stamper, RejectsOverlongTopic) {
   Nobody nobody;
   const HoldbackQueue holdback({}, nobody);
   Stamper stamper("a", 3);
   const std::string topic(topic_bytes_max + 1, 't');
   EXPECT_EQ(stamper.stamp(Order::fifo, topic, Hlc{5}, holdback).error(),
-            "a topic has at most 64 bytes");
+            "topic must be at most 64 bytes");
 }
 
-TEST(Stamper, NamesWhatItsMemberHasSeenAndNoMore) {
+TEST(Stamper, NamesOnlyTheCausalFrontier) {
   OrderWorld world(1, {.slow = 0, .skew_us = 0});
   for (int i = 0; i < 70; ++i) world.add_member();
   const auto seconds = [](int count) { return std::chrono::seconds(count); };
@@ -90,11 +90,11 @@ TEST(Stamper, NamesWhatItsMemberHasSeenAndNoMore) {
   EXPECT_EQ(world.sent().size(), sent) << "68 events at once are more than a stamp can name";
   world.run(seconds(60));
   world.publish(0, Order::causal, "web");
-  EXPECT_EQ(world.sent().size(), sent + 1) << "nobody waits for them any longer";
+  EXPECT_EQ(world.sent().size(), sent + 1) << "old dependencies no longer block publishing";
 }
 
-// After a long partition the answer would come before its question, and nobody would be told.
-TEST(Stamper, NamesWhatWasSeenLongAgo) {
+// Otherwise, after a long partition, an effect could be delivered before its cause without a gap.
+TEST(Stamper, NamesOldDependencies) {
   OrderWorld world(1, {.slow = 0, .skew_us = 0});
   for (int i = 0; i < 2; ++i) world.add_member();
   world.publish(0, Order::causal, "web");

@@ -26,7 +26,7 @@ const Stamp third{.order = Order::total,
                   .before = Hlc{200},
                   .submitted = Hlc{100}};
 
-// Whether `checker` takes what `maker` has made of an event.
+// Whether `checker` accepts a token from `maker`.
 bool passes(TokenKeys& maker, TokenKeys& checker) {
   const Token token = maker.make(third, "go", as_bytes("now"));
   Stamp stamp = third;
@@ -35,7 +35,7 @@ bool passes(TokenKeys& maker, TokenKeys& checker) {
   return checker.check(stamp, "go", as_bytes("now"));
 }
 
-// Calls `expect` with every event that differs in one thing from the one that has this token.
+// Calls `expect` with every event that differs in one field from the token's event.
 template <class Expect>
 void change_each_field(const Token& token, Expect&& expect) {
   Stamp right = third;
@@ -56,7 +56,7 @@ void change_each_field(const Token& token, Expect&& expect) {
   changed([](Stamp& stamp) { stamp.token = {}; });
   expect(right, "gone", "now");
   expect(right, "go", "no");
-  expect(right, "gon", "ow");  // the same bytes, divided otherwise
+  expect(right, "gon", "ow");  // the same bytes, split differently
   for (std::size_t bit = 0; bit < 8 * token.view().size(); ++bit) {
     Token flipped = token;
     flipped.bytes[bit / 8] ^= std::byte{1} << (bit % 8);
@@ -81,7 +81,7 @@ TEST(Tokens, FollowTheKeyring) {
   TokenKeys both(ring_of({'b', 'a'}));
   TokenKeys new_ring(ring_of({'b'}));
   EXPECT_TRUE(passes(old_ring, both));
-  EXPECT_TRUE(passes(both, new_ring)) << "the primary key makes them";
+  EXPECT_TRUE(passes(both, new_ring)) << "the primary key creates tokens";
   EXPECT_FALSE(passes(both, old_ring));
   EXPECT_FALSE(passes(old_ring, new_ring));
   old_ring.rekey(ring_of({'b'}));
@@ -105,7 +105,7 @@ TEST(Tokens, AreTheSameInEveryRelease) {
   EXPECT_EQ(test::to_hex(token.view()), "6d96ddc9f5cd5e8314057284c81119f3");
 }
 
-TEST(Signatures, CountAloneOnceAKeyIsTrusted) {
+TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
   const SigningKey pair = SigningKey::draw();
   const SigningKey stranger = SigningKey::draw();
   TokenKeys sequencer;
@@ -113,7 +113,7 @@ TEST(Signatures, CountAloneOnceAKeyIsTrusted) {
   EXPECT_FALSE(sequencer.sign_with(Bytes(pair.secret).first(31)));
   ASSERT_TRUE(sequencer.sign_with(pair.secret));
   const std::array<Bytes, 2> trusted{stranger.open, pair.open};
-  EXPECT_FALSE(passes(sequencer, member)) << "it is not asked for signatures";
+  EXPECT_FALSE(passes(sequencer, member)) << "the member does not expect signatures";
   ASSERT_TRUE(member.trust(trusted));
   EXPECT_TRUE(passes(sequencer, member));
   const std::array<Bytes, 1> others{stranger.open};
@@ -139,7 +139,7 @@ TEST(Signatures, ProveEveryFieldOfAnEvent) {
   });
 }
 
-TEST(Tokens, WhatNoNoteCanCarryHasNone) {
+TEST(Tokens, OversizedEventGetsEmptyToken) {
   TokenKeys keys;
   const std::string large(direct_message_bytes_max + 1, 'x');
   const Token token = keys.make(third, large, {});

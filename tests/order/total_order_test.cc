@@ -1,6 +1,5 @@
-// Total order as a whole, many times: whatever happens, there is one order, and nobody is told
-// anything else. And what the rules are worth: each decision that is left out must be
-// noticed by what members are told.
+// Randomized end-to-end tests of total order: all members deliver one order under any faults. The
+// negative tests disable one safeguard each and expect the checker to notice.
 #include <gtest/gtest.h>
 
 #include "tests/order/total_order_world.h"
@@ -12,11 +11,11 @@ namespace {
 struct Outcome {
   std::size_t marked = 0, gaps = 0;
   std::size_t worlds_with_faults = 0;
-  std::size_t worlds_told_wrong = 0;  // members were told what breaks the rules
-  std::string first;                  // what was broken first, and by which seed
+  std::size_t worlds_told_wrong = 0;  // deliveries violated the rules
+  std::string first;                  // the first violation and its seed
 };
 
-// Runs many seeds, each with faults of its own.
+// Runs many seeds, each with its own fault rates.
 Outcome run_seeds(std::uint64_t count, const TotalOrderWorld::Faults& worst) {
   Outcome all;
   for (std::uint64_t seed = 1; seed <= count; ++seed) {
@@ -50,14 +49,14 @@ constexpr TotalOrderWorld::Faults everything{.loss = 0.5,
                                              .failed = 0.2,
                                              .restarts = 0.03};
 
-TEST(TotalOrder, HoldsWhateverHappens) {
+TEST(TotalOrder, HoldsUnderAllFaults) {
   const Outcome all = run_seeds(seeds, everything);
   EXPECT_EQ(all.first, "");
   EXPECT_GT(all.marked, 30 * seeds);
   EXPECT_EQ(all.gaps, 0u);
 }
 
-TEST(TotalOrder, HoldsWhereLittleIsKept) {
+TEST(TotalOrder, HoldsWithSmallRetention) {
   TotalOrderWorld::Faults forgetful = everything;
   forgetful.forgetful = true;
   const Outcome all = run_seeds(seeds / 2, forgetful);
@@ -71,31 +70,31 @@ constexpr TotalOrderWorld::Faults old_disk{.loss = 0.5, .repeats = 0.5, .old_cop
 TEST(TotalOrder, HoldsWithAnOldCopyOfTheDisk) {
   const Outcome all = run_seeds(seeds / 2, old_disk);
   EXPECT_EQ(all.first, "");
-  EXPECT_GE(all.gaps, seeds / 2) << "who was cut off has missed something each time";
+  EXPECT_GE(all.gaps, seeds / 2) << "the partitioned member misses events in every run";
 }
 
-// ---- without a part of it -----------------------------------------------------------------------
+// ---- with one safeguard disabled ----------------------------------------------------------------
 
-// Ids leave before the journal has them.
+// Ids are released before they are durable.
 TEST(TotalOrder, BreaksWithoutADurableJournal) {
   EXPECT_GT(run_seeds(20, {.kills = 0.05, .lies = 0.1}).worlds_with_faults, 15u);
   EXPECT_GT(run_seeds(100, {.loss = 0.5, .kills = 0.05, .lies = 0.1}).worlds_told_wrong, 10u);
 }
 
-TEST(TotalOrder, BreaksWhenNobodyIsAskedAfterAnOldDisk) {
+TEST(TotalOrder, BreaksWithoutRecoveryAfterStaleDisk) {
   TotalOrderWorld::Faults alone = old_disk;
   alone.nobody_asked = true;
   EXPECT_GT(run_seeds(50, alone).worlds_told_wrong, 25u);
 }
 
-TEST(TotalOrder, BreaksWhenNobodyAsksWhatItHasMissedLast) {
+TEST(TotalOrder, BreaksWithoutRecheckAfterPartition) {
   TotalOrderWorld::Faults sure = everything;
   sure.nobody_doubts = true;
   EXPECT_GT(run_seeds(20, sure).worlds_told_wrong, 15u);
 }
 
-// Nothing is lost, and they are told that it is.
-TEST(TotalOrder, HasGapsWhenAPartOfAnAnswerCountsAsAll) {
+// No event is lost, but members report gaps.
+TEST(TotalOrder, HasGapsIfPartialResponseCountsAsComplete) {
   TotalOrderWorld::Faults sure = everything;
   sure.hasty = true;
   EXPECT_GT(run_seeds(100, sure).gaps, 5u);

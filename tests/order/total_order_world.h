@@ -1,10 +1,10 @@
-// Members of a cluster in total order, under everything that can go wrong between them: datagrams
-// that are lost, repeated and swapped; sequencers that are killed, replaced while they believe to
-// be the writer, or find no room; members that come back without memory of what they published.
-// The first two are sequencers that share a journal, the others publish; all follow all topics.
+// A model of a cluster in total order with injected faults: lost, duplicated and reordered
+// datagrams; sequencers that are killed, deposed or out of space; publishers that restart. The
+// first two members are sequencers that share a journal, the others publish, and all subscribe to
+// all topics.
 //
-// Two judges: the journal must have one order and nobody may have been told anything else, and the
-// order checker hears what the users of all members are told.
+// Two checks apply: the journal must hold one order that matches all acknowledgments, and the order
+// checker verifies the deliveries of all members.
 #pragma once
 
 #include <array>
@@ -30,17 +30,17 @@ namespace starling::order {
 class TotalOrderWorld {
  public:
   struct Faults {
-    double loss = 0, repeats = 0;   // of datagrams, gossip among them
-    double kills = 0, deposed = 0;  // of sequencers, a step
+    double loss = 0, repeats = 0;   // of datagrams, including gossip
+    double kills = 0, deposed = 0;  // of sequencers, per step
     double full = 0, failed = 0;    // of appends
-    double lies = 0;                // appends that are called durable and are not
-    double restarts = 0;            // of publishers, a step
-    bool forgetful = false;         // journal and archives keep little
-    bool old_copy = false;          // once the journal's disk is replaced by an old copy of it
-    // What docs/decisions/order.md asks for, left out:
-    bool nobody_asked = false;   // a new sequencer does not ask how far members have come
-    bool nobody_doubts = false;  // whoever was cut off does not ask what it has missed
-    bool hasty = false;          // members do not mind that a part of an answer is missing
+    double lies = 0;                // appends falsely reported as durable
+    double restarts = 0;            // of publishers, per step
+    bool forgetful = false;         // small journal and archive retention
+    bool old_copy = false;          // the journal is replaced once by a stale copy
+    // Safeguards of docs/decisions/order.md that can be disabled:
+    bool nobody_asked = false;   // a new sequencer does not query peers' heads
+    bool nobody_doubts = false;  // a partitioned member does not recheck
+    bool hasty = false;          // members treat a partial response as complete
   };
 
   TotalOrderWorld(std::uint64_t seed, const Faults& faults) : rng_(seed), faults_(faults) {
@@ -54,7 +54,7 @@ class TotalOrderWorld {
 
   void run() {
     const Faults faults = std::exchange(faults_, calm());
-    // A member that starts again goes on in the topics that it knows.
+    // A restarted member resumes only the topics that it knows.
     for (std::size_t i = 0; i < topics.size(); ++i) publish(i, i, std::chrono::seconds(60));
     step_until([&] { return comes_to_rest(); });
     for (const auto& member : members_) member->follower.save();
@@ -66,8 +66,8 @@ class TotalOrderWorld {
     }
     faults_ = calm();
     step_until([&] { return settled(); });
-    // In the calm everything that is published is marked. One topic has no event that would show
-    // what is missing before it.
+    // Without faults, every event is sequenced. One topic gets no further event that would reveal
+    // missing ones.
     leave_one_behind();
     const std::size_t calm_from = published_.size();
     for (std::size_t i = 0; i < 10; ++i) {
@@ -85,7 +85,7 @@ class TotalOrderWorld {
 
   std::size_t marked() const { return sequenced_count_; }
   std::size_t gaps() const { return checker_.gaps(); }
-  // The rules that were broken, by the journal and in what members were told.
+  // Rules violated by the journal and by deliveries.
   const std::set<std::string>& broken() const { return broken_; }
   const std::vector<std::string>& told_wrong() const { return told_wrong_; }
 
@@ -100,21 +100,21 @@ class TotalOrderWorld {
     Hlc submitted{};
     Fate fate = Fate::open;
     bool forgotten = false;  // by its publisher
-    Hlc mark{};              // as its publisher was told
-    Hlc known_before{};  // the greatest mark that anybody had been told of when it was published
+    Hlc mark{};              // as acknowledged to the publisher
+    Hlc known_before{};      // the highest id acknowledged before it was published
   };
   struct Datagram {
     Instant due{};
-    std::uint64_t number = 0;  // so that equal times have an order
+    std::uint64_t number = 0;  // breaks ties
     std::size_t from = 0, to = 0;
-    bool gossip = false;  // an event, not a note
+    bool gossip = false;  // an event, not a direct message
     std::vector<std::byte> content;
     bool operator>(const Datagram& other) const {
       return std::tie(due, number) > std::tie(other.due, other.number);
     }
   };
 
-  // One member: its way out, and the owner of what runs on it.
+  // One member: the sender and delegate of its state machines.
   struct Member final : DirectSender, Publisher::Delegate, Sequencer::Delegate {
     Member(TotalOrderWorld& all, std::size_t self)
         : world(&all),
@@ -156,7 +156,7 @@ class TotalOrderWorld {
   };
 
   static std::string name_of(std::size_t member) { return std::to_string(member); }
-  // Who somebody is on the wire.
+  // A member's network address.
   static ReplyTo member_at(std::size_t number, bool proven) {
     return {.at = {IpAddress::v4(10, 0, 0, static_cast<std::uint8_t>(number + 1)), 7946},
             .proven = proven};
@@ -180,9 +180,9 @@ class TotalOrderWorld {
             .nobody_asked = faults_.nobody_asked};
   }
 
-  // ---- what happens -----------------------------------------------------------------------------
+  // ---- scenario ---------------------------------------------------------------------------------
 
-  // A process begins, or begins again.
+  // Starts or restarts a member.
   void start(std::size_t number) {
     Member& at = *members_[number];
     at.follower.start(clock_of(number));
@@ -196,7 +196,7 @@ class TotalOrderWorld {
     at.handle.emplace(journal_, name_of(number));
     Sequencer::Options options{.asked = 2, .recovering = std::chrono::milliseconds(50)};
     if (faults_.old_copy) {
-      // All are asked: what only one member has seen counts, too.
+      // Query all peers, because a single one may have seen the highest id.
       options.asked = faults_.nobody_asked ? 0 : static_cast<std::uint32_t>(members - 1);
       options.recovering = std::chrono::seconds(10);
     }
@@ -230,7 +230,7 @@ class TotalOrderWorld {
     }
   }
 
-  // One member is cut off, and the others go on.
+  // Partitions one member while the others continue.
   void leave_one_behind() {
     step_until([&] { return comes_to_rest(); });
     cut_off_ = members - 1;
@@ -242,7 +242,7 @@ class TotalOrderWorld {
     cut_off_.reset();
   }
 
-  // The sequencers start with a disk that does not know all that members were told.
+  // Restarts the sequencers with a journal that lacks some acknowledged events.
   void restore_old_copy() {
     const Faults faults = std::exchange(faults_, calm());
     leave_one_behind();
@@ -301,7 +301,7 @@ class TotalOrderWorld {
     }
     for (; !restored_ && history_ < journal_.dropped() + journal_.batches().size(); ++history_) {
       const auto& batch = journal_.batches()[history_ - journal_.dropped()];
-      require(all_.add(batch.content), "marks grow from batch to batch");
+      require(all_.add(batch.content), "ids increase from batch to batch");
     }
   }
 
@@ -326,7 +326,7 @@ class TotalOrderWorld {
   // ---- the wire ---------------------------------------------------------------------------------
 
   void send(std::size_t from, std::size_t to, Bytes content, bool gossip = false) {
-    require(content.size() <= direct_message_bytes_max, "notes fit into a datagram");
+    require(content.size() <= direct_message_bytes_max, "messages fit in a datagram");
     if (rng_.chance(faults_.loss) || from == cut_off_ || to == cut_off_) return;
     const int copies = rng_.chance(faults_.repeats) ? 2 : 1;
     for (int i = 0; i < copies; ++i) {
@@ -359,7 +359,7 @@ class TotalOrderWorld {
       return at.follower.take(now_, clock, event);
     }
     const auto read = decode_order_message(datagram.content);
-    require(read.has_value(), "notes can be read");
+    require(read.has_value(), "messages can be decoded");
     if (const auto* const events = std::get_if<Events>(&*read)) {
       at.follower.take(now_, clock, *events);
     } else if (const auto* const wanted = std::get_if<HeadsRequest>(&*read)) {
@@ -374,7 +374,7 @@ class TotalOrderWorld {
     }
   }
 
-  // ---- what became of it ------------------------------------------------------------------------
+  // ---- outcomes ---------------------------------------------------------------------------------
 
   void end(std::uint64_t token, Fate fate) {
     published_[token].fate = fate;
@@ -382,7 +382,7 @@ class TotalOrderWorld {
   }
   void on_sequenced(std::size_t publisher, std::uint64_t token, const StampedEvent& event) {
     const auto stamp = decode_stamp(event.stamp);
-    require(stamp && keys_.check(*stamp, event.name, event.payload), "tokens are right");
+    require(stamp && keys_.check(*stamp, event.name, event.payload), "tokens are valid");
     if (!stamp) return;
     end(token, Fate::marked);
     published_[token].mark = stamp->mark;
@@ -395,23 +395,23 @@ class TotalOrderWorld {
       return event.fate == Fate::open && !event.forgotten;
     });
   }
-  // Nothing is under way, and nobody waits for anything.
+  // Whether no datagram is in flight and no member is waiting.
   bool comes_to_rest() const {
     return settled() && wire_.empty() && std::ranges::none_of(members_, [](const auto& member) {
              return member->follower.waits();
            });
   }
 
-  // Everything is held against the journal's own sequence.
+  // Checks all outcomes against the journal's sequence.
   void check_journal(std::size_t calm_from) {
     std::map<std::string_view, Hlc> last;
     std::map<std::pair<std::string_view, std::string_view>, Hlc> submitted;
     Hlc previous{};
     all_.visit(Hlc{}, Hlc{UINT64_MAX}, [&](const SequencedEvent& event) {
-      require(event.mark > previous, "marks grow");
+      require(event.mark > previous, "ids increase");
       require(event.before == last[event.topic], "an event names the one before it");
       Hlc& before = submitted[{event.topic, event.sender}];
-      require(event.submitted > before, "a sender's events keep their order, and come once");
+      require(event.submitted > before, "a sender's events keep their order and appear once");
       previous = last[event.topic] = event.mark;
       before = event.submitted;
     });
@@ -419,22 +419,23 @@ class TotalOrderWorld {
       const Published& event = published_[i];
       const SequencedEvent* const found = all_.find(event.topic, event.sender, event.submitted);
       require(event.fate != Fate::marked || (found != nullptr && found->mark == event.mark),
-              "what was acknowledged is there");
-      require(event.fate != Fate::refused || found == nullptr, "what was refused is not");
+              "acknowledged events are in the journal");
+      require(event.fate != Fate::refused || found == nullptr,
+              "refused events are not in the journal");
       require(found == nullptr || as_text(found->payload) == event.payload,
               "events are not changed");
       require(found == nullptr || found->mark > event.known_before,
-              "what is published later comes later");
+              "events published later are ordered later");
       require(event.fate != Fate::open || event.forgotten, "every event ends");
       require(event.fate == Fate::marked || i < calm_from || faults_.forgetful,
-              "in the calm all are marked");
+              "without faults all events are sequenced");
     }
   }
 
   void check_members() {
     using Outcome = sim::OrderedCall::Outcome;
-    require(comes_to_rest(), "in the end nobody waits");
-    require(faults_.forgetful || restored_ || checker_.gaps() == 0, "what is kept is not lost");
+    require(comes_to_rest(), "no member waits at the end");
+    require(faults_.forgetful || restored_ || checker_.gaps() == 0, "retained events are not lost");
     for (const Published& event : published_) {
       const bool known = event.fate == Fate::marked || event.fate == Fate::refused;
       checker_.published({.member = event.sender,
@@ -465,10 +466,10 @@ class TotalOrderWorld {
   Hlc told_{};
   std::set<std::string> broken_;
   std::vector<std::string> told_wrong_;
-  Archive all_{{.bytes_max = SIZE_MAX}};  // what the journal ever had
-  std::size_t history_ = 0;               // batches of it
-  std::optional<std::size_t> cut_off_;    // a member
-  bool restored_ = false;                 // then its history is not one
+  Archive all_{{.bytes_max = SIZE_MAX}};  // the journal's complete history
+  std::size_t history_ = 0;               // batches added to all_
+  std::optional<std::size_t> cut_off_;    // the partitioned member
+  bool restored_ = false;                 // the journal's history has forked
 };
 
 }  // namespace starling::order

@@ -1,4 +1,4 @@
-// Every rule must fire on forged numbers that break it, and stay silent on sound ones.
+// Each invariant must be reported for fabricated input that violates it, and not for valid input.
 #include "sim/api_checker.h"
 
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ class ApiCheckerTest : public testing::Test {
   ExpectedNumbers expected_;
 };
 
-TEST_F(ApiCheckerTest, SoundNumbersAreFine) {
+TEST_F(ApiCheckerTest, AcceptsConsistentStats) {
   checker_.on_start(a);
   checker_.on_command(a, 7);
   EXPECT_EQ(checker_.unanswered(a, 7), 1U);
@@ -40,7 +40,7 @@ TEST_F(ApiCheckerTest, SoundNumbersAreFine) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(ApiCheckerTest, AnswersTwiceOrUnasked) {
+TEST_F(ApiCheckerTest, ReportsDuplicateOrUnrequestedCompletion) {
   checker_.on_answer(now_, a, 1);
   expect_only(Rule::answer_unasked);
   checker_.on_command(a, 2);
@@ -49,7 +49,7 @@ TEST_F(ApiCheckerTest, AnswersTwiceOrUnasked) {
   EXPECT_EQ(violations_.count(), 2U);
 }
 
-TEST_F(ApiCheckerTest, ClockFell) {
+TEST_F(ApiCheckerTest, ReportsDecreasingClock) {
   stats_.event_time = 9;
   stats();
   stats_.event_time = 8;
@@ -57,20 +57,20 @@ TEST_F(ApiCheckerTest, ClockFell) {
   expect_only(Rule::clock_fell);
 }
 
-TEST_F(ApiCheckerTest, OwnIncarnationFell) {
+TEST_F(ApiCheckerTest, ReportsDecreasingLocalIncarnation) {
   stats_.incarnation = 3;
   stats();
   stats_.incarnation = 2;
   stats();
   expect_only(Rule::incarnation_fell);
-  checker_.on_start(a);  // a new process starts over
+  checker_.on_start(a);  // a restart resets the incarnation
   stats_.incarnation = 1;
   stats();
   EXPECT_EQ(violations_.count(), 1U);
 }
 
-TEST_F(ApiCheckerTest, QueuesOverTheirBound) {
-  stats_.membership_queue = 6;  // four nodes and one refutation make five
+TEST_F(ApiCheckerTest, ReportsQueueOverLimit) {
+  stats_.membership_queue = 6;  // the limit is 5: four nodes and one refutation
   stats();
   expect_only(Rule::over_bound);
   stats_.membership_queue = 0;
@@ -79,26 +79,26 @@ TEST_F(ApiCheckerTest, QueuesOverTheirBound) {
   EXPECT_EQ(violations_.count(), 2U);
 }
 
-TEST_F(ApiCheckerTest, NumbersDisagree) {
+TEST_F(ApiCheckerTest, ReportsCountsThatDisagreeWithEvents) {
   stats_.suspicions = 1;
   stats();
   expect_only(Rule::numbers_disagree);
 }
 
-TEST_F(ApiCheckerTest, ReportsLost) {
+TEST_F(ApiCheckerTest, ReportsLostTraces) {
   stats_.counters.traces_lost = 1;
   stats();
   expect_only(Rule::reports_lost);
 }
 
-TEST_F(ApiCheckerTest, PacketsEmptyOrTooLarge) {
+TEST_F(ApiCheckerTest, ReportsEmptyOrOversizedPacket) {
   checker_.on_packet(now_, a, 1408);
   expect_only(Rule::packet_too_large);
   checker_.on_packet(now_, a, 0);
   EXPECT_EQ(violations_.count(), 2U);
 }
 
-TEST_F(ApiCheckerTest, NeverIdle) {
+TEST_F(ApiCheckerTest, ReportsShardThatNeverIdles) {
   checker_.on_polls(now_, a, 1001);
   expect_only(Rule::never_idle);
 }

@@ -9,7 +9,7 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(ApplicationSender, AnAnswerProvesTheAddress) {
+TEST(ApplicationSender, ResponseValidatesAddress) {
   World world(probed_world({.nodes = 3}, 1));
   Random random(1);
   settle(world, random);
@@ -22,12 +22,12 @@ TEST(ApplicationSender, AnAnswerProvesTheAddress) {
     if (node == NodeId{1}) asked.answer(asker_of(*note), note->content);
   });
   asking.send("n001", as_bytes("hello"));
-  asking.send("", as_bytes("for nobody"));
+  asking.send("", as_bytes("no recipient"));
   world.run_until(world.now() + seconds(1));
   EXPECT_EQ(proven, (std::vector{false, true}));
 }
 
-TEST(ApplicationSender, WakesOnceAndOnlyAProcessThatRuns) {
+TEST(ApplicationSender, WakesOnceAndOnlyWhileProcessRuns) {
   World world(probed_world({.nodes = 3}, 1));
   const NodeId node{0};
   world.start(node);

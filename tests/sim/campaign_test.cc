@@ -7,7 +7,7 @@
 namespace starling::sim {
 namespace {
 
-TEST(Campaign, ASeedMeansOneRun) {
+TEST(Campaign, SameSeedReproducesRun) {
   const RunResult first = run_seed(3);
   const RunResult second = run_seed(3);
   EXPECT_EQ(first.hash, second.hash);
@@ -16,7 +16,7 @@ TEST(Campaign, ASeedMeansOneRun) {
   EXPECT_NE(first.hash, run_seed(4).hash);
 }
 
-TEST(Campaign, LeavingAFaultOutKeepsTheClusterAndTheOtherFaults) {
+TEST(Campaign, DisablingFaultKindKeepsClusterAndOtherFaults) {
   FaultMask without;
   without.set(static_cast<std::size_t>(FaultKind::user_event));
   const RunResult whole = run_seed(5);
@@ -29,7 +29,7 @@ TEST(Campaign, LeavingAFaultOutKeepsTheClusterAndTheOtherFaults) {
   EXPECT_EQ(part.faults, expected);
 }
 
-TEST(Campaign, SeedsDrawDifferentClusters) {
+TEST(Campaign, SeedsSelectDifferentClusters) {
   std::set<std::size_t> sizes;
   std::set<bool> encrypted;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {

@@ -10,7 +10,7 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(CausalOrderWorkload, IsPartOfARunWithEverything) {
+TEST(CausalOrderWorkload, RunsWhenEverythingIsEnabled) {
   RunOptions options;
   options.nodes = 5;
   options.everything = true;
@@ -19,7 +19,7 @@ TEST(CausalOrderWorkload, IsPartOfARunWithEverything) {
   EXPECT_GT(result.report[Count::ordered_events], 0U);
 }
 
-TEST(CausalOrderWorkload, NoticesWhatDoesNotCome) {
+TEST(CausalOrderWorkload, ReportsEventLostInPartition) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);

@@ -31,7 +31,7 @@ class ChaosTest : public testing::Test {
   QueryWorkload questions_{world_, Random(7)};
 };
 
-TEST_F(ChaosTest, ProbabilitiesOfOverlappingEpisodesCombine) {
+TEST_F(ChaosTest, OverlappingFaultsCombineProbabilities) {
   FaultPlan plan;
   plan.faults.push_back(fault(FaultKind::loss, seconds(1), seconds(4)));
   plan.faults.push_back(fault(FaultKind::loss, seconds(2), seconds(3)));
@@ -48,7 +48,7 @@ TEST_F(ChaosTest, ProbabilitiesOfOverlappingEpisodesCombine) {
   EXPECT_DOUBLE_EQ(conditions.loss, 0);
 }
 
-TEST_F(ChaosTest, ACrashEndsWithARestart) {
+TEST_F(ChaosTest, CrashEndsWithRestart) {
   FaultPlan plan;
   plan.faults.push_back(fault(FaultKind::crash, seconds(1), seconds(3)));
   Chaos chaos(world_, questions_, plan);
@@ -61,7 +61,7 @@ TEST_F(ChaosTest, ACrashEndsWithARestart) {
   EXPECT_EQ(world_.report()[Count::restarts], 1U);
 }
 
-TEST_F(ChaosTest, CalmEndsEverything) {
+TEST_F(ChaosTest, EndFaultsRestoresNetworkAndNodes) {
   FaultPlan plan;
   plan.faults.push_back(fault(FaultKind::loss, seconds(1), seconds(60)));
   plan.faults[0].amount = 0.3;
@@ -87,12 +87,12 @@ TEST_F(ChaosTest, CalmEndsEverything) {
     EXPECT_FALSE(world_.stalled(from));
     for (const NodeId to : world_.all_nodes()) EXPECT_TRUE(world_.links().open(from, to));
   }
-  run(seconds(70));  // the plan's own ends must do no harm
+  run(seconds(70));  // the scheduled ends must have no effect
   EXPECT_TRUE(world_.running(NodeId{1}));
   EXPECT_EQ(world_.life(NodeId{1}), 2U);
 }
 
-TEST_F(ChaosTest, RemembersWhoShouldGetAUserEvent) {
+TEST_F(ChaosTest, RecordsExpectedReceiversOfUserEvent) {
   FaultPlan plan;
   plan.faults.push_back(fault(FaultKind::user_event, seconds(2), seconds(2)));
   plan.faults.push_back(fault(FaultKind::crash, seconds(1), seconds(10)));
@@ -104,7 +104,7 @@ TEST_F(ChaosTest, RemembersWhoShouldGetAUserEvent) {
   EXPECT_EQ(chaos.sent_events()[0].lives, (std::vector<std::uint32_t>{1, 1, 0}));
 }
 
-TEST_F(ChaosTest, AQueryIsAskedAndItsAnswersCome) {
+TEST_F(ChaosTest, QueryReachesAllNodesAndEnds) {
   FaultPlan plan;
   plan.faults.push_back(fault(FaultKind::query, seconds(1), seconds(1)));
   Chaos chaos(world_, questions_, plan);
@@ -115,7 +115,7 @@ TEST_F(ChaosTest, AQueryIsAskedAndItsAnswersCome) {
   EXPECT_EQ(queries.heard_by("chaos-query-0"), 3U);
 }
 
-TEST(Chaos, DrawsQueriesOfEveryKind) {
+TEST(Chaos, GeneratesEveryKindOfQuery) {
   bool everybody = false, by_names = false, by_tag = false, without_acks = false;
   std::set<std::uint8_t> relays;
   std::set<Duration> timeouts;
@@ -123,7 +123,7 @@ TEST(Chaos, DrawsQueriesOfEveryKind) {
   for (int i = 0; i < 200; ++i) {
     Fault fault{.kind = FaultKind::query, .node = NodeId{1}, .other = NodeId{2}};
     fault.amount = random.unit();
-    const Question question = question_of(fault, 1);
+    const Question question = query_of(fault, 1);
     everybody |= question.is_for(NodeId{0});
     by_names |= question.is_for(NodeId{1}) && !question.is_for(NodeId{0});
     by_tag |= question.tagged == NodeId{2} && !question.is_for(NodeId{1});

@@ -19,7 +19,7 @@ class CheckersTest : public testing::Test {
   Checkers checkers_{EngineOptions{}, 3, report_};
 };
 
-TEST_F(CheckersTest, CountsWhatItSees) {
+TEST_F(CheckersTest, CountsObservedEvents) {
   say(trace(TraceKind::member_alive, "n001"));
   say(trace(TraceKind::suspect_started, "n001", "n002"));
   say(trace(TraceKind::probe_failed, "n001"));
@@ -30,7 +30,7 @@ TEST_F(CheckersTest, CountsWhatItSees) {
   EXPECT_EQ(checkers_.violations().count(), 0U);
 }
 
-TEST_F(CheckersTest, RefusesNamesThatNoNodeHas) {
+TEST_F(CheckersTest, ReportsUnknownMemberName) {
   for (const char* name : {"n003", "n01", "n0001", "x001", "n00a", ""}) {
     const std::size_t before = checkers_.violations().count();
     say(trace(TraceKind::member_alive, name));
@@ -39,14 +39,14 @@ TEST_F(CheckersTest, RefusesNamesThatNoNodeHas) {
   }
 }
 
-TEST_F(CheckersTest, RefusesAccusersThatDoNotExist) {
+TEST_F(CheckersTest, ReportsUnknownAccuser) {
   say(trace(TraceKind::member_alive, "n001"));
   say(trace(TraceKind::suspect_started, "n001", "n007"));
   ASSERT_EQ(checkers_.violations().count(), 1U);
   EXPECT_EQ(checkers_.violations().kept()[0].rule, Rule::unknown_name);
 }
 
-TEST_F(CheckersTest, RefusesConflictsAboutNamesThatNobodyClaimed) {
+TEST_F(CheckersTest, ReportsConflictForUnclaimedName) {
   say({.what = events::Conflict{.endpoint = {}, .name = "n001"}});
   ASSERT_EQ(checkers_.violations().count(), 1U);
   EXPECT_EQ(checkers_.violations().kept()[0].rule, Rule::foreign_conflict);
@@ -55,11 +55,11 @@ TEST_F(CheckersTest, RefusesConflictsAboutNamesThatNobodyClaimed) {
   EXPECT_EQ(checkers_.violations().count(), 1U);
 }
 
-TEST_F(CheckersTest, ComparesTheEnginesNumbersWithItsEvents) {
+TEST_F(CheckersTest, ComparesEngineCountsWithEvents) {
   say(trace(TraceKind::member_alive, "n001"));
   checkers_.owner().on_command(a, 5);
   events::Stats stats{.request_id = 5, .stats = {}};
-  stats.stats.nodes = 2;  // by its events it lists one
+  stats.stats.nodes = 2;  // the events imply 1
   say({.what = stats});
   ASSERT_EQ(checkers_.violations().count(), 1U);
   EXPECT_EQ(checkers_.violations().kept()[0].rule, Rule::numbers_disagree);

@@ -11,7 +11,7 @@ std::expected<CommandLine, std::string> read(std::vector<std::string_view> argum
   return read_command_line(arguments);
 }
 
-TEST(CommandLine, Tasks) {
+TEST(CommandLine, SelectsTaskFromArguments) {
   EXPECT_EQ(read({})->task, Task::help);
   EXPECT_EQ(read({"17"})->task, Task::trace);
   EXPECT_EQ(read({"17"})->seed, 17U);
@@ -23,7 +23,7 @@ TEST(CommandLine, Tasks) {
   EXPECT_EQ(read({"5", "--help"})->task, Task::help);
 }
 
-TEST(CommandLine, WeakLinks) {
+TEST(CommandLine, ParsesWeakLinkOptions) {
   const auto line = read({"--weak-links", "--nodes", "40", "--first", "7", "--within", "1s"});
   ASSERT_TRUE(line.has_value());
   EXPECT_EQ(line->task, Task::weak_links);
@@ -32,7 +32,7 @@ TEST(CommandLine, WeakLinks) {
   EXPECT_EQ(line->weak_links.within.within, std::chrono::seconds(1));
 }
 
-TEST(CommandLine, FaultsToLeaveOut) {
+TEST(CommandLine, ParsesDisabledFaultKinds) {
   const auto line = read({"3", "--without", "crash,partition"});
   ASSERT_TRUE(line.has_value());
   EXPECT_TRUE(line->run.without[static_cast<std::size_t>(FaultKind::crash)]);
@@ -40,7 +40,7 @@ TEST(CommandLine, FaultsToLeaveOut) {
   EXPECT_EQ(line->run.without.count(), 2U);
 }
 
-TEST(CommandLine, SaysWhatIsWrong) {
+TEST(CommandLine, RejectsInvalidArgumentsWithMessage) {
   for (const std::vector<std::string_view>& wrong :
        std::vector<std::vector<std::string_view>>{{"x"},
                                                   {"1x"},

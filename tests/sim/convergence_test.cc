@@ -5,7 +5,7 @@
 namespace starling::sim {
 namespace {
 
-// Rows are made by forged events, so that the judge is tested without a cluster's help.
+// Builds the rows from fabricated events, so that the check is tested without a running cluster.
 class ConvergenceTest : public testing::Test {
  protected:
   ConvergenceTest() {
@@ -31,7 +31,7 @@ class ConvergenceTest : public testing::Test {
   World world_{{.seed = 1, .nodes = 2, .swim = {}, .serf = {}, .label = {}}};
 };
 
-TEST_F(ConvergenceTest, EverybodyMustShowEverybody) {
+TEST_F(ConvergenceTest, RequiresAllNodesToShowEachOtherAlive) {
   EXPECT_TRUE(disagreement(world_).has_value());
   all_alive();
   EXPECT_EQ(disagreement(world_), std::nullopt);
@@ -39,17 +39,17 @@ TEST_F(ConvergenceTest, EverybodyMustShowEverybody) {
   EXPECT_EQ(disagreement(world_), "n001 about n000: not shown as alive");
 }
 
-TEST_F(ConvergenceTest, NobodyMayShowTheGone) {
+TEST_F(ConvergenceTest, ReportsStoppedNodeShownAsAlive) {
   all_alive();
   world_.stop(NodeId{1}, false);
-  EXPECT_EQ(disagreement(world_), "n000 about n001: shown as there, but it is gone");
+  EXPECT_EQ(disagreement(world_), "n000 about n001: shown as alive or leaving, but it is gone");
   EXPECT_FALSE(all_show(world_, NodeId{1}, MemberStatus::failed));
   show(NodeId{0}, NodeId{1}, MemberEventKind::failed, MemberStatus::failed);
   EXPECT_EQ(disagreement(world_), std::nullopt);
   EXPECT_TRUE(all_show(world_, NodeId{1}, MemberStatus::failed));
 }
 
-TEST_F(ConvergenceTest, ASuspicionStillRunningIsNotSettled) {
+TEST_F(ConvergenceTest, RunningSuspicionIsNotSettled) {
   all_alive();
   EXPECT_TRUE(settled(world_));
   events::Trace event;
@@ -64,7 +64,7 @@ TEST_F(ConvergenceTest, ASuspicionStillRunningIsNotSettled) {
   EXPECT_EQ(disagreement(world_), std::nullopt);
 }
 
-TEST_F(ConvergenceTest, MetadataMustBeTheNewest) {
+TEST_F(ConvergenceTest, ReportsStaleMetadata) {
   all_alive();
   ASSERT_TRUE(world_.set_meta(NodeId{1}));
   EXPECT_EQ(disagreement(world_), "n000 about n001: old metadata");

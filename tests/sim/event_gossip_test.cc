@@ -1,5 +1,5 @@
-// User events in whole clusters of production engines: what they cost, how soon they are
-// everywhere, and what finds those that gossip missed.
+// User events in clusters of production engines: their cost, their latency, and the repair of
+// events that gossip missed.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -25,7 +25,7 @@ class EventGossip : public testing::Test {
     settle(*world_, random);
     return *world_;
   }
-  // What all nodes have counted so far.
+  // Returns the counters summed over all nodes.
   Counters counters() {
     std::vector<Counters> told(world_->options().nodes);
     world_->set_event_hook([&](Instant, NodeId node, const Event& event) {
@@ -33,12 +33,12 @@ class EventGossip : public testing::Test {
       if (answer != nullptr) told[index_of(node)] = answer->stats.counters;
     });
     for (const NodeId node : world_->all_nodes()) world_->command(node, commands::Stats{});
-    // Several shards ask each other first, and owners are slow now and then.
+    // Allow time to collect the stats from several shards, and for slow applications.
     world_->run_until(world_->now() + milliseconds(20));
     world_->set_event_hook({});
     Counters sum;
     for (const Counters& one : told) {
-      EXPECT_GT(one.packets_in, 0u) << "has not answered";
+      EXPECT_GT(one.packets_in, 0u) << "the node returned no stats";
       sum.serf_messages_out += one.serf_messages_out;
       sum.event_ids_out += one.event_ids_out;
       sum.user_events_repaired += one.user_events_repaired;
@@ -48,7 +48,7 @@ class EventGossip : public testing::Test {
     }
     return sum;
   }
-  // Sends one event and runs until everybody has it; how long that took.
+  // Sends one event, runs until every node has delivered it, and returns the elapsed time.
   Duration spread(NodeId from, StopRule rule) {
     const Instant begin = world_->now();
     std::size_t told = 0;
@@ -62,7 +62,7 @@ class EventGossip : public testing::Test {
     return world_->now() - begin;
   }
 
-  // What ten events cost a cluster, and how much sooner everybody has them than by `count`.
+  // Checks the cost of ten events, and their latency compared with the rule `count`.
   void expect_once_and_at_once(const WorldOptions& options) {
     World& world = start(options);
     constexpr int events = 10;
@@ -79,19 +79,19 @@ class EventGossip : public testing::Test {
     EXPECT_LE(copies / events / nodes, 1.05);
     EXPECT_GE(copies / events, nodes - 1);
     const auto ids = static_cast<double>(after.event_ids_out - before.event_ids_out);
-    // The sender tells the event itself.
+    // The sender pushes the event itself instead of its id.
     EXPECT_NEAR(ids / events / (nodes - 1), event_fanout(members), 0.2);
     for (int i = 0; i < events; ++i) {
       times_counted.push_back(
           spread(NodeId{static_cast<std::uint16_t>(i)}, {.kind = StopKind::count}));
       world.run_until(world.now() + seconds(5));
     }
-    // One event in twenty leaves somebody to the probes.
+    // One event in twenty misses a node and is repaired by probes, so compare medians.
     EXPECT_LT(median(times) * 50, median(times_counted));
   }
 
-  // What a member sends for each of a hundred events a second, headers of IP and UDP included,
-  // until everything has been said.
+  // Returns the bytes that a member sends per event at 100 events per second, including IP and UDP
+  // headers, until gossip has ended.
   double bytes_of_frequent_events(const WorldOptions& options) {
     constexpr int events = 200;
     constexpr Duration stretch = seconds(30);
@@ -122,7 +122,7 @@ class EventGossip : public testing::Test {
   int sent_ = 0;
 };
 
-TEST_F(EventGossip, CrossesTheNetworkOnceForEachMemberAndAtOnce) {
+TEST_F(EventGossip, SendsOneCopyPerMemberWithoutWaitingForTick) {
   struct Cluster {
     const char* name;
     WorldOptions options;
@@ -139,17 +139,17 @@ TEST_F(EventGossip, CrossesTheNetworkOnceForEachMemberAndAtOnce) {
   }
 }
 
-// bench/event_bench.cc has the figures of larger clusters.
+// bench/event_bench.cc measures larger clusters.
 TEST_F(EventGossip, FrequentEventsCostAFractionOfWhatMemberlistSends) {
   WorldOptions options = probed_world({.nodes = 100}, 7);
-  options.compress = false;  // the same letter again and again is no event
+  options.compress = false;  // the repetitive payload would compress unrealistically well
   const double ours = bytes_of_frequent_events(options);
-  options.strangers = 1;
+  options.serf_share = 1;
   const double memberlists = bytes_of_frequent_events(options);
   EXPECT_LT(ours, 0.2 * memberlists) << ours << " and " << memberlists;
 }
 
-TEST_F(EventGossip, EveryRuleReachesEverybodyThroughLoss) {
+TEST_F(EventGossip, EveryRuleReachesAllNodesDespiteLoss) {
   World& world = start(probed_world({.nodes = 48}, 2));
   world.network().conditions().loss = 0.2;
   for (std::uint8_t kind = 0; kind < stop_kinds; ++kind) {
@@ -159,8 +159,8 @@ TEST_F(EventGossip, EveryRuleReachesEverybodyThroughLoss) {
   }
 }
 
-// What `starling trace` shows is what has happened.
-TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
+// Checks that the data behind `starling trace` matches what happened.
+TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
   for (const ProbeOptions& cluster : {ProbeOptions{.nodes = 64}, {.nodes = 12, .shards = 3}}) {
     const int nodes = static_cast<int>(cluster.nodes);
     World& world = start(probed_world(cluster, 6));
@@ -180,7 +180,7 @@ TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
     world.set_event_hook({});
     EXPECT_EQ(asked, cluster.nodes - 1);
     ASSERT_EQ(reports.size(), cluster.nodes);
-    EXPECT_TRUE(reports.front().at.address.empty()) << "the own one first";
+    EXPECT_TRUE(reports.front().at.address.empty()) << "the local report must be first";
     EXPECT_EQ(reports.front().members, cluster.nodes);
     int copies = 0, answers = 0, senders = 0;
     for (const events::DeliveryReport& delivery_report : reports) {
@@ -188,7 +188,7 @@ TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
       EXPECT_GE(delivery_report.came + delivery_report.within + milliseconds(1), begin);
       EXPECT_LE(delivery_report.came - delivery_report.within - milliseconds(1), begin + took);
       answers += delivery_report.account.answers;
-      if (delivery_report.account.source == EventSource::here) {
+      if (delivery_report.account.source == EventSource::local) {
         ++senders;
       } else {
         copies += delivery_report.account.copies;
@@ -202,8 +202,8 @@ TEST_F(EventGossip, IsToldOfByAllWhoAreAsked) {
   }
 }
 
-// Nobody passes it on, so only the probes can.
-TEST_F(EventGossip, WhatARuleMissedComesWithTheProbes) {
+// No node forwards the event, so only probes can spread it.
+TEST_F(EventGossip, ProbesRepairEventsThatRuleMissed) {
   start(probed_world({.nodes = 32}, 3));
   constexpr int events = 5;
   const std::uint64_t before = counters().user_events_repaired;
@@ -213,16 +213,16 @@ TEST_F(EventGossip, WhatARuleMissedComesWithTheProbes) {
     EXPECT_LT(took, seconds(8));
   }
   EXPECT_EQ(counters().user_events_repaired - before, events * 30)
-      << "all but the sender and one more";
+      << "all nodes except the sender and one peer";
 }
 
-TEST_F(EventGossip, APartitionIsMadeUpForWithoutAStream) {
+TEST_F(EventGossip, RepairsEventsAfterPartitionWithoutStreams) {
   constexpr int events = 1'000;
   constexpr std::size_t nodes = 16;
   WorldOptions options = probed_world({.nodes = nodes}, 4);
   options.serf.event_slots = 2'048;
   options.event_ring_bytes = 4u << 20;
-  // Nor may anything else dial one.
+  // Disable the other users of streams.
   options.swim.push_pull_interval = Duration::zero();
   options.swim.stream_pings = false;
   World& world = start(options);
@@ -248,9 +248,9 @@ TEST_F(EventGossip, APartitionIsMadeUpForWithoutAStream) {
   EXPECT_EQ(counters().streams_dialled, streams);
 }
 
-TEST_F(EventGossip, NodesThatActAsSerfGetAllEventsToo) {
+TEST_F(EventGossip, SerfPeersReceiveAllEvents) {
   WorldOptions options = probed_world({.nodes = 24}, 5);
-  options.strangers = 0.5;
+  options.serf_share = 0.5;
   start(options);
   for (int i = 0; i < 24; ++i) {
     EXPECT_LT(spread(NodeId{static_cast<std::uint16_t>(i)}, {}), seconds(10)) << i;

@@ -1,5 +1,5 @@
-// In a whole cluster gossip swaps the events of a busy sender now and then; their owner is told
-// them in order.
+// Gossip occasionally reorders the events of a busy sender. The application must still receive them
+// in order.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -15,7 +15,7 @@ using std::chrono::seconds;
 
 class EventOrder : public testing::TestWithParam<std::uint64_t> {};
 
-TEST_P(EventOrder, OfABusySenderIsKeptAtEveryNode) {
+TEST_P(EventOrder, BusySendersEventsAreDeliveredInOrder) {
   constexpr std::uint64_t events = 200;
   WorldOptions options;
   options.seed = GetParam();

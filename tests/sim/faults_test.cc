@@ -18,7 +18,7 @@ TEST(FaultPlan, SameSeedSamePlan) {
   }
 }
 
-TEST(FaultPlan, LeavingAKindOutKeepsTheOthers) {
+TEST(FaultPlan, DisablingKindKeepsOtherFaults) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     const FaultPlan whole = draw_plan(Random(seed), 8, seconds(60), {});
     FaultMask without;
@@ -37,7 +37,7 @@ TEST(FaultPlan, LeavingAKindOutKeepsTheOthers) {
   }
 }
 
-TEST(FaultPlan, StaysInBoundsAndSwarmsOverKinds) {
+TEST(FaultPlan, StaysInBoundsAndVariesKindsBySeed) {
   std::set<FaultKind> seen;
   std::set<std::size_t> sizes;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
@@ -57,14 +57,14 @@ TEST(FaultPlan, StaysInBoundsAndSwarmsOverKinds) {
   EXPECT_GT(sizes.size(), 3U) << "the mask should vary from seed to seed";
 }
 
-TEST(FaultPlan, ChangesAreInOrderOfTime) {
+TEST(FaultPlan, ChangesAreSortedByTime) {
   const FaultPlan plan = draw_plan(Random(3), 6, seconds(90), {});
   const std::vector<FaultPlan::Change> changes = plan.changes();
   ASSERT_FALSE(changes.empty());
   for (std::size_t i = 1; i < changes.size(); ++i) EXPECT_LE(changes[i - 1].at, changes[i].at);
 }
 
-TEST(FaultPlan, NamesReadBack) {
+TEST(FaultPlan, KindNamesRoundTrip) {
   for (std::size_t i = 0; i < fault_kinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
     EXPECT_EQ(fault_kind_from(to_text(kind)), kind);

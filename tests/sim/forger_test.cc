@@ -38,19 +38,19 @@ class ForgerTest : public testing::TestWithParam<bool> {
   World world_{options()};
 };
 
-TEST_P(ForgerTest, ItsMessagesAreReadAndRefused) {
+TEST_P(ForgerTest, InvalidMessagesAreDecodedAndRejected) {
   const std::uint64_t before = stats(b).counters.packets_dropped;
   for (std::uint64_t draw = 0; draw < Forger::odd_kinds; ++draw) {
     world_.send_odd_message(a, b, draw);
     world_.run_until(world_.now() + seconds(1));
   }
-  EXPECT_EQ(stats(b).counters.packets_dropped, before) << "they were sealed as the cluster does";
+  EXPECT_EQ(stats(b).counters.packets_dropped, before) << "the envelope must be valid";
   for (const Violation& violation : world_.checkers().violations().kept()) {
     ADD_FAILURE() << to_text(violation.rule) << " " << violation.text;
   }
 }
 
-TEST_P(ForgerTest, AClaimIsAConflictForItsOwner) {
+TEST_P(ForgerTest, ForgedAddressRaisesConflictAtNamedMember) {
   std::size_t conflicts = 0;
   world_.set_event_hook([&](Instant, NodeId node, const Event& event) {
     const auto* const conflict = event.as<events::Conflict>();
@@ -60,12 +60,13 @@ TEST_P(ForgerTest, AClaimIsAConflictForItsOwner) {
   world_.claim(a, c, b);
   world_.run_until(world_.now() + seconds(5));
   EXPECT_EQ(conflicts, 1u);
-  EXPECT_EQ(world_.checkers().serf().row(c, b).endpoint, endpoint_of(b)) << "nobody moves it";
+  EXPECT_EQ(world_.checkers().serf().row(c, b).endpoint, endpoint_of(b))
+      << "the address must not change";
   EXPECT_EQ(world_.checkers().violations().count(), 0u);
 }
 
-// Read later, it might find a node that has forgotten the member.
-TEST_P(ForgerTest, NobodyClaimsToWhoDoesNotRead) {
+// If the message were read later, the receiver might already have reaped the member.
+TEST_P(ForgerTest, NoForgedAddressIsSentToPausedNode) {
   world_.pause(c);
   world_.claim(a, c, b);
   EXPECT_EQ(world_.report()[Count::false_claims], 0u);

@@ -25,7 +25,7 @@ class SimHostedMembersTest : public testing::Test {
   const NodeId guest_ = world_.hosted_members().member(0);
 };
 
-TEST_F(SimHostedMembersTest, AreMembersLikeOthers) {
+TEST_F(SimHostedMembersTest, AppearAsOrdinaryMembers) {
   EXPECT_EQ(name_of(guest_), "n003");
   EXPECT_EQ(world_.host_of(guest_), a);
   EXPECT_EQ(world_.hosted_members().at(a), 1u);
@@ -33,19 +33,19 @@ TEST_F(SimHostedMembersTest, AreMembersLikeOthers) {
   EXPECT_EQ(world_.checkers().serf().row(c, guest_).status, MemberStatus::alive);
 }
 
-TEST_F(SimHostedMembersTest, MoveWhenTheOthersHaveFoundThemGone) {
+TEST_F(SimHostedMembersTest, MigrateAfterPeersDetectOldHostGone) {
   ASSERT_TRUE(settles_within(seconds(10)));
   world_.hosted_members().move(guest_, b);
   EXPECT_EQ(world_.host_of(guest_), std::nullopt);
   EXPECT_TRUE(world_.waits_for_host(guest_));
-  // All agree that it is dead before that.
+  // All nodes first agree that the member is dead.
   EXPECT_TRUE(settles_within(seconds(300))) << disagreement(world_).value_or("");
   EXPECT_EQ(world_.host_of(guest_), b);
   EXPECT_EQ(world_.checkers().serf().row(c, guest_).endpoint, world_.links().endpoint(b));
   EXPECT_EQ(world_.checkers().violations().count(), 0u);
 }
 
-TEST_F(SimHostedMembersTest, ComeBackWithTheirNode) {
+TEST_F(SimHostedMembersTest, ReturnWhenTheirNodeRestarts) {
   ASSERT_TRUE(settles_within(seconds(10)));
   world_.stop(a, false);
   EXPECT_EQ(world_.host_of(guest_), std::nullopt);

@@ -20,20 +20,20 @@ WorldOptions cluster(bool encrypted, std::uint32_t shards) {
   return options;
 }
 
-TEST(KeyRotation, EverybodyEndsWithTheNewKey) {
+TEST(KeyRotation, AllNodesEndWithNewKey) {
   for (const std::uint32_t shards : {1u, 2u}) {
     World world(cluster(true, shards));
     for (const NodeId node : world.all_nodes()) world.start(node);
     world.run_until(world.now() + seconds(3));
     const AesKey before = world.keys().keyring().primary();
     world.keys().rotate();
-    world.keys().rotate();  // void: one is under way
+    world.keys().rotate();  // ignored: a rotation is in progress
     EXPECT_EQ(world.keys().keyring().keys().size(), 2u);
     world.run_until(world.now() + seconds(10));
     EXPECT_EQ(world.report()[Count::key_rotations], 1u);
     EXPECT_EQ(world.keys().keyring().keys().size(), 1u);
     EXPECT_FALSE(world.keys().keyring().contains(before));
-    // A process that starts with the new key alone is understood by the others.
+    // A process that starts with only the new key can communicate with its peers.
     world.stop(b, false);
     world.start(b);
     EXPECT_TRUE(world.run_until(world.now() + seconds(30), [&] { return settled(world); }))
@@ -42,7 +42,7 @@ TEST(KeyRotation, EverybodyEndsWithTheNewKey) {
   }
 }
 
-TEST(KeyRotation, WithoutEncryptionThereIsNothingToRotate) {
+TEST(KeyRotation, DoesNothingWithoutEncryption) {
   World world(cluster(false, 1));
   world.keys().rotate();
   EXPECT_TRUE(world.keys().keyring().empty());

@@ -11,7 +11,7 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(KvWorkload, IsPartOfARunWithEverything) {
+TEST(KvWorkload, RunsWhenEverythingIsEnabled) {
   RunOptions options;
   options.nodes = 5;
   options.everything = true;
@@ -21,7 +21,7 @@ TEST(KvWorkload, IsPartOfARunWithEverything) {
   EXPECT_GT(result.report[Count::maps_compared], 0U);
 }
 
-TEST(KvWorkload, NoticesMapsThatStayApart) {
+TEST(KvWorkload, ReportsDivergedReplicasInPartition) {
   for (const bool split : {false, true}) {
     World world(probed_world({.nodes = 4}, 1));
     Random random(1);
@@ -39,7 +39,7 @@ TEST(KvWorkload, NoticesMapsThatStayApart) {
   }
 }
 
-TEST(KvWorkload, NoticesWhatNobodyWrote) {
+TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);

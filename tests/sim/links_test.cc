@@ -31,22 +31,22 @@ TEST(Links, OneWayNestsAndKeepsTheOtherDirection) {
   EXPECT_FALSE(links.open(a, b));
   links.open_again(a, b);
   EXPECT_TRUE(links.open(a, b));
-  links.open_again(a, b);  // one too many, as after heal_all
+  links.open_again(a, b);  // an extra call, as after heal_all()
   EXPECT_TRUE(links.open(a, b));
 }
 
-TEST(Links, ADarkMachineNeitherSendsNorHears) {
+TEST(Links, PoweredOffMachineNeitherSendsNorReceives) {
   Links links(3, {}, 1);
   links.set_dark(b, true);
   EXPECT_FALSE(links.open(a, b));
   EXPECT_FALSE(links.open(b, a));
   links.heal_all();
-  EXPECT_FALSE(links.open(a, b)) << "healing the network does not switch machines on";
+  EXPECT_FALSE(links.open(a, b)) << "healing the network must not power machines on";
   links.set_dark(b, false);
   EXPECT_TRUE(links.open(a, b));
 }
 
-TEST(Links, LatencyStaysInItsModelAndFloorsDiffer) {
+TEST(Links, LatencyStaysInRangeAndBaseDiffersByDirection) {
   const LatencyModel model{.floor_min = std::chrono::milliseconds(1),
                            .floor_max = std::chrono::milliseconds(2),
                            .jitter_max = std::chrono::milliseconds(3)};

@@ -54,7 +54,7 @@ class HostTest : public testing::Test {
   Random random_{3};
 };
 
-TEST_F(HostTest, AnswersAPingThroughItsOutlet) {
+TEST_F(HostTest, SendsAckForPingToOutput) {
   host_.start(options(), start);
   EXPECT_TRUE(host_.ready(start));
   EXPECT_LT(host_.poll(start, random_, network_, 100), 100U);
@@ -64,24 +64,25 @@ TEST_F(HostTest, AnswersAPingThroughItsOutlet) {
   EXPECT_TRUE(host_.ready(start));
   host_.poll(start, random_, network_, 100);
   ASSERT_EQ(recorder_.packets.size(), 1U);
-  EXPECT_EQ(recorder_.packets[0].first, endpoint_of(b)) << "no source named: to the sender";
+  EXPECT_EQ(recorder_.packets[0].first, endpoint_of(b))
+      << "a ping without a source is acked to its sender";
 }
 
-TEST_F(HostTest, TheMessagesOfAStalledProcessWaitAndItsTimersRun) {
+TEST_F(HostTest, StallHoldsMessagesWhileTimersRun) {
   host_.start(options(), start);
   host_.poll(start, random_, network_, 100);
   host_.put(ping(), network_);
   host_.stall();
   host_.stall();
-  EXPECT_FALSE(host_.ready(start)) << "it does not hear";
-  EXPECT_LT(host_.next_due(), start + std::chrono::seconds(2)) << "but it has timers";
+  EXPECT_FALSE(host_.ready(start)) << "input must be held back";
+  EXPECT_LT(host_.next_due(), start + std::chrono::seconds(2)) << "timers must still be due";
   host_.go_on();
   EXPECT_TRUE(host_.stalled()) << "nested";
   host_.go_on();
   EXPECT_TRUE(host_.ready(start));
   host_.poll(start, random_, network_, 100);
   ASSERT_EQ(recorder_.packets.size(), 1U);
-  // What it sends waits, too.
+  // Outgoing datagrams are held back too.
   host_.stall();
   const Command event{.what = commands::UserEvent{.name = "late", .payload = {}}};
   ASSERT_TRUE(host_.send(event));
@@ -94,7 +95,7 @@ TEST_F(HostTest, TheMessagesOfAStalledProcessWaitAndItsTimersRun) {
   EXPECT_EQ(recorder_.packets.size(), 2U);
 }
 
-TEST_F(HostTest, APausedProcessIsNotPolledAndKeepsItsSocket) {
+TEST_F(HostTest, PausedProcessIsNotPolledAndKeepsDatagrams) {
   host_.start(options(), start);
   host_.poll(start, random_, network_, 100);
   EXPECT_TRUE(host_.pause());
@@ -107,7 +108,7 @@ TEST_F(HostTest, APausedProcessIsNotPolledAndKeepsItsSocket) {
   EXPECT_EQ(recorder_.packets.size(), 1U);
 }
 
-TEST_F(HostTest, WithoutAProcessNothingHappens) {
+TEST_F(HostTest, IgnoresCallsWithoutProcess) {
   host_.put(ping(), network_);
   EXPECT_FALSE(host_.ready(start));
   EXPECT_EQ(host_.next_due(), Instant::max());

@@ -1,5 +1,4 @@
-// News about members in whole clusters of production engines: what it costs, and how soon it is
-// everywhere.
+// The cost and latency of membership updates in clusters of production engines.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -13,11 +12,11 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 struct Cost {
-  double bytes = 0;  // for each change and member, beside what goes on anyway
-  Duration usual{};  // until everybody has it; now and then gossip misses somebody, as Serf's does
+  double bytes = 0;  // per change and member, excluding background traffic
+  Duration usual{};  // median time to reach all nodes; as in Serf, gossip occasionally misses one
 };
 
-// Nodes change their tags, one after the other, until all have heard of all.
+// Changes the tags of one node after another, and waits until each change has reached all nodes.
 Cost cost_of_changes(WorldOptions options, std::size_t changes) {
   World world(options);
   Random random = Random(options.seed).fork("test");
@@ -55,19 +54,19 @@ Cost cost_of_changes(WorldOptions options, std::size_t changes) {
           .usual = times[times.size() / 2]};
 }
 
-TEST(MemberGossip, ACopyForEachMemberIsEnough) {
+TEST(MemberGossip, CostsHalfOfSerfAndSpreadsFaster) {
   WorldOptions options = probed_world({.nodes = 64}, 1);
   options.compress = false;
   const Cost ours = cost_of_changes(options, 20);
-  options.strangers = 1;
+  options.serf_share = 1;
   const Cost serfs = cost_of_changes(options, 20);
   EXPECT_LT(ours.bytes, serfs.bytes * 0.5);
   EXPECT_LT(ours.usual, serfs.usual * 0.7);
 }
 
-TEST(MemberGossip, ReachesEverybodyThroughLoss) {
+TEST(MemberGossip, ReachesAllNodesDespiteLoss) {
   WorldOptions options = probed_world({.nodes = 48}, 2);
-  options.strangers = 0.3;
+  options.serf_share = 0.3;
   World world(options);
   Random random = Random(options.seed).fork("test");
   settle(world, random);

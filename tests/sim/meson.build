@@ -43,7 +43,7 @@ order_rules_test = executable('order_rules_test', 'order_checker_test.cc', 'orde
   dependencies: [order_rules, gtest])
 test('order_rules', order_rules_test)
 
-# Apart from the others, as the directory is that they test.
+# A separate executable for the separate directory sim/lab.
 lab_model_test = executable('lab_model_test',
   'lab/calendar_test.cc',
   'lab/engines_test.cc',
@@ -56,11 +56,11 @@ lab_model_test = executable('lab_model_test',
   dependencies: [sim, gtest])
 test('lab_model', lab_model_test, timeout: 120)
 
-# A fixed campaign: every kind of fault and behaviour must have been seen in it.
-# scripts/test runs it whole without sanitizers, and its beginning with them.
+# A fixed campaign in which every kind of fault and behavior must occur. Builds with sanitizers run only its first
+# seeds.
 whole = get_option('b_sanitize') == 'none'
 test('sim_smoke', starling_sim, timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
-# The same with nodes of several shards.
+# A shorter campaign with several shards per node.
 test('sim_smoke_shards', starling_sim, timeout: 300,
   args: ['--first', '101', '--quiet', '--shards', '3', '--seeds', whole ? '25' : '10'])

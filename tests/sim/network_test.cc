@@ -52,7 +52,7 @@ TEST_F(NetworkTest, DeliversWithLatency) {
   EXPECT_LE(arrived[0].at, now_ + std::chrono::milliseconds(1));
 }
 
-TEST_F(NetworkTest, AnInstantKeepsTheOrderOfSending) {
+TEST_F(NetworkTest, EqualArrivalsKeepSendOrder) {
   Links level(3,
               {.floor_min = std::chrono::milliseconds(1),
                .floor_max = std::chrono::milliseconds(1),
@@ -65,7 +65,7 @@ TEST_F(NetworkTest, AnInstantKeepsTheOrderOfSending) {
   EXPECT_EQ(texts(network), (std::vector<std::string>{"1", "2", "3", "4", "5", "6"}));
 }
 
-TEST_F(NetworkTest, LosesTheShareItIsTold) {
+TEST_F(NetworkTest, DropsConfiguredShare) {
   Network network(links_, Random(2), true, report_);
   network.conditions().loss = 0.25;
   for (int i = 0; i < 10'000; ++i) network.send(now_, a, endpoint_of(b), as_bytes("x"));
@@ -91,7 +91,7 @@ TEST_F(NetworkTest, DuplicatesAndReorders) {
   EXPECT_GT(backwards, 100);
 }
 
-TEST_F(NetworkTest, FlipsBitsOnlyWhereTheyCanArrive) {
+TEST_F(NetworkTest, DeliversCorruptedDatagramsOnlyIfEncrypted) {
   const std::string sent(100, '\0');
   Network encrypted(links_, Random(4), true, report_);
   encrypted.conditions().corrupt = 1;
@@ -109,7 +109,7 @@ TEST_F(NetworkTest, FlipsBitsOnlyWhereTheyCanArrive) {
   EXPECT_TRUE(texts(plain).empty()) << "UDP's checksum drops it";
 }
 
-TEST_F(NetworkTest, APartitionStopsWhatIsSentAndWhatIsUnderWay) {
+TEST_F(NetworkTest, PartitionDropsNewAndInFlightDatagrams) {
   Network network(links_, Random(5), true, report_);
   network.send(now_, a, endpoint_of(b), as_bytes("under way"));
   links_.split(1, {0, 1, 0});
@@ -119,7 +119,7 @@ TEST_F(NetworkTest, APartitionStopsWhatIsSentAndWhatIsUnderWay) {
   EXPECT_EQ(report_[Count::partition_drops], 2U);
 }
 
-TEST_F(NetworkTest, OneDirectionCanBeDeaf) {
+TEST_F(NetworkTest, OneWayBlockKeepsReverseDirection) {
   Network network(links_, Random(6), true, report_);
   links_.close(a, b);
   EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("no")), Fate::blocked);
@@ -127,7 +127,7 @@ TEST_F(NetworkTest, OneDirectionCanBeDeaf) {
   EXPECT_EQ(texts(network), std::vector<std::string>{"yes"});
 }
 
-TEST_F(NetworkTest, SwitchingAFaultOffKeepsTheFateOfTheRest) {
+TEST_F(NetworkTest, DisablingOneFaultDoesNotAffectOthers) {
   const auto run = [&](double duplicate) {
     Network network(links_, Random(7), true, report_);
     network.conditions() = {.loss = 0.3, .duplicate = duplicate};
@@ -142,7 +142,7 @@ TEST_F(NetworkTest, SwitchingAFaultOffKeepsTheFateOfTheRest) {
   EXPECT_EQ(run(0), run(0.5));
 }
 
-TEST_F(NetworkTest, IsBoundedAndKnowsItsAddresses) {
+TEST_F(NetworkTest, RejectsOverflowAndUnknownAddresses) {
   Network network(links_, Random(8), true, report_, 2);
   EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("1")), Fate::sent);
   EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("2")), Fate::sent);

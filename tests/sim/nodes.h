@@ -1,4 +1,4 @@
-// The first nodes of a simulated world, by the letters that tests call them.
+// Short names for the first three nodes of a simulated world.
 #pragma once
 
 #include "sim/node_id.h"

@@ -8,8 +8,8 @@ namespace {
 using Outcome = OrderedCall::Outcome;
 using Sentences = std::vector<std::string>;
 
-// Three members, and five events that two of them have published: "1" to "5" with the ids 10 to 50.
-// "3" was refused, and what became of "4" its sender does not know.
+// Three members, two of which published the events "1" to "5" with ids 10 to 50. Event "3" was
+// refused, and the outcome of "4" is unknown.
 class OrderRules : public testing::Test {
  protected:
   OrderRules() {
@@ -21,7 +21,7 @@ class OrderRules : public testing::Test {
     publish("b", "5", 50);
   }
 
-  // Took from `id` to `id` + 5.
+  // Records a call that lasts from time `id` to `id` + 5.
   void publish(const std::string& member, const std::string& payload, std::uint64_t id,
                Outcome outcome = Outcome::acknowledged) {
     checker.published({.member = member,
@@ -42,7 +42,7 @@ class OrderRules : public testing::Test {
     tell(member, "2", 20);
     tell(member, "5", 50);
   }
-  // What is broken, without the topic's name.
+  // Returns the violations without the topic prefix.
   Sentences broken() const {
     Sentences all = checker.broken();
     for (std::string& sentence : all) {
@@ -55,14 +55,14 @@ class OrderRules : public testing::Test {
   OrderChecker checker;
 };
 
-TEST_F(OrderRules, HoldWhenAllAreToldTheSame) {
+TEST_F(OrderRules, AcceptsIdenticalDeliveries) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   EXPECT_EQ(broken(), Sentences());
   EXPECT_EQ(checker.calls(), 5u);
   EXPECT_EQ(checker.deliveries(), 9u);
 }
 
-TEST_F(OrderRules, AnUnknownEventMayCome) {
+TEST_F(OrderRules, AcceptsDeliveryOfEventWithUnknownOutcome) {
   for (const char* const member : {"a", "b", "c"}) {
     tell(member, "1", 10);
     tell(member, "2", 20);
@@ -72,7 +72,7 @@ TEST_F(OrderRules, AnUnknownEventMayCome) {
   EXPECT_EQ(broken(), Sentences());
 }
 
-TEST_F(OrderRules, TopicsAreApart) {
+TEST_F(OrderRules, ChecksTopicsIndependently) {
   for (const char* const member : {"a", "b", "c"}) {
     tell_all(member);
     checker.ordered({.member = member, .topic = "u", .id = 10, .sender = "a", .payload = "1"});
@@ -83,19 +83,19 @@ TEST_F(OrderRules, TopicsAreApart) {
 
 // ---- rule 1 -------------------------------------------------------------------------------------
 
-TEST_F(OrderRules, AnIdIsGivenOnce) {
+TEST_F(OrderRules, ReportsDuplicateId) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   publish("b", "again", 50);
-  EXPECT_EQ(broken(), Sentences{"'again' of b and '5' of b have the same id 50"});
+  EXPECT_EQ(broken(), Sentences{"'again' from b and '5' from b have the same id 50"});
 }
 
-TEST_F(OrderRules, AnAcknowledgedEventHasAnId) {
+TEST_F(OrderRules, ReportsAcknowledgmentWithoutId) {
   checker = {};
   checker.published({.member = "a", .topic = "t", .payload = "1"});
-  EXPECT_EQ(broken(), Sentences{"'1' of a was acknowledged without an id"});
+  EXPECT_EQ(broken(), Sentences{"'1' from a was acknowledged without an id"});
 }
 
-TEST_F(OrderRules, WhatIsPublishedLaterHasTheGreaterId) {
+TEST_F(OrderRules, ReportsLaterEventWithSmallerId) {
   checker = {};
   const auto call = [&](const char* payload, std::uint64_t begin, std::uint64_t id) {
     checker.published({.member = "a",
@@ -109,32 +109,32 @@ TEST_F(OrderRules, WhatIsPublishedLaterHasTheGreaterId) {
   call("at the same time", 10, 5);
   EXPECT_EQ(broken(), Sentences());
   call("later", 11, 7);
-  EXPECT_EQ(broken(), Sentences{"'later' of a has the id 7, and '1' of a, acknowledged before it "
-                                "was published, has 9"});
+  EXPECT_EQ(broken(), Sentences{"'later' from a has id 7, but '1' from a, acknowledged before it "
+                                "was published, has id 9"});
 }
 
 // ---- rule 2 -------------------------------------------------------------------------------------
 
-TEST_F(OrderRules, IdsGrow) {
+TEST_F(OrderRules, ReportsDeliveryOutOfOrder) {
   tell_all("a");
   tell_all("b");
   tell("c", "2", 20);
   tell("c", "1", 10);
   tell("c", "5", 50);
-  EXPECT_EQ(broken(), Sentences{"c was told 10 after 20"});
+  EXPECT_EQ(broken(), Sentences{"c delivered 10 after 20"});
 }
 
-TEST_F(OrderRules, ThereAreNoHoles) {
+TEST_F(OrderRules, ReportsHoleWithoutGap) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
   tell("c", "5", 50);
   EXPECT_EQ(broken(),
-            Sentences{"c was told 10 and 50, but neither '2' of b between them, 20, nor a gap"});
+            Sentences{"c delivered 10 and 50, but skipped '2' from b with id 20 without a gap"});
 }
 
-// Nobody has acknowledged it, but others were told.
-TEST_F(OrderRules, MembersAgreeOnUnknownEvents) {
+// The event was never acknowledged, but one member delivered it.
+TEST_F(OrderRules, RequiresUnknownEventOnAllMembersOnceDelivered) {
   tell("a", "1", 10);
   tell("a", "2", 20);
   tell("a", "4", 40);
@@ -142,11 +142,11 @@ TEST_F(OrderRules, MembersAgreeOnUnknownEvents) {
   tell_all("b");
   tell_all("c");
   EXPECT_EQ(broken(),
-            (Sentences{"b was told 20 and 50, but neither '4' of a between them, 40, nor a gap",
-                       "c was told 20 and 50, but neither '4' of a between them, 40, nor a gap"}));
+            (Sentences{"b delivered 20 and 50, but skipped '4' from a with id 40 without a gap",
+                       "c delivered 20 and 50, but skipped '4' from a with id 40 without a gap"}));
 }
 
-TEST_F(OrderRules, AGapIsAHoleThatIsAnnounced) {
+TEST_F(OrderRules, AcceptsHoleCoveredByGap) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
@@ -156,7 +156,7 @@ TEST_F(OrderRules, AGapIsAHoleThatIsAnnounced) {
   EXPECT_EQ(checker.gaps(), 1u);
 }
 
-TEST_F(OrderRules, AGapReachesNoFurtherThanItSays) {
+TEST_F(OrderRules, ReportsHoleOutsideGap) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
@@ -165,61 +165,61 @@ TEST_F(OrderRules, AGapReachesNoFurtherThanItSays) {
   EXPECT_EQ(broken().size(), 1u);
 }
 
-TEST_F(OrderRules, WhatWasLostDoesNotComeAfterAll) {
+TEST_F(OrderRules, ReportsDeliveryOfEventAfterItsGap) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
   checker.gap({.member = "c", .topic = "t", .after = 10, .before = 50});
   tell("c", "2", 20);
   tell("c", "5", 50);
-  EXPECT_EQ(broken(), Sentences{"c was told 20 after 49"});
+  EXPECT_EQ(broken(), Sentences{"c delivered 20 after 49"});
 }
 
-TEST_F(OrderRules, AnIdIsTheSameEventForAll) {
+TEST_F(OrderRules, ReportsDifferentEventsUnderOneId) {
   publish("b", "6", 60, Outcome::unknown);
   publish("b", "7", 70, Outcome::unknown);
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   tell("a", "6", 60);
   tell("b", "7", 60);
   tell("c", "6", 60);
-  EXPECT_EQ(broken(), Sentences{"b was told '7' of b as 60, and that is '6' of b"});
+  EXPECT_EQ(broken(), Sentences{"b delivered '7' from b as 60, but that id belongs to '6' from b"});
 }
 
 // ---- rule 3 -------------------------------------------------------------------------------------
 
-TEST_F(OrderRules, WhatWasAcknowledgedComesInTheEnd) {
+TEST_F(OrderRules, ReportsAcknowledgedEventNeverDelivered) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
   tell("c", "2", 20);
-  EXPECT_EQ(broken(), Sentences{"c was never told '5' of b, which was acknowledged as 50"});
+  EXPECT_EQ(broken(), Sentences{"c never delivered '5' from b, which was acknowledged as 50"});
   checker.gap({.member = "c", .topic = "t", .after = 20, .before = 51});
   EXPECT_EQ(broken(), Sentences());
 }
 
-TEST_F(OrderRules, WhoWasToldNothingIsOwedAllTheSame) {
+TEST_F(OrderRules, ReportsMemberWithoutAnyDelivery) {
   tell_all("a");
   tell_all("b");
   EXPECT_EQ(broken().size(), 3u);
 }
 
-TEST_F(OrderRules, ANewMemberIsOwedWhatIsNew) {
+TEST_F(OrderRules, RequiresOnlyNewEventsOfNewMember) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   checker.lives("late", 50);
-  EXPECT_EQ(broken(), Sentences{"late was never told '5' of b, which was acknowledged as 50"});
+  EXPECT_EQ(broken(), Sentences{"late never delivered '5' from b, which was acknowledged as 50"});
   tell("late", "5", 50);
   EXPECT_EQ(broken(), Sentences());
-  tell("whoever ends early", "1", 10);
+  tell("unregistered", "1", 10);
   EXPECT_EQ(broken(), Sentences());
 }
 
-TEST_F(OrderRules, ARestartedMemberGoesOnWhereItWas) {
+TEST_F(OrderRules, RestartedMemberResumesAtItsPosition) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
   tell("c", "2", 20);
   checker.restarted("c");
-  EXPECT_EQ(broken().size(), 1u) << "its memory is not gone";
+  EXPECT_EQ(broken().size(), 1u) << "a restart with saved state must not excuse missing events";
   tell("c", "2", 20);
   tell("c", "5", 50);
   EXPECT_EQ(broken(), Sentences());
@@ -229,10 +229,10 @@ TEST_F(OrderRules, ARestartedMemberGoesOnWhereItWas) {
   for (const char* const member : {"a", "c"}) tell(member, "6", 60);
   for (const char* const member : {"a", "b", "c"}) tell(member, "7", 70);
   EXPECT_EQ(broken(),
-            Sentences{"b was told 50 and 70, but neither '6' of b between them, 60, nor a gap"});
+            Sentences{"b delivered 50 and 70, but skipped '6' from b with id 60 without a gap"});
 }
 
-TEST_F(OrderRules, WhoHasForgottenAllBeginsAnew) {
+TEST_F(OrderRules, RestartWithoutStateSkipsOlderEvents) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
@@ -243,38 +243,38 @@ TEST_F(OrderRules, WhoHasForgottenAllBeginsAnew) {
 
 // ---- rule 4 -------------------------------------------------------------------------------------
 
-TEST_F(OrderRules, NothingIsInvented) {
+TEST_F(OrderRules, ReportsUnpublishedEvent) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   tell("c", "6", 60);
-  EXPECT_EQ(broken(), Sentences{"c was told '6' of b as 60, and nobody has published it"});
+  EXPECT_EQ(broken(), Sentences{"c delivered '6' from b as 60, but it was never published"});
 }
 
-TEST_F(OrderRules, NothingComesTwice) {
+TEST_F(OrderRules, ReportsDuplicateDelivery) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   tell("c", "5", 50);
-  EXPECT_EQ(broken(), Sentences{"c was told 50 twice"});
+  EXPECT_EQ(broken(), Sentences{"c delivered 50 twice"});
 }
 
-TEST_F(OrderRules, NothingComesUnderTwoIds) {
+TEST_F(OrderRules, ReportsEventUnderTwoIds) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   tell("c", "5", 60);
-  EXPECT_EQ(broken(), Sentences{"c was told '5' of b as 60, and it has the id 50"});
+  EXPECT_EQ(broken(), Sentences{"c delivered '5' from b as 60, but its id is 50"});
 }
 
-TEST_F(OrderRules, WhatWasRefusedNeverComes) {
+TEST_F(OrderRules, ReportsDeliveryOfRefusedEvent) {
   tell_all("a");
   tell_all("b");
   tell("c", "1", 10);
   tell("c", "2", 20);
   tell("c", "3", 30);
   tell("c", "5", 50);
-  EXPECT_EQ(broken(), Sentences{"c was told '3' of a as 30, and it was refused"});
+  EXPECT_EQ(broken(), Sentences{"c delivered '3' from a as 30, but it was refused"});
 }
 
-TEST_F(OrderRules, WantEventsThatCanBeToldApart) {
+TEST_F(OrderRules, ReportsDuplicatePayload) {
   for (const char* const member : {"a", "b", "c"}) tell_all(member);
   publish("a", "3", 60, Outcome::refused);
-  EXPECT_EQ(broken(), Sentences{"'3' of a was published twice, so nobody can tell them apart"});
+  EXPECT_EQ(broken(), Sentences{"'3' from a was published twice, so its deliveries are ambiguous"});
 }
 
 }  // namespace

@@ -7,7 +7,7 @@ namespace {
 
 class OrderLines : public testing::Test {
  protected:
-  // Empty: it was read.
+  // Returns the error, or an empty string on success.
   std::string read(std::string_view line) {
     const auto read = read_order_line(line, checker);
     return read ? "" : read.error();
@@ -15,7 +15,7 @@ class OrderLines : public testing::Test {
   OrderChecker checker;
 };
 
-TEST_F(OrderLines, SayWhatWasPublishedAndTold) {
+TEST_F(OrderLines, ParsesPublicationsAndDeliveries) {
   EXPECT_EQ(read(R"({"event":"lives","member":"a","since":90})"), "");
   EXPECT_EQ(read(R"({"event":"published","member":"a","topic":"web","payload":"1","begin":100,)"
                  R"("end":250,"outcome":"acknowledged","id":7})"),
@@ -25,7 +25,7 @@ TEST_F(OrderLines, SayWhatWasPublishedAndTold) {
             "");
   const std::vector<std::string> missing = checker.broken();
   EXPECT_EQ(missing.size(), 1u);
-  // As `starling follow -format=json` writes it, with the member.
+  // A line from `starling follow -format=json`, with the member added.
   EXPECT_EQ(read(R"({"event":"ordered","topic":"web","order":"total","sender":"a","id":7,)"
                  R"("ltime":3,"name":"go","payload":"1","verified":true,"late":false,)"
                  R"("member":"a"})"),
@@ -35,7 +35,7 @@ TEST_F(OrderLines, SayWhatWasPublishedAndTold) {
   EXPECT_EQ(checker.deliveries(), 1u);
 }
 
-TEST_F(OrderLines, SayWhatIsLostAndWhoStartsAgain) {
+TEST_F(OrderLines, ParsesGapsAndRestarts) {
   for (const char* const id : {"7", "8"}) {
     const std::string number(id);
     EXPECT_EQ(read(R"({"event":"published","member":"a","topic":"","payload":")" + number +
@@ -57,23 +57,22 @@ TEST_F(OrderLines, SayWhatIsLostAndWhoStartsAgain) {
   EXPECT_EQ(checker.broken().size(), 0u);
 }
 
-TEST_F(OrderLines, PassOverWhatIsNotInTotalOrder) {
+TEST_F(OrderLines, IgnoresEventsOutsideTotalOrder) {
   EXPECT_EQ(read(R"({"event":"ordered","member":"b","topic":"","order":"fifo"})"), "");
   EXPECT_EQ(read(R"({"event":"gap","member":"b","topic":"","order":"fifo"})"), "");
   EXPECT_EQ(read(R"({"event":"tentative","member":"b","topic":""})"), "");
   EXPECT_EQ(checker.deliveries() + checker.gaps(), 0u);
 }
 
-TEST_F(OrderLines, SayWhatIsWrongWithThem) {
-  EXPECT_EQ(read("ordered"), "this is not a JSON object");
-  EXPECT_EQ(read("[1]"), "this is not a JSON object");
-  EXPECT_EQ(read("{}"), "\"event\" has to be a text");
-  EXPECT_EQ(read(R"({"event":"order"})"), "\"event\" has to be one of sim/order_lines.h");
-  EXPECT_EQ(read(R"({"event":"lives","member":"a","since":"now"})"),
-            "\"since\" has to be a number");
+TEST_F(OrderLines, RejectsInvalidLinesWithMessage) {
+  EXPECT_EQ(read("ordered"), "not a JSON object");
+  EXPECT_EQ(read("[1]"), "not a JSON object");
+  EXPECT_EQ(read("{}"), "\"event\" must be a string");
+  EXPECT_EQ(read(R"({"event":"order"})"), "\"event\" must be an event listed in sim/order_lines.h");
+  EXPECT_EQ(read(R"({"event":"lives","member":"a","since":"now"})"), "\"since\" must be a number");
   EXPECT_EQ(read(R"({"event":"published","member":"a","topic":"t","payload":null,"begin":1,)"
                  R"("end":2,"outcome":"maybe"})"),
-            "\"outcome\" has to be acknowledged, refused or unknown");
+            "\"outcome\" must be acknowledged, refused or unknown");
   EXPECT_EQ(checker.calls(), 0u);
 }
 

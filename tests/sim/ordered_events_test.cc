@@ -1,5 +1,5 @@
-// Ordered events through whole clusters of production engines: their stamps survive loss,
-// partitions and members that lose them, and everybody delivers what he must in order.
+// Ordered events in clusters of production engines. Stamps survive loss, partitions and Serf peers
+// that strip them, and every starling peer delivers all events in order.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -21,17 +21,17 @@ struct StampedEvent {
   std::string sender;
   Order order{};
   Hlc mark{};
-  std::set<std::size_t> seen;  // that its sender had delivered
+  std::set<std::size_t> seen;  // events that the sender had delivered
 };
 
-// The owner of one node.
+// The application of one node.
 class OrderedNode : public HoldbackQueue::Reader {
  public:
   OrderedNode(std::vector<StampedEvent>& sent, const std::string& node_name)
       : name(node_name), holdback({}, *this), stamper(node_name, 7), sent_(sent) {}
 
   void on_event(const order::OrderedEvent& event) override {
-    if (event.told) return;  // counted when it came without its stamp
+    if (event.already_delivered) return;  // already counted when it arrived without its stamp
     const auto is_it = [&](const StampedEvent& one) {
       return one.mark == event.stamp.mark && one.sender == event.stamp.sender;
     };
@@ -40,11 +40,11 @@ class OrderedNode : public HoldbackQueue::Reader {
     const auto number = static_cast<std::size_t>(found - sent_.begin());
     EXPECT_TRUE(delivered.insert(number).second) << "twice";
     Hlc& last = last_of[{found->sender, found->order}];
-    EXPECT_LT(last, found->mark) << name << " is told events of " << found->sender << " swapped";
+    EXPECT_LT(last, found->mark) << name << " reordered events from " << found->sender;
     last = found->mark;
     for (const std::size_t earlier : found->seen) {
       EXPECT_TRUE(delivered.contains(earlier) || delivered_optimistic > 0)
-          << name << " is told an answer before its question";
+          << name << " delivered an event before its causal predecessor";
     }
   }
   void on_gap(const order::Gap&) override { ++gaps; }
@@ -55,7 +55,7 @@ class OrderedNode : public HoldbackQueue::Reader {
   std::set<std::size_t> delivered;
   std::map<std::pair<std::string, Order>, Hlc> last_of;
   std::uint64_t gaps = 0;
-  std::size_t delivered_optimistic = 0;  // as ordinary events, before they had their stamps
+  std::size_t delivered_optimistic = 0;  // delivered as plain events before their stamps arrived
 
  private:
   std::vector<StampedEvent>& sent_;
@@ -65,7 +65,7 @@ struct OrderedCluster {
   std::uint64_t seed = 1;
   std::size_t nodes = 12;
   std::uint32_t shards = 1;
-  double strangers = 0;
+  double serf_share = 0;
 };
 
 class OrderedEvents : public testing::TestWithParam<OrderedCluster> {
@@ -77,11 +77,11 @@ class OrderedEvents : public testing::TestWithParam<OrderedCluster> {
   }
 };
 
-TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
+TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
   const OrderedCluster& cluster = GetParam();
   WorldOptions options =
       probed_world({.nodes = cluster.nodes, .shards = cluster.shards}, cluster.seed);
-  options.strangers = cluster.strangers;
+  options.serf_share = cluster.serf_share;
   World world(options);
   Random random = Random(cluster.seed).fork("ordered");
   settle(world, random);
@@ -92,10 +92,10 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
     nodes.push_back(std::make_unique<OrderedNode>(sent, "n" + std::to_string(i)));
     nodes.back()->holdback.joined(clock(world));
   }
-  // Serf's members neither send ordered events nor keep their order: a push/pull with one brings
+  // Serf peers neither publish nor order these events. A push/pull with a Serf peer transfers
   // events without their stamps.
   const auto stranger = [&](std::size_t node) {
-    return Random(cluster.seed).fork("stranger", node).chance(cluster.strangers);
+    return Random(cluster.seed).fork("stranger", node).chance(cluster.serf_share);
   };
   std::size_t unstamped = 0;
   world.set_event_hook([&](Instant now, NodeId node, const Event& event) {
@@ -113,7 +113,7 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
                                           .time = user->time,
                                           .name = user->name,
                                           .payload = user->payload,
-                                          .told = user->repeated});
+                                          .already_delivered = user->repeated});
   });
   const auto pass = [&](Duration time) {
     const Instant end = world.now() + time;
@@ -141,7 +141,7 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
                                       .stamp = out.written()});
   };
 
-  pass(seconds(15));  // clocks may differ by ten seconds, for all the inboxes know
+  pass(seconds(15));  // hold-back queues allow for ten seconds of clock skew
   world.network().conditions().loss = 0.1;
   for (int i = 0; i < 150; ++i) {
     if (i == 50) {
@@ -165,7 +165,7 @@ TEST_P(OrderedEvents, ComeInOrderThroughLossAndAPartition) {
     EXPECT_EQ(nodes[i]->delivered.size() + nodes[i]->delivered_optimistic, sent.size())
         << nodes[i]->name;
   }
-  EXPECT_TRUE(cluster.strangers > 0 || unstamped == 0) << unstamped;
+  EXPECT_TRUE(cluster.serf_share > 0 || unstamped == 0) << unstamped;
 }
 
 std::vector<OrderedCluster> clusters() {
@@ -173,7 +173,7 @@ std::vector<OrderedCluster> clusters() {
   for (std::uint64_t seed = 1; seed <= 24; ++seed) {
     all.push_back({.seed = seed,
                    .shards = static_cast<std::uint32_t>(1 + seed % 3),
-                   .strangers = 0.15 * static_cast<double>(seed % 5)});
+                   .serf_share = 0.15 * static_cast<double>(seed % 5)});
   }
   return all;
 }

@@ -19,12 +19,13 @@ TEST(Probe, EverySurvivorDetectsEveryVictim) {
     EXPECT_EQ(sample.observers, 6U);
     EXPECT_EQ(sample.milliseconds.size(), 6U);
     EXPECT_TRUE(std::is_sorted(sample.milliseconds.begin(), sample.milliseconds.end()));
-    EXPECT_GT(sample.milliseconds.front(), 3000) << "the shortest suspicion of the local profile";
+    EXPECT_GT(sample.milliseconds.front(), 3000)
+        << "must exceed the local profile's minimum suspicion timeout";
   }
 }
 
-// Whole machines fall silent; datagrams are lost; a tenth of all die at once.
-TEST(Probe, EverybodyKnowsWithinTheDetectionTime) {
+// Covers power loss, then adds datagram loss and the simultaneous failure of a tenth of the nodes.
+TEST(Probe, AllNodesDetectFailureWithinDetectionTime) {
   ProbeOptions options{
       .nodes = 30, .repeats = 5, .victims = 1, .within = {.within = 1s}, .dark = true};
   const auto worst = [&] {
@@ -47,14 +48,14 @@ TEST(Probe, EverybodyKnowsWithinTheDetectionTime) {
   EXPECT_LE(worst(), 50);
 }
 
-TEST(Probe, EveryNodeGetsAnUpdateSoon) {
+TEST(Probe, UpdateReachesEveryNode) {
   for (const ProbeSample& sample : probe_dissemination(small_probe)) {
     EXPECT_EQ(sample.milliseconds.size(), 7U);
     EXPECT_LT(sample.milliseconds.front(), 500);
   }
 }
 
-TEST(Probe, WritesTheShapeThatTheComparisonReads) {
+TEST(Probe, WritesJsonInComparisonFormat) {
   const std::vector<ProbeSample> samples{
       {.subject = "n001", .observers = 2, .milliseconds = {10.5, 20}},
       {.subject = "n002", .observers = 2, .milliseconds = {}}};

@@ -17,13 +17,13 @@ EngineOptions options_of(NodeId node) {
   return options;
 }
 
-TEST(Process, RunsAnEngineThatKnowsItself) {
+TEST(Process, EngineReportsLocalMemberAsAlive) {
   const Instant start{std::chrono::hours(1)};
   Process process(options_of(NodeId{3}), start);
   std::vector<std::byte> buffer(options_of(NodeId{3}).tx_buffer_bytes());
   TxPacket tx_buffer{.to = {}, .buffer = buffer};
   const PollResult turn = process.engine().shard().poll(start, {}, {&tx_buffer, 1});
-  EXPECT_EQ(turn.tx_count, 0U) << "alone, it has nobody to talk to";
+  EXPECT_EQ(turn.tx_count, 0U) << "a node without peers must send nothing";
   EXPECT_GT(turn.next_due, start);
   bool knows_itself = false;
   process.engine().events().drain(100, [&](const Event& event) {
@@ -34,7 +34,7 @@ TEST(Process, RunsAnEngineThatKnowsItself) {
   EXPECT_TRUE(knows_itself);
 }
 
-TEST(Process, ANewProcessStartsFromZeroedMemory) {
+TEST(Process, NewProcessStartsFromZeroedMemory) {
   const Instant start{std::chrono::hours(1)};
   for (int life = 0; life < 3; ++life) {
     auto process = std::make_unique<Process>(options_of(NodeId{1}), start);

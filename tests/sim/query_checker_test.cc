@@ -1,4 +1,4 @@
-// Every rule must fire on a forged history that breaks it, and stay silent on one that does not.
+// Each invariant must be reported for a fabricated history that violates it, and not otherwise.
 #include "sim/query_checker.h"
 
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@ class QueryCheckerTest : public testing::Test {
   QueryCheckerTest() {
     for (const NodeId node : {a, b, c}) checker_.on_start(node);
   }
-  // As the only query, token 7: of a, to whom the question says, for two seconds.
+  // Sends the test's only query from node a, with request id 7 and a timeout of two seconds.
   void ask(Question question = {}) {
     question.name = "q";
     question.payload = "p";
@@ -52,9 +52,9 @@ class QueryCheckerTest : public testing::Test {
   std::uint64_t request_id_ = 7;
 };
 
-TEST_F(QueryCheckerTest, AnOrdinaryQueryIsFine) {
+TEST_F(QueryCheckerTest, AcceptsValidQuery) {
   ask();
-  ack(a);  // before it is reported there
+  ack(a);  // the sender acks before it reports the query
   for (const NodeId node : {a, b, c}) hear(node);
   ack(b);
   checker_.on_answered(now_, b, "q", "yes");
@@ -70,18 +70,18 @@ TEST_F(QueryCheckerTest, AnOrdinaryQueryIsFine) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(QueryCheckerTest, AQueryThatNobodyAsked) {
+TEST_F(QueryCheckerTest, ReportsQueryThatWasNeverSent) {
   hear(b);
   expect_only(Rule::foreign_query);
 }
 
-TEST_F(QueryCheckerTest, AQueryWithAnotherPayload) {
+TEST_F(QueryCheckerTest, ReportsQueryWithWrongPayload) {
   ask();
   hear(b, "other");
   expect_only(Rule::foreign_query);
 }
 
-TEST_F(QueryCheckerTest, AQueryForOthers) {
+TEST_F(QueryCheckerTest, ReportsQueryAtFilteredOutNode) {
   ask({.nodes = {a, c}});
   hear(c);
   EXPECT_EQ(violations_.count(), 0U);
@@ -89,7 +89,7 @@ TEST_F(QueryCheckerTest, AQueryForOthers) {
   expect_only(Rule::foreign_query);
 }
 
-TEST_F(QueryCheckerTest, OwnersJudgeTags) {
+TEST_F(QueryCheckerTest, RequiresTagFilterToReachApplication) {
   ask({.tagged = b});
   hear(b, "p", 1);
   hear(c, "p", 1);
@@ -98,7 +98,7 @@ TEST_F(QueryCheckerTest, OwnersJudgeTags) {
   expect_only(Rule::foreign_query);
 }
 
-TEST_F(QueryCheckerTest, AQueryHandedOverTwice) {
+TEST_F(QueryCheckerTest, ReportsQueryDeliveredTwiceToOneProcess) {
   ask();
   hear(b);
   checker_.on_start(b);
@@ -108,20 +108,20 @@ TEST_F(QueryCheckerTest, AQueryHandedOverTwice) {
   expect_only(Rule::query_twice);
 }
 
-TEST_F(QueryCheckerTest, AnAckThatNobodySent) {
+TEST_F(QueryCheckerTest, ReportsAckThatWasNeverSent) {
   ask();
   ack(b);
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnAckThatNobodyWanted) {
+TEST_F(QueryCheckerTest, ReportsUnrequestedAck) {
   ask({.want_acks = false});
   hear(b);
   ack(b);
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnAckByTagsIsTheOwners) {
+TEST_F(QueryCheckerTest, AcceptsAckForTagFilterOnlyFromApplication) {
   ask({.tagged = b});
   hear(b, "p", 1);
   checker_.on_acknowledged(now_, b, "q");
@@ -131,7 +131,7 @@ TEST_F(QueryCheckerTest, AnAckByTagsIsTheOwners) {
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerThatNobodyGave) {
+TEST_F(QueryCheckerTest, ReportsResponseThatWasNeverSent) {
   ask();
   hear(b);
   checker_.on_answered(now_, b, "q", "yes");
@@ -139,7 +139,7 @@ TEST_F(QueryCheckerTest, AnAnswerThatNobodyGave) {
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerToAnotherProcess) {
+TEST_F(QueryCheckerTest, ReportsResponseToRestartedSender) {
   ask();
   hear(b);
   checker_.on_answered(now_, b, "q", "yes");
@@ -148,19 +148,19 @@ TEST_F(QueryCheckerTest, AnAnswerToAnotherProcess) {
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerToNothing) {
+TEST_F(QueryCheckerTest, ReportsResponseToUnknownQuery) {
   request_id_ = 8;
   respond(b, "yes");
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerOfAStranger) {
+TEST_F(QueryCheckerTest, ReportsResponseFromUnknownMember) {
   ask();
   checker_.on_response(now_, a, std::nullopt, {.request_id = request_id_});
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, AnswersThatComeTwice) {
+TEST_F(QueryCheckerTest, ReportsDuplicateResponse) {
   ask();
   hear(b);
   checker_.on_answered(now_, b, "q", "yes");
@@ -169,7 +169,7 @@ TEST_F(QueryCheckerTest, AnswersThatComeTwice) {
   expect_only(Rule::answer_twice);
 }
 
-TEST_F(QueryCheckerTest, AcksThatComeTwice) {
+TEST_F(QueryCheckerTest, ReportsDuplicateAck) {
   ask();
   hear(b);
   ack(b);
@@ -177,7 +177,7 @@ TEST_F(QueryCheckerTest, AcksThatComeTwice) {
   expect_only(Rule::answer_twice);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerPastTheEnd) {
+TEST_F(QueryCheckerTest, ReportsResponseAfterDeadline) {
   ask();
   hear(b);
   now_ += seconds(2);
@@ -189,7 +189,7 @@ TEST_F(QueryCheckerTest, AnAnswerPastTheEnd) {
   expect_only(Rule::query_end);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerAfterTheEndWasSaid) {
+TEST_F(QueryCheckerTest, ReportsAckAfterQueryDone) {
   ask();
   hear(b);
   now_ += seconds(2);
@@ -198,7 +198,7 @@ TEST_F(QueryCheckerTest, AnAnswerAfterTheEndWasSaid) {
   expect_only(Rule::foreign_answer);
 }
 
-TEST_F(QueryCheckerTest, ABadAnswerThatIsTaken) {
+TEST_F(QueryCheckerTest, ReportsAcceptedInvalidResponse) {
   ask();
   checker_.on_bad_answer(8, "q");
   checker_.on_bad_answer(9, "q");
@@ -208,32 +208,32 @@ TEST_F(QueryCheckerTest, ABadAnswerThatIsTaken) {
   expect_only(Rule::bad_answer_taken);
 }
 
-TEST_F(QueryCheckerTest, AnEndTooEarly) {
+TEST_F(QueryCheckerTest, ReportsEndBeforeTimeout) {
   ask();
   now_ += seconds(1);
   end();
   expect_only(Rule::query_end);
 }
 
-TEST_F(QueryCheckerTest, AnAnswerAfterTheDeadlineIsNotMissed) {
+TEST_F(QueryCheckerTest, DoesNotRequireResponseSentNearDeadline) {
   ask();
   hear(b);
   ack(b);
   now_ += milliseconds(1'900);
   checker_.on_answered(now_, b, "q", "yes");
-  now_ += milliseconds(300);  // the end is told a little later than it comes
+  now_ += milliseconds(300);  // the end is reported shortly after the deadline
   end();
   checker_.expect_answers(now_, "q", milliseconds(150));
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(QueryCheckerTest, AnswersThatWereLost) {
+TEST_F(QueryCheckerTest, ReportsLostAckAndResponse) {
   ask();
   hear(b);
   checker_.on_answered(now_, b, "q", "yes");
   now_ += seconds(2);
   end();
-  checker_.expect_answers(now_, "q", seconds(3));  // sent too late to be missed
+  checker_.expect_answers(now_, "q", seconds(3));  // sent too late to be required
   EXPECT_EQ(violations_.count(), 0U);
   checker_.expect_answers(now_, "q", seconds(1));
   ASSERT_EQ(violations_.count(), 2U);  // the ack and the response

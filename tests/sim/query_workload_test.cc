@@ -15,7 +15,7 @@ class QuestionsTest : public testing::Test {
     for (const NodeId node : world_.all_nodes()) world_.start(node);
     world_.run_until(world_.now() + seconds(20));
   }
-  // Asks and waits until the time is over.
+  // Sends a query and runs past its timeout.
   void ask(const Question& question) {
     ASSERT_TRUE(questions_.ask(a, question));
     world_.run_until(world_.now() + seconds(20));
@@ -28,7 +28,7 @@ class QuestionsTest : public testing::Test {
   const QueryChecker& queries_ = world_.checkers().queries();
 };
 
-TEST_F(QuestionsTest, EverybodyHearsAndSomeAnswer) {
+TEST_F(QuestionsTest, AllNodesReceiveQueryAndMostRespond) {
   std::size_t answers = 0;
   for (int i = 0; i < 10; ++i) {
     const std::string name = "q" + std::to_string(i);
@@ -36,18 +36,18 @@ TEST_F(QuestionsTest, EverybodyHearsAndSomeAnswer) {
     EXPECT_EQ(queries_.heard_by(name), 4U) << name;
     answers += queries_.responses(name);
   }
-  // One in ten says too much, one in five is late and perhaps too late.
+  // One response in ten is oversized. One in five is delayed and may miss the deadline.
   EXPECT_GT(answers, 20U);
   EXPECT_LT(answers, 40U);
   EXPECT_GT(world_.report()[Count::answers_refused], 0U);
 }
 
-TEST_F(QuestionsTest, ByNamesOnlyTheyHear) {
+TEST_F(QuestionsTest, NodeFilterReachesOnlyNamedNodes) {
   ask({.name = "q", .payload = "p", .nodes = {b, c}, .timeout = seconds(3)});
   EXPECT_EQ(queries_.heard_by("q"), 2U);
 }
 
-TEST_F(QuestionsTest, ByTagOnlyOneAnswers) {
+TEST_F(QuestionsTest, TagFilterGetsRepliesOnlyFromMatchingNode) {
   std::uint64_t acks = 0;
   for (int i = 0; i < 5; ++i) {
     const std::string name = "q" + std::to_string(i);
@@ -57,7 +57,7 @@ TEST_F(QuestionsTest, ByTagOnlyOneAnswers) {
   }
 }
 
-TEST_F(QuestionsTest, NobodyIsAskedByOneWhoDoesNotRun) {
+TEST_F(QuestionsTest, StoppedNodeCannotSendQuery) {
   world_.stop(a, false);
   EXPECT_FALSE(questions_.ask(a, {.name = "q"}));
   EXPECT_EQ(queries_.question("q"), nullptr);

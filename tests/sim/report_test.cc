@@ -8,7 +8,7 @@
 namespace starling::sim {
 namespace {
 
-TEST(Report, NamesEveryKindOnce) {
+TEST(Report, EveryKindHasUniqueName) {
   std::set<std::string_view> seen;
   for (std::size_t i = 0; i < count_kinds; ++i) {
     const std::string_view name = to_text(static_cast<Count>(i));
@@ -19,7 +19,7 @@ TEST(Report, NamesEveryKindOnce) {
   EXPECT_EQ(to_text(Count::refutations), "refutations");
 }
 
-TEST(Report, SaysWhatWasNeverSeen) {
+TEST(Report, ListsKindsWithZeroCount) {
   Report first, second;
   first.add(Count::deaths);
   second.add(Count::partitions, 3);

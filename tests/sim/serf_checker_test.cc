@@ -1,4 +1,4 @@
-// Every rule must fire on a forged history that breaks it, and stay silent on one that does not.
+// Each invariant must be reported for a fabricated history that violates it, and not otherwise.
 #include "sim/serf_checker.h"
 
 #include <gtest/gtest.h>
@@ -42,7 +42,7 @@ class SerfCheckerTest : public testing::Test {
   std::string meta_ = "meta-b";
 };
 
-TEST_F(SerfCheckerTest, AnOrdinaryLifeIsFine) {
+TEST_F(SerfCheckerTest, AcceptsValidLifecycle) {
   using enum MemberStatus;
   say(a, b, MemberEventKind::join, alive);
   say(a, b, MemberEventKind::failed, failed);
@@ -62,21 +62,21 @@ TEST_F(SerfCheckerTest, AnOrdinaryLifeIsFine) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(SerfCheckerTest, ImpossibleStatuses) {
+TEST_F(SerfCheckerTest, ReportsImpossibleTransitions) {
   using enum MemberStatus;
-  say(a, b, MemberEventKind::failed, failed);  // not even joined
+  say(a, b, MemberEventKind::failed, failed);  // never joined
   say(a, b, MemberEventKind::failed, failed);  // twice
   say(a, b, MemberEventKind::join, alive);
   say(a, b, MemberEventKind::join, alive);    // twice
   say(a, b, MemberEventKind::leave, left);    // without leaving or failing
-  say(a, b, MemberEventKind::update, alive);  // an update changes no status
+  say(a, b, MemberEventKind::update, alive);  // valid: an update keeps the status
   EXPECT_EQ(violations_.count(), 5U);
   for (const Violation& each : violations_.kept()) {
     EXPECT_EQ(each.rule, Rule::impossible_status);
   }
 }
 
-TEST_F(SerfCheckerTest, SelfMustBeAlive) {
+TEST_F(SerfCheckerTest, ReportsLocalMemberLeavingWithoutLeave) {
   say(b, b, MemberEventKind::join, MemberStatus::alive);
   say(b, b, std::nullopt, MemberStatus::leaving);
   expect_only(Rule::self_not_alive);
@@ -85,19 +85,19 @@ TEST_F(SerfCheckerTest, SelfMustBeAlive) {
   EXPECT_EQ(violations_.count(), 1U);
 }
 
-TEST_F(SerfCheckerTest, ForeignEndpoint) {
+TEST_F(SerfCheckerTest, ReportsUnknownEndpoint) {
   endpoint_ = endpoint_of(a);
   say(a, b, MemberEventKind::join, MemberStatus::alive);
   expect_only(Rule::foreign_endpoint);
 }
 
-TEST_F(SerfCheckerTest, ForeignMeta) {
+TEST_F(SerfCheckerTest, ReportsUnknownMetadata) {
   meta_ = "meta-a";
   say(a, b, MemberEventKind::join, MemberStatus::alive);
   expect_only(Rule::foreign_meta);
 }
 
-TEST_F(SerfCheckerTest, UserEvents) {
+TEST_F(SerfCheckerTest, ReportsDuplicateAndUnsentUserEvents) {
   checker_.on_user_event_sent("deploy", "v1");
   hear(a, "deploy", "v1", 3);
   hear(b, "deploy", "v1", 3);
@@ -108,7 +108,7 @@ TEST_F(SerfCheckerTest, UserEvents) {
   hear(a, "deploy", "v2", 3);
   EXPECT_EQ(violations_.kept().back().rule, Rule::foreign_event);
   checker_.on_start(a, "meta-a");
-  hear(a, "deploy", "v1", 3);  // a new process may hear it again
+  hear(a, "deploy", "v1", 3);  // a new process may deliver it again
   EXPECT_EQ(violations_.count(), 2U);
 }
 

@@ -8,8 +8,8 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-TEST(Stalls, NoHealthyMemberIsTakenForDeadByAHealthyOne) {
-  // One cell of the table: each takes a while, and in this one memberlist's rules fail.
+TEST(Stalls, HealthyMembersDoNotMarkEachOtherFailed) {
+  // Each combination is slow, so test only one, in which memberlist has false positives.
   for (const auto& [shards, within] : {std::pair(1U, 0), {3U, 0}, {1U, 1}, {3U, 1}}) {
     const StallReports reports = run_stalls({.nodes = 32,
                                              .shards = shards,
@@ -22,7 +22,7 @@ TEST(Stalls, NoHealthyMemberIsTakenForDeadByAHealthyOne) {
   }
 }
 
-TEST(Stalls, TheTableHas80Cells) {
+TEST(Stalls, GridHas80Combinations) {
   const std::vector<StallOptions> grid = stall_grid({.nodes = 16});
   ASSERT_EQ(grid.size(), 80U);
   EXPECT_EQ(grid.front().stall, milliseconds(500));

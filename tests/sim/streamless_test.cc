@@ -1,4 +1,4 @@
-// Nodes without streams: they join, hear of everybody and are heard of, by datagrams alone
+// Nodes without streams join and exchange member tables by datagrams alone
 // (core/exchange/digest_sync.h).
 #include <gtest/gtest.h>
 
@@ -11,13 +11,13 @@ namespace {
 using std::chrono::minutes;
 using std::chrono::seconds;
 
-// Starts all nodes and waits until all agree.
+// Starts all nodes and waits for convergence.
 bool converges(World& world, Duration within) {
   for (const NodeId node : world.all_nodes()) world.start(node);
   return world.run_until(world.now() + within, [&] { return settled(world); });
 }
 
-TEST(Streamless, AClusterFormsWithoutAnyStream) {
+TEST(Streamless, ClusterFormsWithoutStreams) {
   for (const std::uint32_t shards : {1U, 2U}) {
     World world({.seed = 7, .nodes = 12, .shards = shards, .streamless = 1});
     EXPECT_TRUE(converges(world, minutes(1))) << disagreement(world).value_or("");
@@ -25,7 +25,7 @@ TEST(Streamless, AClusterFormsWithoutAnyStream) {
   }
 }
 
-TEST(Streamless, HalfOfAllMayHaveNone) {
+TEST(Streamless, MixedClusterConvergesAfterFailureAndRestart) {
   for (const std::uint64_t seed : {1, 2, 3, 4}) {
     World world({.seed = seed, .nodes = 16, .streamless = 0.5});
     EXPECT_TRUE(converges(world, minutes(1))) << disagreement(world).value_or("");

@@ -15,7 +15,7 @@ using std::chrono::seconds;
 
 constexpr StreamId dialled{5};
 
-// What one side heard, with the bytes of its readable events joined.
+// A stream event that one side received.
 struct Heard {
   Instant at;
   NodeId node;
@@ -40,7 +40,7 @@ class StreamsTest : public testing::Test {
   void close(NodeId node, StreamId id) { op(node, {StreamOp::Kind::close, id, {}, {}}); }
   void finish(NodeId node, StreamId id) { op(node, {StreamOp::Kind::finish, id, {}, {}}); }
 
-  // Runs until nothing is due any more, at most for `at_most`.
+  // Delivers all events that are due within `at_most`.
   void run(Duration at_most = seconds(120)) {
     const Instant end = now_ + at_most;
     while (streams_.next_due() <= end) {
@@ -101,7 +101,7 @@ TEST_F(StreamsTest, ConnectsAndCarriesBothWaysInOrder) {
   EXPECT_EQ(streams_.open_connections(), 0U);
 }
 
-TEST_F(StreamsTest, FinishRightBehindAWriteLosesNothing) {
+TEST_F(StreamsTest, FinishDuringWriteDeliversAllBytes) {
   connect(a, b);
   run(milliseconds(50));
   const std::string big(300'000, 'x');  // several windows
@@ -114,7 +114,7 @@ TEST_F(StreamsTest, FinishRightBehindAWriteLosesNothing) {
   EXPECT_EQ(streams_.open_connections(), 0U);
 }
 
-TEST_F(StreamsTest, NobodyListeningIsRefused) {
+TEST_F(StreamsTest, ConnectWithoutListenerIsRefused) {
   streams_.set_running(now_, b, false);
   connect(a, b);
   run();
@@ -123,25 +123,25 @@ TEST_F(StreamsTest, NobodyListeningIsRefused) {
   EXPECT_EQ(streams_.open_connections(), 0U);
 }
 
-TEST_F(StreamsTest, AnUnknownAddressIsUnreachable) {
+TEST_F(StreamsTest, UnknownAddressIsUnreachable) {
   op(a, {StreamOp::Kind::connect, dialled, {IpAddress::v4(192, 168, 1, 1), 1}, {}});
   run();
   ASSERT_NE(first(a, Kind::failed), nullptr);
   EXPECT_EQ(first(a, Kind::failed)->error_number, EHOSTUNREACH);
 }
 
-TEST_F(StreamsTest, ADarkMachineTimesOutLate) {
+TEST_F(StreamsTest, ConnectToPoweredOffMachineTimesOut) {
   links_.set_dark(b, true);
   streams_.set_running(now_, b, false);
   connect(a, b);
   run(seconds(20));
-  EXPECT_EQ(first(a, Kind::failed), nullptr) << "the shard's own deadline comes first";
+  EXPECT_EQ(first(a, Kind::failed), nullptr) << "the shard's own deadline must expire first";
   run(seconds(300));
   ASSERT_NE(first(a, Kind::failed), nullptr);
   EXPECT_EQ(first(a, Kind::failed)->error_number, ETIMEDOUT);
 }
 
-TEST_F(StreamsTest, AConnectSurvivesAShortPartition) {
+TEST_F(StreamsTest, ConnectSurvivesShortPartition) {
   links_.split(1, {0, 1, 1});
   connect(a, b);
   run(seconds(2));
@@ -151,7 +151,7 @@ TEST_F(StreamsTest, AConnectSurvivesAShortPartition) {
   EXPECT_EQ(count(a, Kind::connected), 1U);
 }
 
-TEST_F(StreamsTest, ClosingAPendingConnectEndsIt) {
+TEST_F(StreamsTest, CloseCancelsPendingConnect) {
   connect(a, b);
   close(a, dialled);
   run();
@@ -160,7 +160,7 @@ TEST_F(StreamsTest, ClosingAPendingConnectEndsIt) {
   EXPECT_EQ(streams_.open_connections(), 0U);
 }
 
-TEST_F(StreamsTest, ACrashResetsThePeerAndAnIdIsFreeAfterwards) {
+TEST_F(StreamsTest, CrashResetsPeerAndFreesStreamId) {
   connect(a, b);
   run(milliseconds(50));
   streams_.set_running(now_, b, false);
@@ -174,17 +174,17 @@ TEST_F(StreamsTest, ACrashResetsThePeerAndAnIdIsFreeAfterwards) {
   EXPECT_EQ(count(a, Kind::connected), 2U);
 }
 
-TEST_F(StreamsTest, WritingToAClosedPeerIsReset) {
+TEST_F(StreamsTest, WriteToClosedPeerEndsStream) {
   connect(a, b);
   run(milliseconds(50));
-  write(a, dialled, "to nobody");
+  write(a, dialled, "discarded");
   close(b, accepted_);
   run(milliseconds(50));
   EXPECT_EQ(read_[1], "");
   EXPECT_EQ(count(a, Kind::failed) + count(a, Kind::closed), 1U);
 }
 
-TEST_F(StreamsTest, APausedReaderShutsTheWindow) {
+TEST_F(StreamsTest, PausedReaderClosesWindow) {
   connect(a, b);
   run(milliseconds(50));
   streams_.set_paused(now_, b, true);
@@ -192,25 +192,25 @@ TEST_F(StreamsTest, APausedReaderShutsTheWindow) {
   write(a, dialled, big);
   run(seconds(30));
   EXPECT_EQ(read_[1], "");
-  EXPECT_EQ(count(a, Kind::written), 0U) << "more than a window is not taken";
+  EXPECT_EQ(count(a, Kind::written), 0U) << "a write larger than the window must block";
   streams_.set_paused(now_, b, false);
   run(seconds(5));
   EXPECT_EQ(read_[1].size(), big.size());
   EXPECT_EQ(count(a, Kind::written), 1U);
 }
 
-TEST_F(StreamsTest, APausedProcessIsStillConnectedTo) {
+TEST_F(StreamsTest, ConnectToPausedProcessSucceeds) {
   streams_.set_paused(now_, b, true);
   connect(a, b);
   run(seconds(1));
-  EXPECT_EQ(count(a, Kind::connected), 1U) << "the kernel answers for it";
+  EXPECT_EQ(count(a, Kind::connected), 1U) << "the kernel completes the handshake";
   EXPECT_EQ(count(b, Kind::accepted), 0U);
   streams_.set_paused(now_, b, false);
   run(seconds(1));
   EXPECT_EQ(count(b, Kind::accepted), 1U);
 }
 
-TEST_F(StreamsTest, ASlowStreamTakesItsTime) {
+TEST_F(StreamsTest, BandwidthLimitDelaysDelivery) {
   connect(a, b);
   run(milliseconds(50));
   streams_.conditions().bytes_per_s = 1000;
@@ -235,7 +235,7 @@ TEST_F(StreamsTest, LossDelaysButKeepsOrder) {
   EXPECT_EQ(read_[1], text);
 }
 
-TEST_F(StreamsTest, APartitionResetsSomeAndStallsOthers) {
+TEST_F(StreamsTest, PartitionResetsSomeStreamsAndStallsOthers) {
   std::size_t reset = 0, stalled = 0;
   for (std::uint32_t i = 0; i < 40; ++i) {
     const StreamId id{100 + i};

@@ -7,7 +7,7 @@
 namespace starling::sim {
 namespace {
 
-TEST(Summary, NamesTheMessagesOfADatagram) {
+TEST(Summary, ListsMessagesOfDatagram) {
   EngineOptions options;
   Summary summary(options);
   std::array<std::byte, 256> buffer;
@@ -25,7 +25,7 @@ TEST(Summary, NamesTheMessagesOfADatagram) {
   EXPECT_EQ(summary.of(builder.finish()), "ping n007 seq=12, dead n001 inc=3 by n002");
 }
 
-TEST(Summary, ReadsEncryptedDatagramsAndSaysWhenItCannot) {
+TEST(Summary, DecryptsDatagramsAndFlagsUnreadableOnes) {
   EngineOptions options;
   const std::array<std::byte, 16> key{};
   ASSERT_TRUE(options.keyring.add(*AesKey::from(key)).has_value());

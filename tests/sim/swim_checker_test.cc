@@ -1,4 +1,4 @@
-// Every rule must fire on a forged history that breaks it, and stay silent on one that does not.
+// Each invariant must be reported for a fabricated history that violates it, and not otherwise.
 #include "sim/swim_checker.h"
 
 #include <gtest/gtest.h>
@@ -26,7 +26,7 @@ class SwimCheckerTest : public testing::Test {
     checker_.on_trace(now_, observer, subject, event);
   }
   void after(Duration time) { now_ += time; }
-  // The usual way to die: suspected, the suspicion runs out, declared dead.
+  // Reports a regular failure: the suspicion starts and expires, and the member is declared dead.
   void die(NodeId observer, NodeId subject, std::uint32_t incarnation, Duration suspicion) {
     say(observer, TraceKind::suspect_started, subject, incarnation, name_of(observer));
     after(suspicion);
@@ -48,7 +48,7 @@ class SwimCheckerTest : public testing::Test {
   Instant now_{seconds(100)};
 };
 
-TEST_F(SwimCheckerTest, AnOrdinaryLifeIsFine) {
+TEST_F(SwimCheckerTest, AcceptsValidLifecycle) {
   say(a, TraceKind::member_alive, a, 1);
   say(a, TraceKind::member_alive, b, 1);
   say(a, TraceKind::suspect_started, b, 1, "n002");
@@ -62,7 +62,7 @@ TEST_F(SwimCheckerTest, AnOrdinaryLifeIsFine) {
   after(seconds(31));
   say(a, TraceKind::member_reaped, b, 0);
   EXPECT_EQ(checker_.listed(a), 1U);
-  say(a, TraceKind::member_alive, b, 1);  // forgotten, so any incarnation will do
+  say(a, TraceKind::member_alive, b, 1);  // reaped, so any incarnation is valid
   checker_.on_leave(b);
   say(b, TraceKind::member_alive, b, 1);
   say(b, TraceKind::member_left, b, 1, "n001");
@@ -70,20 +70,20 @@ TEST_F(SwimCheckerTest, AnOrdinaryLifeIsFine) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(SwimCheckerTest, IncarnationFell) {
+TEST_F(SwimCheckerTest, ReportsDecreasingIncarnation) {
   say(a, TraceKind::member_alive, b, 5);
   say(a, TraceKind::suspect_started, b, 4, "n002");
   expect_only(Rule::incarnation_fell);
 }
 
-TEST_F(SwimCheckerTest, Resurrection) {
+TEST_F(SwimCheckerTest, ReportsResurrectionAfterDeath) {
   say(a, TraceKind::member_alive, b, 5);
   die(a, b, 5, seconds(5));
   say(a, TraceKind::member_alive, b, 5);
   expect_only(Rule::resurrection);
 }
 
-TEST_F(SwimCheckerTest, ResurrectionAfterLeaving) {
+TEST_F(SwimCheckerTest, ReportsResurrectionAfterLeave) {
   checker_.on_leave(b);
   say(a, TraceKind::member_alive, b, 5);
   say(a, TraceKind::member_left, b, 5, "n001");
@@ -91,22 +91,22 @@ TEST_F(SwimCheckerTest, ResurrectionAfterLeaving) {
   expect_only(Rule::resurrection);
 }
 
-TEST_F(SwimCheckerTest, SuspectsItself) {
+TEST_F(SwimCheckerTest, ReportsNodeThatSuspectsItself) {
   say(a, TraceKind::member_alive, a, 1);
   say(a, TraceKind::suspect_started, a, 1, "n001");
   expect_only(Rule::self_not_alive);
 }
 
-TEST_F(SwimCheckerTest, BelievesItselfLeftWithoutLeaving) {
+TEST_F(SwimCheckerTest, ReportsLocalMemberLeftWithoutLeave) {
   say(a, TraceKind::member_alive, a, 1);
   checker_.on_leave(a);
-  checker_.on_start(a);  // it left in an earlier life; this process was not told
+  checker_.on_start(a);  // only the previous process received a leave command
   say(a, TraceKind::member_alive, a, 1);
   say(a, TraceKind::member_left, a, 1, "n000");
   expect_only(Rule::self_not_alive);
 }
 
-TEST_F(SwimCheckerTest, ImpossibleStates) {
+TEST_F(SwimCheckerTest, ReportsImpossibleTransitions) {
   say(a, TraceKind::suspect_confirmed, b, 1, "n002");
   expect_only(Rule::impossible_state);
   say(a, TraceKind::member_reaped, b, 0);
@@ -119,13 +119,13 @@ TEST_F(SwimCheckerTest, ImpossibleStates) {
   for (const Rule rule : rules()) EXPECT_EQ(rule, Rule::impossible_state);
 }
 
-TEST_F(SwimCheckerTest, DeadWithoutSuspicion) {
+TEST_F(SwimCheckerTest, ReportsDeathWithoutSuspicion) {
   say(a, TraceKind::member_alive, b, 1);
   say(a, TraceKind::member_dead, b, 1, "n000");
   expect_only(Rule::dead_without_suspicion);
 }
 
-TEST_F(SwimCheckerTest, DeadLaterThanItsSuspicionRanOut) {
+TEST_F(SwimCheckerTest, ReportsDeathLongAfterSuspicionExpired) {
   say(a, TraceKind::member_alive, b, 1);
   say(a, TraceKind::suspect_started, b, 1, "n000");
   after(seconds(5));
@@ -135,7 +135,7 @@ TEST_F(SwimCheckerTest, DeadLaterThanItsSuspicionRanOut) {
   expect_only(Rule::dead_without_suspicion);
 }
 
-TEST_F(SwimCheckerTest, ItsOwnEarlierWordMayComeBack) {
+TEST_F(SwimCheckerTest, AcceptsOwnEarlierDeadMessage) {
   say(a, TraceKind::member_alive, b, 1);
   die(a, b, 1, seconds(5));
   after(seconds(31));
@@ -145,13 +145,13 @@ TEST_F(SwimCheckerTest, ItsOwnEarlierWordMayComeBack) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(SwimCheckerTest, DeadWithoutAccuser) {
+TEST_F(SwimCheckerTest, ReportsDeathThatAccuserNeverDeclared) {
   say(a, TraceKind::member_alive, b, 1);
   say(a, TraceKind::member_dead, b, 1, "n002");
   expect_only(Rule::dead_without_accuser);
 }
 
-TEST_F(SwimCheckerTest, AccuserOfAnotherIncarnation) {
+TEST_F(SwimCheckerTest, ReportsDeathDeclaredForOtherIncarnation) {
   say(c, TraceKind::member_alive, b, 1);
   die(c, b, 1, seconds(5));
   say(a, TraceKind::member_alive, b, 2);
@@ -159,13 +159,13 @@ TEST_F(SwimCheckerTest, AccuserOfAnotherIncarnation) {
   expect_only(Rule::dead_without_accuser);
 }
 
-TEST_F(SwimCheckerTest, LeftWithoutLeaving) {
+TEST_F(SwimCheckerTest, ReportsLeftWithoutLeaveCommand) {
   say(a, TraceKind::member_alive, b, 1);
   say(a, TraceKind::member_left, b, 1, "n001");
   expect_only(Rule::left_without_leaving);
 }
 
-TEST_F(SwimCheckerTest, SuspicionTooShortOrTooLong) {
+TEST_F(SwimCheckerTest, ReportsSuspicionTooShortOrTooLong) {
   say(a, TraceKind::member_alive, b, 1);
   die(a, b, 1, seconds(3));
   expect_only(Rule::suspicion_too_short);
@@ -175,7 +175,7 @@ TEST_F(SwimCheckerTest, SuspicionTooShortOrTooLong) {
   EXPECT_EQ(violations_.count(), 2U);
 }
 
-TEST_F(SwimCheckerTest, APausedObserverMayBeLate) {
+TEST_F(SwimCheckerTest, AcceptsLateTimeoutAfterPause) {
   say(a, TraceKind::member_alive, b, 1);
   say(a, TraceKind::suspect_started, b, 1, "n000");
   after(seconds(60));
@@ -185,7 +185,7 @@ TEST_F(SwimCheckerTest, APausedObserverMayBeLate) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(SwimCheckerTest, ReapedTooEarly) {
+TEST_F(SwimCheckerTest, ReportsEarlyReap) {
   say(a, TraceKind::member_alive, b, 1);
   die(a, b, 1, seconds(5));
   after(seconds(29));
@@ -193,13 +193,13 @@ TEST_F(SwimCheckerTest, ReapedTooEarly) {
   expect_only(Rule::reaped_too_early);
 }
 
-TEST_F(SwimCheckerTest, RefutationMustRise) {
+TEST_F(SwimCheckerTest, ReportsRefutationWithoutHigherIncarnation) {
   say(a, TraceKind::refuted, a, 3);
   say(a, TraceKind::refuted, a, 3);
   expect_only(Rule::refutation_fell);
 }
 
-TEST_F(SwimCheckerTest, AWordThatNobodyListenedToMayComeBack) {
+TEST_F(SwimCheckerTest, AcceptsDeadMessageDeclaredWhileTracesWereLost) {
   checker_.on_slow_application(a);
   die(a, b, 1, seconds(5));
   checker_.on_start(a);
@@ -208,7 +208,7 @@ TEST_F(SwimCheckerTest, AWordThatNobodyListenedToMayComeBack) {
   EXPECT_EQ(violations_.count(), 0U);
 }
 
-TEST_F(SwimCheckerTest, AnEarlierHostOfAGuestMayStillAnswerForIt) {
+TEST_F(SwimCheckerTest, AcceptsRefutationFromPreviousNodeOfHostedMember) {
   checker_.on_hosted(c, a);
   say(a, TraceKind::refuted, c, 2);
   checker_.on_hosted(c, b);

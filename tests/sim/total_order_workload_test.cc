@@ -10,7 +10,7 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(TotalOrderWorkload, IsPartOfARunWithEverything) {
+TEST(TotalOrderWorkload, RunsWhenEverythingIsEnabled) {
   RunOptions options;
   options.nodes = 5;
   options.everything = true;
@@ -20,7 +20,7 @@ TEST(TotalOrderWorkload, IsPartOfARunWithEverything) {
   EXPECT_GT(result.report[Count::total_told], 0U);
 }
 
-TEST(TotalOrderWorkload, NoticesWhatDoesNotCome) {
+TEST(TotalOrderWorkload, ReportsEventsLostInPartition) {
   for (const bool split : {false, true}) {
     World world(probed_world({.nodes = 4}, 1));
     Random random(1);
@@ -37,8 +37,8 @@ TEST(TotalOrderWorkload, NoticesWhatDoesNotCome) {
   }
 }
 
-// Nobody has these events or knows their topic, and no later one shows what is missing.
-TEST(TotalOrderWorkload, WhatASequencerMarkedAloneIsFoundAfterItsRestart) {
+// No other member has these events or knows their topic, and no later event reveals them.
+TEST(TotalOrderWorkload, EventsOfIsolatedSequencerSpreadAfterItsRestart) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);
@@ -48,7 +48,7 @@ TEST(TotalOrderWorkload, WhatASequencerMarkedAloneIsFoundAfterItsRestart) {
   groups[index_of(talk.sequencer())] = 1;
   world.links().split(1, groups);
   talk.talk_for(seconds(1));
-  world.run_until(world.now() + seconds(40));  // younger events the next process would gossip again
+  world.run_until(world.now() + seconds(40));  // the next process would gossip newer events again
   ASSERT_GT(world.report()[Count::total_acknowledged], 0U);
   world.stop(talk.sequencer(), false);
   world.start(talk.sequencer());
@@ -58,7 +58,7 @@ TEST(TotalOrderWorkload, WhatASequencerMarkedAloneIsFoundAfterItsRestart) {
   EXPECT_TRUE(world.checkers().violations().kept().empty());
 }
 
-TEST(TotalOrderWorkload, NoticesThatNothingIsMarked) {
+TEST(TotalOrderWorkload, ReportsEventThatIsNeverSequenced) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);

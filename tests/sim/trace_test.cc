@@ -17,7 +17,7 @@ Event dead(std::uint64_t incarnation) {
           .kind = TraceKind::member_dead, .name = "n001", .from = "n000", .number = incarnation}};
 }
 
-TEST(Trace, LinesSayWhoWhenAndWhat) {
+TEST(Trace, LinesShowTimeNodeAndActivity) {
   std::vector<std::string> lines;
   Trace trace(
       trace_start, [&](std::string_view line) { lines.emplace_back(line); }, EngineOptions{});
@@ -37,7 +37,7 @@ TEST(Trace, LinesSayWhoWhenAndWhat) {
   EXPECT_EQ(lines[3], "    3.000000 -- calm");
 }
 
-TEST(Trace, TheHashDependsOnEverythingButTheSink) {
+TEST(Trace, HashDependsOnEventsButNotOnSink) {
   const auto hash = [](TraceSink sink, std::uint64_t incarnation, Duration when, NodeId who) {
     Trace trace(trace_start, std::move(sink), EngineOptions{});
     trace.event(trace_start + when, who, dead(incarnation));

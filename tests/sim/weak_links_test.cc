@@ -7,16 +7,16 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(WeakLinks, WhoIsHalfThereIsOutAndStaysOut) {
+TEST(WeakLinks, LossyMemberStaysFailed) {
   const WeakLinkReports reports =
       run_weak_links({.nodes = 40, .length = seconds(120), .within = {.within = seconds(1)}});
   EXPECT_GE(reports.weak_shown_failed, 0.8);
-  // It says no twice, and then knows that it is hardly reached.
+  // The member refutes twice, then flap damping finds that it is barely reachable.
   EXPECT_LE(reports.changes_a_minute, 5);
   EXPECT_EQ(reports.healthy_failed, 0U);
 }
 
-TEST(WeakLinks, WhoComesAndGoesIsShownAsItIs) {
+TEST(WeakLinks, IntermittentMemberIsReportedWithoutExtraFlaps) {
   const WeakLinkReports reports = run_weak_links({.nodes = 40,
                                                   .loss = 1,
                                                   .bad = seconds(20),
@@ -24,7 +24,8 @@ TEST(WeakLinks, WhoComesAndGoesIsShownAsItIs) {
                                                   .within = {.within = seconds(1)}});
   EXPECT_GE(reports.weak_shown_failed, 0.4);
   EXPECT_LE(reports.weak_shown_failed, 0.65);
-  // Three are true. It must not come back by a stream while no datagram reaches it.
+  // There are three real changes per minute. The member must not rejoin over a stream while it
+  // receives no datagrams.
   EXPECT_LE(reports.changes_a_minute, 3);
   EXPECT_EQ(reports.healthy_failed, 0U);
 }

@@ -36,7 +36,7 @@ void expect_sound(World& world) {
   }
 }
 
-TEST(World, FourNodesFindEachOther) {
+TEST(World, FourNodesConverge) {
   World world(small(1));
   start_all(world);
   EXPECT_TRUE(disagreement(world).has_value());
@@ -61,7 +61,7 @@ TEST(World, SameSeedSameHashDifferentSeedDifferentHash) {
   EXPECT_NE(hash(5, false), hash(6, false));
 }
 
-TEST(World, ACrashIsNoticedAndARestartIsWelcome) {
+TEST(World, DetectsCrashAndAcceptsRestart) {
   World world(small(2));
   start_all(world);
   ASSERT_TRUE(converge(world));
@@ -75,7 +75,7 @@ TEST(World, ACrashIsNoticedAndARestartIsWelcome) {
   expect_sound(world);
 }
 
-TEST(World, APausedNodeIsSuspectedAndRefutes) {
+TEST(World, PausedNodeIsSuspectedAndRefutes) {
   World world(small(3));
   start_all(world);
   ASSERT_TRUE(converge(world));
@@ -89,7 +89,7 @@ TEST(World, APausedNodeIsSuspectedAndRefutes) {
   expect_sound(world);
 }
 
-// What its owner asks of it meanwhile would fill the ring.
+// Stats requests during the pause would fill the event ring.
 TEST(World, NoReportIsLostAfterALongPause) {
   WorldOptions options = small(3);
   options.event_ring_bytes = 1u << 16;
@@ -103,8 +103,8 @@ TEST(World, NoReportIsLostAfterALongPause) {
   expect_sound(world);
 }
 
-// Three moved and found each other; the other two look for them where they were.
-TEST(World, IslandsFindEachOther) {
+// Three nodes move and find each other, while the other two keep trying the old addresses.
+TEST(World, GroupsSeparatedByMovesMerge) {
   WorldOptions options = small(9);
   options.nodes = 5;
   World world(options);
@@ -125,7 +125,7 @@ TEST(World, IslandsFindEachOther) {
   expect_sound(world);
 }
 
-TEST(World, ALeaveIsSeenAsOne) {
+TEST(World, GracefulLeaveIsReportedAsLeft) {
   World world(small(4));
   start_all(world);
   ASSERT_TRUE(converge(world));
@@ -135,7 +135,7 @@ TEST(World, ALeaveIsSeenAsOne) {
   expect_sound(world);
 }
 
-TEST(World, AUserEventReachesEverybodyOnce) {
+TEST(World, UserEventReachesEveryNodeOnce) {
   World world(small(5));
   start_all(world);
   ASSERT_TRUE(converge(world));
@@ -147,8 +147,8 @@ TEST(World, AUserEventReachesEverybodyOnce) {
   expect_sound(world);
 }
 
-// Kills members that are well known, with high incarnations, and starts them all at once beside
-// two that still remember. How often a restarted member had to contradict what was remembered.
+// Kills six members with high incarnations, then restarts them together while two survivors still
+// list them as failed. Returns the number of refutations after the restart.
 std::uint64_t mass_restart(bool remember) {
   WorldOptions options = small(7);
   options.nodes = 8;
@@ -187,15 +187,15 @@ std::uint64_t mass_restart(bool remember) {
   return world.report()[Count::refutations] - refuted;
 }
 
-// Nobody stays marked dead by what is remembered of an earlier life. A node that knows the
-// incarnation it had begins above it, and is believed at once; one that does not has to contradict.
-TEST(World, AMassRestartEndsWithAllAlive) {
+// No member stays dead because of its previous run. A node that knows its previous incarnation
+// starts above it and is accepted at once. Any other node must refute.
+TEST(World, MassRestartEndsWithAllAlive) {
   EXPECT_EQ(mass_restart(true), 0U);
   EXPECT_GT(mass_restart(false), 0U);
 }
 
-// After some minutes of probes, coordinates tell how far apart any two nodes of a plane are, also
-// those that never probed each other.
+// After a few minutes of probes, coordinates estimate the distance between any two nodes on a
+// plane, even if they never probed each other.
 TEST(World, CoordinatesEstimateRoundTrips) {
   WorldOptions options = small(8);
   options.nodes = 16;
@@ -237,7 +237,7 @@ TEST(World, CoordinatesEstimateRoundTrips) {
   expect_sound(world);
 }
 
-TEST(World, AppointmentsComeInOrder) {
+TEST(World, ScheduledActionsRunInOrder) {
   World world(small(6));
   std::string order;
   world.at_instant(world.now() + seconds(2), [&] { order += "c"; });

@@ -1,7 +1,7 @@
-// Counts heap allocations, to show that a path makes none. For tests only.
+// Counts heap allocations, so that tests can check that a code path makes none.
 //
-// Linking this replaces the global operator new of the test program. The count is per thread, so
-// other threads of a test do not disturb it.
+// Linking this library replaces the global operator new. The count is per thread, so other threads
+// do not affect it.
 #pragma once
 
 #include <cstddef>

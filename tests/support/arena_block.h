@@ -1,4 +1,4 @@
-// A zeroed block of memory with an Arena over it, as a shard would have. For tests only.
+// Test helper: a zeroed block of memory with an Arena over it, like the one that a shard has.
 #pragma once
 
 #include <sys/mman.h>
@@ -10,7 +10,7 @@
 
 namespace starling::test {
 
-// Pages are only taken when touched, so a generous size costs nothing.
+// Pages are committed only when touched, so a generous size is free.
 class ArenaBlock {
  public:
   explicit ArenaBlock(std::size_t bytes) : memory_(map(bytes == 0 ? 1 : bytes)), arena_(memory_) {}

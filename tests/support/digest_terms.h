@@ -1,4 +1,4 @@
-// A digest table with its memory, and marks to fill it with.
+// Test helpers: a digest table with its memory, and random terms to fill it with.
 #pragma once
 
 #include <vector>

@@ -15,7 +15,7 @@ HandNode::HandNode(const EngineOptions& options)
   engine_.emplace(std::move(*engine));
 }
 
-PollResult HandNode::turn(std::size_t shard, std::span<const Bytes> datagrams,
+PollResult HandNode::poll(std::size_t shard, std::span<const Bytes> datagrams,
                           std::size_t tx_buffers) {
   CHECK(tx_buffers <= manual_tx_buffers_max);
   std::vector<TxPacket> tx(tx_buffers);
@@ -36,7 +36,7 @@ PollResult HandNode::turn(std::size_t shard, std::span<const Bytes> datagrams,
 void HandNode::turn_all(int rounds) {
   for (int round = 0; round < rounds; ++round) {
     now_ += std::chrono::milliseconds(1);
-    for (std::size_t shard = 0; shard < options_.shards; ++shard) turn(shard);
+    for (std::size_t shard = 0; shard < options_.shards; ++shard) poll(shard);
   }
 }
 
@@ -57,7 +57,7 @@ Stats HandNode::stats() {
       if (answer != nullptr && answer->request_id == request_id) return answer->stats;
     }
   }
-  CHECK(false && "no stats");
+  CHECK(false && "no response to the stats command");
 }
 
 std::size_t HandNode::stream_ops(StreamOp::Kind kind) const {

@@ -1,5 +1,5 @@
-// One engine whose shards turn, and whose events are drained, only when the test says so. For tests
-// of what happens when a shard or the owner is slow.
+// HandNode is an engine that polls its shards and drains its events only on explicit calls. Use it
+// to test a slow shard or a slow application.
 #pragma once
 
 #include <map>
@@ -18,32 +18,32 @@ class HandNode {
   explicit HandNode(const EngineOptions& options);
 
   Instant now() const { return now_; }
-  // Nothing turns meanwhile.
+  // Advances time without polling.
   void pass(Duration duration) { now_ += duration; }
-  // One turn of one shard, with so many blanks.
-  PollResult turn(std::size_t shard = 0, std::span<const Bytes> datagrams = {},
+  // Polls one shard once, with `tx_buffers` tx buffers.
+  PollResult poll(std::size_t shard = 0, std::span<const Bytes> datagrams = {},
                   std::size_t tx_buffers = 256);
-  // Every shard in order, so often, 1 ms apart.
+  // Polls all shards in order, `rounds` times, 1 ms apart.
   void turn_all(int rounds = 1);
-  void receive(std::size_t shard, Bytes datagram) { turn(shard, std::span(&datagram, 1)); }
+  void receive(std::size_t shard, Bytes datagram) { poll(shard, std::span(&datagram, 1)); }
 
   bool command(const Command& command) { return engine_->commands().send(command); }
   Shard& shard(std::size_t number = 0) { return engine_->shards()[number]; }
-  // Drains all events there are; how many.
+  // Drains all pending events and returns their number.
   std::size_t drain();
-  // Asks for the stats and turns until they are there; CHECKs that they come.
+  // Requests the stats and polls until they arrive. Fails a CHECK if they never do.
   Stats stats();
 
-  // What was drained so far.
+  // Returns all events drained so far.
   const std::vector<KeptEvent>& events() const { return events_; }
   template <class Kind>
   std::size_t count() const {
     return static_cast<std::size_t>(
         std::ranges::count_if(events_, [](const KeptEvent& kept) { return kept.is<Kind>(); }));
   }
-  // The stream operations so far, by kind.
+  // Returns the number of stream operations of this kind so far.
   std::size_t stream_ops(StreamOp::Kind kind) const;
-  // Packets that were filled so far.
+  // Returns the number of packets sent so far.
   std::size_t packets() const { return packets_; }
 
  private:

@@ -82,7 +82,7 @@ void LoneNode::advance(Duration duration) {
   while (next_due_ <= end) {
     now_ = std::max(now_, next_due_);
     poll({});
-    // Never stand still: the wheel's tick is a millisecond.
+    // Guarantees progress, even if the node requests the same deadline again.
     next_due_ = std::max(next_due_, now_ + std::chrono::microseconds(1));
   }
   now_ = end;
@@ -159,7 +159,7 @@ Stats LoneNode::stats() {
   for (const KeptEvent& kept : after) {
     if (kept.is<events::Stats>()) return kept.stats();
   }
-  CHECK(false && "no stats");
+  CHECK(false && "no response to the stats command");
 }
 
 }  // namespace starling::test

@@ -1,7 +1,8 @@
-// One engine without a network: bytes go in, what it sends is collected and taken apart. For tests.
+// LoneNode is an engine without a network. A test feeds it datagrams and inspects its decoded
+// output.
 //
-// Time stands still until advance() is called. Packets to anywhere are collected in order; so are
-// stream operations, and the test plays the peer.
+// Time advances only on request. All outgoing packets and stream operations are collected in order,
+// and the test acts as the peer.
 #pragma once
 
 #include <memory>
@@ -17,14 +18,14 @@ namespace starling::test {
 
 struct SentPacket {
   Endpoint to;
-  ByteVector bytes;                  // as it left
-  std::vector<ByteVector> messages;  // its messages, each with its type byte
+  ByteVector bytes;                  // the raw datagram
+  std::vector<ByteVector> messages;  // the decoded messages, each with its type byte
 };
 
-// An event with its own copy of what it names.
+// An event that owns a copy of the data that its views refer to.
 //
-// The functions with names of fields give that field of whatever kind has it, and an empty one of
-// the others.
+// Each accessor returns the field of that name, or an empty value if the event's kind has no such
+// field.
 class KeptEvent {
  public:
   explicit KeptEvent(const Event& event);
@@ -76,15 +77,16 @@ class LoneNode {
  public:
   explicit LoneNode(EngineOptions options);
 
-  // A node named `name` at 127.0.0.1:7946 with small capacities, no compression, lan timing.
+  // Returns options for a node at 127.0.0.1:7946 with small capacities, no compression and LAN
+  // timing.
   static EngineOptions options_named(std::string name);
 
   const EngineOptions& options() const { return options_; }
   Instant now() const { return now_; }
 
-  // One datagram from `from` (by default 127.0.0.9:7946).
+  // Receives one datagram from `from`, by default 127.0.0.9:7946.
   void receive(Bytes datagram, std::optional<Endpoint> from = std::nullopt);
-  // The same, encoding a message first.
+  // Encodes a message and receives it as a datagram.
   template <class Message>
   void receive_message(const Message& message) {
     std::array<std::byte, 4096> buffer;
@@ -92,24 +94,25 @@ class LoneNode {
     encode(message, out);
     receive(out.written());
   }
-  // So many of them in the next turn, which is `later` than the last.
+  // Advances time by `later` without polling, then receives `count` copies of `datagram` in one
+  // poll.
   void receive_burst(Bytes datagram, std::size_t count, Duration later);
-  // Lets time pass, stopping at every instant the node asks for.
+  // Advances time, polling at every deadline that the node requests.
   void advance(Duration duration);
-  // One turn without input.
-  void turn() { poll({}); }
+  // Polls once without input.
+  void poll() { poll({}); }
 
   void command(const Command& command);
   void stream_event(const StreamEvent& event);
 
   std::vector<SentPacket> take_packets();
-  // The messages of all packets sent since the last take, of one type only.
+  // Takes all packets sent since the last take, and returns their messages of the given type.
   std::vector<ByteVector> take_messages(MessageType type);
   std::vector<StreamOp> take_stream_ops();
   std::vector<KeptEvent> take_events();
-  // How much the node gives back of its memory since the last call.
+  // Returns the number of bytes that the node has released since the last call.
   std::size_t take_idle_bytes();
-  // The stats of this moment.
+  // Returns the current stats.
   Stats stats();
 
  private:
@@ -126,7 +129,7 @@ class LoneNode {
   std::vector<StreamOp> ops_;
   std::vector<KeptEvent> events_;
   std::optional<Engine> engine_;
-  // To take apart what was sent.
+  // For decoding sent packets.
   EnvelopePolicy policy_;
   Cipher cipher_;
 };

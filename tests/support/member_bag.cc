@@ -140,7 +140,7 @@ void MemberBag::apply(const MemberRecord& record, const Endpoint&) {
     merged.incarnation = record.incarnation;
     merged.state = record.state == MemberState::left ? MemberState::left : MemberState::suspect;
   }
-  // The view's name lies in the row that is written.
+  // Copies the name and metadata, because the views point into storage that put() modifies.
   const std::string name(merged.name);
   const std::string meta(as_text(merged.meta));
   merged.name = name;

@@ -1,8 +1,8 @@
-// MemberBag: member rows in memory, merged as memberlist does. A RecordSource for tests and
-// benchmarks.
+// MemberBag is an in-memory RecordSource for tests and benchmarks. It merges rows as memberlist
+// does.
 //
-// Rows lie in one vector for each bucket. What is sent goes to a function of the owner. Records
-// with names above 24 bytes are refused.
+// Rows are stored in one vector per bucket. Outgoing messages go to the callback set with
+// on_send(). Records with names longer than 24 bytes are ignored.
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@ struct BagRow {
   std::array<char, 24> name{};
   std::uint8_t name_bytes = 0;
   MemberState state = MemberState::alive;
-  std::uint16_t meta = 0;  // which of the bag's metas
+  std::uint16_t meta = 0;  // index into MemberBag::metas_
   Incarnation incarnation{1};
   NameHash hash{};
   LamportTime status_time{1};
@@ -39,10 +39,10 @@ class MemberBag : public RecordSource {
 
   void on_send(Send send) { send_ = std::move(send); }
 
-  // Adds a row of this name, or replaces it. Names have 24 bytes at most.
+  // Adds or replaces the row with this name. The name must not exceed 24 bytes.
   void put(const MemberRecord& record);
   void erase(std::string_view name);
-  // All marks anew, in one go.
+  // Recomputes the digest from all rows.
   void rebuild();
   std::size_t size() const;
   std::uint64_t applied() const { return applied_; }
@@ -55,7 +55,8 @@ class MemberBag : public RecordSource {
   void apply(const MemberRecord& record, const Endpoint& from) override;
   void send(const Endpoint& to, Bytes message) override { send_(to, message); }
 
-  // While true put() and erase() leave the digest alone: for filling a large bag before rebuild().
+  // While true, put() and erase() do not update the digest. Use it to fill a large bag before
+  // rebuild().
   bool filling = false;
 
  private:
@@ -75,8 +76,8 @@ class MemberBag : public RecordSource {
   std::uint64_t applied_ = 0;
 };
 
-// Row `number` of a made-up cluster. `plain_names`: node-00000000123, else 16 hexadecimal digits
-// that have nothing in common. `name` is the memory for the name.
+// Returns row `number` of a synthetic cluster. Names look like node-00000000123 if `plain_names` is
+// set, and are 16 random hexadecimal digits otherwise. `name` provides the storage for the name.
 MemberRecord made_up_record(std::uint32_t number, bool plain_names, std::string& name);
 
 }  // namespace starling::test

@@ -97,7 +97,7 @@ json describe(const Decoded<Message>& message) {
   return message ? describe(*message) : fault(message.error());
 }
 
-// Collects a push/pull as JSON and encodes it again on the way.
+// Collects a push/pull as JSON and re-encodes it at the same time.
 struct PushPullCollector {
   SignedStyle style = SignedStyle::signed_form;
   json described{{"type", "pushPull"}, {"nodes", json::array()}};
@@ -183,7 +183,7 @@ json describe_compress(Bytes message, Carrier carrier) {
           {"inner", describe(inflate(message), carrier)}};
 }
 
-// "bytes4:10.0.0.1", "bytes16:00..", "0a0b", {"hex": "0a0b"}, [1, 5], null.
+// Accepts "bytes4:10.0.0.1", "bytes16:00..", "0a0b", {"hex": "0a0b"}, [1, 5] and null.
 std::string canonical_bytes(const json& recorded) {
   if (recorded.is_null()) return "";
   if (recorded.is_object()) return recorded.at("hex");
@@ -213,7 +213,7 @@ void copy_fields(const json& recorded, json& fields) {
   }
 }
 
-// Every field of the message type with its zero value.
+// Returns every field of the message type with its zero value.
 json zero_fields(const std::string& type) {
   Scratch scratch;
   const Bytes nothing = as_bytes("\xc0");

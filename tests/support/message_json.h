@@ -1,8 +1,7 @@
-// Messages as JSON, to compare what a decoder gave with what a vector file recorded. For tests
-// only.
+// Converts messages to JSON, so that tests can compare decoder output with recorded vectors.
 //
 //   EXPECT_EQ(describe(message, Carrier::datagram), canonical(vector["decoded"]["message"]));
-// Both sides list every field; bytes are hexadecimal text; nil, empty and missing are the same.
+// Both forms list every field. Bytes are hexadecimal, and nil, empty and missing are equivalent.
 #pragma once
 
 #include "tests/support/vectors.h"
@@ -10,27 +9,28 @@
 
 namespace starling::test {
 
-// Types 6 and 8 have other bodies on streams than on datagrams.
+// Message types 6 and 8 have different bodies on streams and in datagrams.
 enum class Carrier : std::uint8_t { datagram, stream };
 
-// The message without encryption, label and checksum: `message` starts with its type byte. Compound
-// and compress wrappers are described with what is inside. What does not decode becomes
-// {"fault": ...} in its place; see faulty().
+// Describes a message that starts with its type byte and has no encryption, label or checksum.
+// Compound and compress messages include their contents. An undecodable part becomes {"fault":
+// ...}; see faulty().
 nlohmann::json describe(Bytes message, Carrier carrier);
 
-// A recorded message in the same form.
+// Converts a recorded message to the form that describe() returns.
 nlohmann::json canonical(const nlohmann::json& recorded);
 
-// Something in the description, however deep, did not decode.
+// Whether any part of the description, at any depth, failed to decode.
 bool faulty(const nlohmann::json& described);
 
-// Decodes and encodes again, wrappers included: equal to the input when Go wrote it, except that
-// empty byte fields become nil. Empty when something does not decode or has too many parts.
+// Decodes and re-encodes a message, including compound and compress layers. For input written by Go
+// the result is identical, except that empty byte fields become nil. Returns an empty vector if a
+// part fails to decode or there are too many parts.
 ByteVector encode_again(Bytes message, Carrier carrier, SignedStyle style);
 
-// What is inside a compress message; empty when it is broken. At most 16 MiB.
+// Returns the content of a compress message, up to 16 MiB, or an empty vector if it is invalid.
 ByteVector inflate(Bytes message);
-// A compress message around `inner`.
+// Wraps `inner` in a compress message.
 ByteVector deflate(Bytes inner);
 
 }  // namespace starling::test

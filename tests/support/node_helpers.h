@@ -1,4 +1,4 @@
-// Short ways to ask a LoneNode what it did. For tests.
+// Test helpers for creating a LoneNode and inspecting its output.
 #pragma once
 
 #include <string>
@@ -14,7 +14,7 @@ inline LoneNode node_named(std::string name) {
   return LoneNode(LoneNode::options_named(std::move(name)));
 }
 
-// The newest alive message about `name` among what the node gossips; its incarnation, or 0.
+// Returns the highest incarnation of `name` that the node gossips within one second, or 0.
 inline std::uint32_t gossiped_incarnation(LoneNode& node, std::string_view name) {
   std::uint32_t newest = 0;
   node.advance(std::chrono::seconds(1));
@@ -43,7 +43,7 @@ inline LoneNode quiet_node() {
   return LoneNode(options);
 }
 
-// A Serf message as the datagram that carries it.
+// Encodes a Serf message as a datagram.
 template <class Message>
 ByteVector user_datagram(const Message& message) {
   std::array<std::byte, 4096> buffer;
@@ -53,8 +53,8 @@ ByteVector user_datagram(const Message& message) {
   return to_vector(out.written());
 }
 
-// Serf messages of one type that the node gossips within `duration`, without memberlist's type
-// byte.
+// Returns the Serf messages of one type that the node gossips within `duration`, without
+// memberlist's type byte.
 inline std::vector<ByteVector> gossiped(LoneNode& node, SerfType type,
                                         Duration duration = std::chrono::seconds(1)) {
   node.advance(duration);

@@ -1,8 +1,8 @@
-// NodePair: two engines of so many shards, and the cable between them. For tests.
+// NodePair is a test fixture of two sharded engines joined by a simulated link, in virtual time.
 //
-// Only the comparison of tables is to repair anything: there is no gossip and no probing. What one
-// sends reaches the other at its last shard, as a port that tells shards apart by the sender would
-// do, so that with several shards it is not the one that leads exchanges. Virtual time.
+// Gossip and probing are disabled, so only anti-entropy can repair differences. Packets arrive at
+// the receiver's last shard, as they might with a transport that steers by sender. With several
+// shards, that is not the shard that runs the exchange.
 #pragma once
 
 #include <string>
@@ -21,17 +21,18 @@ class NodePair {
     std::uint32_t shards_a = 1, shards_b = 1;
     double loss = 0;
     std::uint64_t seed = 5;
-    // Whoever asks one of the taught members talks to the other node.
+    // Packets to the members from add_members() are delivered to the other node.
     bool strangers_answer = false;
-    // What carries a leave intent of Serf does not arrive.
+    // Packets that contain a Serf leave intent are dropped.
     bool intents_lost = false;
-    // Both advertise their IPv4 address in 16 bytes, as an agent does that is bound to all.
+    // Both nodes advertise their IPv4 address in 16 bytes, like an agent bound to the wildcard
+    // address.
     bool mapped = false;
-    // What the first sends arrives from another address than it advertises.
+    // Node a is behind NAT: its packets arrive from an address other than the advertised one.
     bool translated = false;
-    // Streams lead where datagrams do; otherwise nowhere.
+    // Streams are carried like datagrams. If false, streams never connect.
     bool streams = false;
-    // They know each other from the start.
+    // The nodes know each other from the start.
     bool acquainted = true;
     Duration push_pull_interval = std::chrono::seconds(1);
   };
@@ -78,7 +79,7 @@ class NodePair {
     const Stats one = a.stats(), other = b.stats();
     return one.digest_root == other.digest_root && one.digest_count == other.digest_count;
   }
-  // Members of its own for a node: known to it, not to the other.
+  // Adds `count` members, numbered from `first`, to the table of one node only.
   static void teach(ShardedNode& node, std::size_t first, std::size_t count,
                     std::uint32_t incarnation = 1) {
     for (std::size_t i = first; i < first + count; ++i) {
@@ -103,7 +104,7 @@ class NodePair {
     return message.size() > 1 && message[0] == static_cast<std::byte>(MessageType::user) &&
            message[1] == static_cast<std::byte>(SerfType::leave);
   }
-  // The taught members are all at one place.
+  // All members from add_members() share one address.
   bool leads_to(const Endpoint& to, std::uint8_t host) const {
     return unmapped(to.address) == address(host) || (strangers_answer_ && to.address == strangers);
   }
@@ -130,7 +131,7 @@ class NodePair {
       }
     }
   }
-  // Whatever the name of who is asked.
+  // Delivers a ping with its target name removed, so that the node acks it for any member.
   static void receive_ping(ShardedNode& node, std::size_t shard, const ByteVector& message,
                            const Endpoint& from) {
     Scratch scratch;

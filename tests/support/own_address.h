@@ -1,5 +1,5 @@
-// A loopback address of this process alone: whatever else runs on the machine sends nothing there,
-// and takes no port that a test has given up and wants again.
+// Returns a loopback address unique to this process. Other processes neither send to it nor take a
+// port that a test has released and needs again.
 #pragma once
 
 #include <unistd.h>

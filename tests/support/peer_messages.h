@@ -1,4 +1,4 @@
-// Short ways to write the messages that a peer of a LoneNode sends. For tests.
+// Test helpers that build the messages a peer sends to a LoneNode.
 #pragma once
 
 #include <string_view>
@@ -11,7 +11,7 @@ namespace starling::test {
 
 inline const VersionNumbers sane_versions = write_versions(Versions{});
 
-// The same IPv4 address in 16 bytes.
+// Returns the 16-byte mapped form of an IPv4 address.
 inline IpAddress mapped_into_16(const IpAddress& ipv4) {
   std::array<std::byte, 16> mapped{};
   mapped[10] = mapped[11] = std::byte{0xff};
@@ -19,7 +19,7 @@ inline IpAddress mapped_into_16(const IpAddress& ipv4) {
   return IpAddress(mapped);
 }
 
-// Peers live at 127.0.0.N with N from here on.
+// A fake peer, by default at 127.0.0.`host`.
 struct Peer {
   std::string_view name;
   std::uint8_t host = 2;
@@ -43,7 +43,7 @@ inline Dead dead(std::string_view node, std::uint32_t incarnation, std::string_v
   return {.incarnation = Incarnation{incarnation}, .node = node, .from = from};
 }
 
-// The datagram of one message.
+// Encodes one message as a datagram.
 template <class Message>
 std::vector<std::byte> datagram_of(const Message& message) {
   std::array<std::byte, 4096> buffer;
@@ -52,7 +52,7 @@ std::vector<std::byte> datagram_of(const Message& message) {
   return {out.written().begin(), out.written().end()};
 }
 
-// The bytes after the type byte.
+// Returns the bytes after the type byte.
 inline Bytes body_of(const std::vector<std::byte>& message) {
   return Bytes(message).subspan(1);
 }

@@ -1,5 +1,5 @@
-// One recorded packet or stream direction of memberlist.json, and how its layers come off. For
-// tests only.
+// One recorded packet or stream direction from memberlist.json, with helpers to decode its
+// envelope.
 #pragma once
 
 #include <memory>
@@ -9,14 +9,13 @@
 
 namespace starling::test {
 
-// Kept on the heap once: the wrapper and the peeler's decoder are large.
 struct RecordedPacket {
   explicit RecordedPacket(const nlohmann::json& vector);
 
   std::string id;
   Carrier carrier;
   bool is_reply;   // server -> client: no label header
-  bool is_reject;  // must not give a message
+  bool is_reject;  // decoding must fail
   ByteVector bytes;
   std::string label;
   Keyring keyring;
@@ -26,16 +25,16 @@ struct RecordedPacket {
   bool is_compressed = false;
   unsigned encryption_version = 1;
 
-  // The settings that its sender had.
+  // Returns the envelope settings of the sender.
   EnvelopePolicy policy() const;
-  // The message inside label, encryption, checksum and one compress layer.
+  // Returns the message without its label, encryption, checksum and one compress layer.
   ByteVector innermost() const;
 };
 
-// All 153.
+// Returns all 153 recorded packets.
 const std::vector<RecordedPacket>& recorded_packets();
 
-// The messages of a datagram in order, compound and compress resolved: what a Peeler should give.
+// Flattens compound and compress messages into the ordered list that EnvelopeDecoder must produce.
 nlohmann::json leaves(const nlohmann::json& message);
 
 }  // namespace starling::test

@@ -1,4 +1,4 @@
-// Whether this build has the sanitizers. The compilers say it in different ways.
+// Whether this build uses sanitizers. GCC and Clang expose this differently.
 #pragma once
 
 namespace starling::test {

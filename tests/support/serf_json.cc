@@ -82,7 +82,7 @@ json to_json(const KeyResponse& m) {
           {"Result", m.result}};
 }
 
-// Calls visit(message) with the decoded message; false when it does not decode.
+// Decodes the message and passes it to `visit`. Returns false if decoding fails.
 template <class Visit>
 bool with_decoded(Bytes message, Visit&& visit) {
   Scratch scratch;

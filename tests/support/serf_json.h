@@ -1,4 +1,4 @@
-// Serf messages as JSON, in the form that the recorded vectors use. For tests only.
+// Converts Serf messages to JSON, in the form that the recorded test vectors use.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -8,12 +8,12 @@
 
 namespace starling::test {
 
-// A message (type byte first, not the push/pull state) as {"type": N, fields...}: byte strings as
-// hexadecimal text, empty ones as null. An undecodable message gives {"error": text}.
+// Converts a message that starts with its type byte to {"type": N, fields...}. Byte strings become
+// hexadecimal, or null if empty. Push/pull states and undecodable messages give {"error": text}.
 nlohmann::json serf_json(Bytes message);
-// The recorded form of such a message, brought to the same shape.
+// Converts a recorded message to the form that serf_json() returns.
 nlohmann::json recorded_serf_json(nlohmann::json recorded);
-// Decodes and encodes again.
+// Decodes and re-encodes a message.
 ByteVector reencode_serf(Bytes message, SignedStyle style);
 
 nlohmann::json tags_json(Bytes meta);

@@ -17,7 +17,7 @@ ShardedNode::ShardedNode(EngineOptions options, std::uint32_t shards)
   parts_.resize(4096);
   buffers_.resize(shard_tx_buffers * options_.tx_buffer_bytes());
   auto engine = Engine::create(options_, memory_->arena().bytes(Engine::footprint(options_)), now_);
-  if (!engine) CHECK(false && "the options of this test do not start an engine");
+  if (!engine) CHECK(false && "Engine::create rejected the test's options");
   engine_.emplace(std::move(*engine));
   due_.assign(shards, now_);
   turn_all();
@@ -25,7 +25,7 @@ ShardedNode::ShardedNode(EngineOptions options, std::uint32_t shards)
 
 void ShardedNode::receive(std::size_t shard, Bytes datagram, const Endpoint& from) {
   const RxPacket packet{.from = from, .bytes = datagram, .user_data = 0};
-  turn(shard, std::span(&packet, 1));
+  poll(shard, std::span(&packet, 1));
   turn_all();
 }
 
@@ -34,7 +34,7 @@ void ShardedNode::advance(Duration duration) {
   while (true) {
     const Instant next = *std::min_element(due_.begin(), due_.end());
     if (next > end) break;
-    // Never stand still: the wheel's tick is a millisecond.
+    // Guarantees progress, even if a shard requests the same deadline again.
     now_ = std::max(now_ + std::chrono::microseconds(1), next);
     turn_all();
   }
@@ -44,13 +44,13 @@ void ShardedNode::advance(Duration duration) {
 
 void ShardedNode::command(const Command& command) {
   CHECK(engine_->commands().send(command));
-  turn(0, {});
+  poll(0, {});
   turn_all();
 }
 
 void ShardedNode::stream_event(const StreamEvent& event) {
   engine_->shard().on_stream(now_, event);
-  turn(0, {});
+  poll(0, {});
   turn_all();
 }
 
@@ -59,14 +59,14 @@ void ShardedNode::turn_all() {
     bool worked = false;
     for (std::size_t shard = 0; shard < due_.size(); ++shard) {
       if (due_[shard] > now_ && !engine_->shards()[shard].has_shard_messages()) continue;
-      worked |= turn(shard, {});
+      worked |= poll(shard, {});
     }
     if (!worked) return;
   }
-  CHECK(false && "the shards do not come to rest");
+  CHECK(false && "the shards are still busy after 1000 rounds");
 }
 
-bool ShardedNode::turn(std::size_t shard, std::span<const RxPacket> rx) {
+bool ShardedNode::poll(std::size_t shard, std::span<const RxPacket> rx) {
   std::array<TxPacket, shard_tx_buffers> tx;
   for (std::size_t i = 0; i < tx.size(); ++i) {
     tx[i].buffer =
@@ -108,7 +108,7 @@ Stats ShardedNode::stats() {
   for (const KeptEvent& kept : after) {
     if (kept.is<events::Stats>()) return kept.stats();
   }
-  CHECK(false && "no stats");
+  CHECK(false && "no response to the stats command");
 }
 
 }  // namespace starling::test

@@ -1,7 +1,7 @@
-// One engine of several shards without a network; see lone_node.h. For tests.
+// ShardedNode is an engine with several shards and no network; compare lone_node.h.
 //
-// All shards are polled in turn until none has mail or work. Packets of all shards are collected
-// together.
+// The shards are polled round-robin until none has messages or work left. The packets of all shards
+// are collected in one list.
 #pragma once
 
 #include <set>
@@ -18,7 +18,7 @@ class ShardedNode {
   Instant now() const { return now_; }
   const EngineOptions& options() const { return options_; }
 
-  // One datagram, at this shard's socket.
+  // Receives one datagram on the socket of `shard`.
   void receive(std::size_t shard, Bytes datagram,
                const Endpoint& from = {IpAddress::v4(127, 0, 0, 9), 7946});
   template <class Message>
@@ -40,7 +40,7 @@ class ShardedNode {
 
  private:
   void turn_all();
-  bool turn(std::size_t shard, std::span<const RxPacket> rx);
+  bool poll(std::size_t shard, std::span<const RxPacket> rx);
 
   EngineOptions options_;
   std::unique_ptr<ArenaBlock> memory_;

@@ -1,7 +1,7 @@
-// StreamCable: carries the streams between two engines of any number of shards. For tests.
+// StreamCable carries TCP streams between two ShardedNodes in tests.
 //
-// Every operation of one becomes an event of the other, in order. What is dialled elsewhere is
-// refused.
+// Each stream operation of one node becomes a stream event of the other, in order. Connections to
+// any other endpoint are refused.
 #pragma once
 
 #include <cerrno>
@@ -15,12 +15,12 @@ namespace starling::test {
 
 class StreamCable {
  public:
-  // Whether a node that dials this endpoint reaches the other one.
+  // Returns whether dialing `to` reaches the node.
   using Leads = std::function<bool(const Endpoint& to)>;
   StreamCable(ShardedNode& a, Leads to_a, ShardedNode& b, Leads to_b)
       : ends_{{{&a, std::move(to_a)}, {&b, std::move(to_b)}}} {}
 
-  // Until neither has anything more to say.
+  // Forwards stream operations until neither node has any left.
   void carry() {
     for (bool more = true; more;) {
       more = false;
@@ -32,7 +32,7 @@ class StreamCable {
       }
     }
   }
-  // Bytes that went over it, both ways.
+  // Returns the bytes transferred in both directions.
   std::size_t bytes() const { return bytes_; }
   std::size_t streams() const { return streams_.size(); }
 
@@ -42,7 +42,7 @@ class StreamCable {
     Leads leads_here;
   };
   struct Stream {
-    std::array<std::optional<StreamId>, 2> ids;  // nothing once that side is done with it
+    std::array<std::optional<StreamId>, 2> ids;  // empty once that side has closed the stream
   };
 
   void take(std::size_t side, const StreamOp& op) {

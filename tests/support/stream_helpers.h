@@ -1,4 +1,4 @@
-// Streams between a test and a node, or between two nodes, without a network. For tests.
+// Test helpers for streams between a test and a node, or between two nodes, without a network.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -10,12 +10,11 @@
 
 namespace starling::test {
 
-// A stream that a node accepted, and who dialled it.
+// The id of an accepted stream, and the address of the peer that dialed it.
 inline const StreamId accepted{stream_accepted_bit | 1};
 inline const Endpoint dialler{IpAddress::v4(127, 0, 0, 9), 40000};
 
-// Joins two nodes by hand: every operation of one becomes an event of the other. `from` has
-// dialled.
+// Runs the stream that `from` has dialed: each write of one node becomes a read event of the other.
 inline void exchange(LoneNode& from, LoneNode& to) {
   const std::vector<StreamOp> dialled = from.take_stream_ops();
   ASSERT_EQ(dialled.size(), 1u);

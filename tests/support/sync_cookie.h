@@ -1,5 +1,5 @@
-// The cookie that a node gives to those at an address, which questions about its table have to show
-// (wire/sync.h). For tests.
+// Test helpers that obtain a node's cookie for an address. Sync requests must echo that cookie
+// (wire/sync.h).
 #pragma once
 
 #include "tests/support/lone_node.h"
@@ -9,7 +9,7 @@
 
 namespace starling::test {
 
-// Where LoneNode and ShardedNode receive from unless told otherwise.
+// The default sender address of LoneNode and ShardedNode.
 inline const Endpoint usual_sender{IpAddress::v4(127, 0, 0, 9), 7946};
 
 inline ByteVector ping_in_kind() {

@@ -1,7 +1,7 @@
-// SyncLink: two bags, an exchange between them, and a network with faults from a seed. For tests.
+// SyncLink runs an exchange between two MemberBags over a simulated network with seeded faults.
 //
-// Virtual time: a datagram takes one millisecond, or some more where it is reordered. Everything
-// that goes over the link is encoded and decoded, and counted.
+// Time is virtual: a datagram takes one millisecond, or longer if it is reordered. Every message is
+// encoded, decoded and counted.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@ namespace starling::test {
 struct LinkFaults {
   double loss = 0;
   double duplication = 0;
-  double reordering = 0;  // up to five milliseconds late
+  double reordering = 0;  // probability of an extra delay of up to 5 ms
 };
 
 class SyncLink {
@@ -26,20 +26,21 @@ class SyncLink {
   SyncLink(MemberBag& initiator, MemberBag& responder, const ExchangeOptions& options,
            const LinkFaults& faults = {}, std::uint64_t seed = 1);
 
-  // Runs one exchange to its end.
+  // Runs one exchange to completion.
   const ExchangeOutcome& run();
 
-  // What arrives is given to this first, which may answer in place of the honest peer. True: done.
+  // Sees each message for the responder first, to simulate a malicious peer. If it returns true,
+  // the real responder does not get the message.
   using Liar = std::function<bool(const SyncMessage& message)>;
   void lie(Liar liar) { liar_ = std::move(liar); }
-  // Sends as the responder does.
+  // Sends a message as if it came from the responder.
   void send_to_initiator(Bytes message);
 
   Exchange& exchange() { return exchange_; }
-  // Both ways, lost ones too; doubles are the network's.
+  // Traffic in both directions. Includes lost messages but not duplicates created by the network.
   std::uint64_t bytes() const { return bytes_; }
   std::uint64_t messages() const { return messages_; }
-  // Time that went by in the last run.
+  // Returns the virtual duration of the last run.
   Duration took() const { return took_; }
   Instant now() const { return now_; }
 

@@ -1,4 +1,4 @@
-// A directory of a test's own, gone when the test ends.
+// A private directory for one test. The destructor removes it.
 #pragma once
 
 #include <cstdlib>

@@ -1,4 +1,5 @@
-// The recorded vectors under tests/vectors, and bytes as hexadecimal text. For tests only.
+// Test helpers that load the recorded vectors in tests/vectors and convert bytes to and from
+// hexadecimal.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -12,14 +13,14 @@ namespace starling::test {
 
 using ByteVector = std::vector<std::byte>;
 
-// A vector file, parsed once per program: load_vectors("memberlist.json"). A missing or broken file
-// ends the program.
+// Returns a vector file such as "memberlist.json", parsed once per process. Aborts if the file is
+// missing or invalid.
 const nlohmann::json& load_vectors(const std::string& file_name);
 
-// The raw bytes of a file under tests/vectors.
+// Returns the raw bytes of a file in tests/vectors.
 ByteVector load_vector_file(const std::string& file_name);
 
-// Lower or upper case digits; anything else ends the program.
+// Accepts lowercase and uppercase digits, and aborts on any other character.
 ByteVector from_hex(std::string_view digits);
 std::string to_hex(Bytes bytes);
 

@@ -7,14 +7,14 @@
 namespace starling {
 namespace {
 
-TEST(IpsecMbGcm, published_answers) {
-  if (!IpsecMbGcm::available()) GTEST_SKIP() << "this processor has no AES instructions";
+TEST(IpsecMbGcm, MatchesPublishedTestVectors) {
+  if (!IpsecMbGcm::available()) GTEST_SKIP() << "this CPU has no AES instructions";
   IpsecMbGcm engine;
   expect_published_answers(engine);
 }
 
-TEST(IpsecMbGcm, no_keys_after_an_empty_rekey) {
-  if (!IpsecMbGcm::available()) GTEST_SKIP() << "this processor has no AES instructions";
+TEST(IpsecMbGcm, EmptyRekeyRemovesAllKeys) {
+  if (!IpsecMbGcm::available()) GTEST_SKIP() << "this CPU has no AES instructions";
   IpsecMbGcm engine;
   engine.rekey(std::array{*AesKey::from(test::from_hex("00000000000000000000000000000000"))});
   EXPECT_EQ(engine.keys(), 1u);

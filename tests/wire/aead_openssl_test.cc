@@ -7,12 +7,12 @@
 namespace starling {
 namespace {
 
-TEST(OpensslGcm, published_answers) {
+TEST(OpensslGcm, MatchesPublishedTestVectors) {
   OpensslGcm engine;
   expect_published_answers(engine);
 }
 
-TEST(OpensslGcm, no_keys_after_an_empty_rekey) {
+TEST(OpensslGcm, EmptyRekeyRemovesAllKeys) {
   OpensslGcm engine;
   engine.rekey(std::array{*AesKey::from(test::from_hex("00000000000000000000000000000000"))});
   EXPECT_EQ(engine.keys(), 1u);

@@ -14,7 +14,7 @@
 namespace starling {
 namespace {
 
-// Counts OpenSSL's allocations. The hooks must be in place before its first one.
+// Counts OpenSSL's allocations. The hooks must be installed before OpenSSL first allocates.
 std::size_t openssl_allocations = 0;
 void* count_malloc(std::size_t size, const char*, int) {
   ++openssl_allocations;
@@ -56,7 +56,7 @@ Octets sealed_by(Cipher& cipher, unsigned version, Bytes associated, Bytes plain
   return out;
 }
 
-// Every test runs with both engines; where ipsec-mb is missing the second run repeats the first.
+// Every test runs with both engines. Without ipsec-mb, both runs use OpenSSL.
 class CipherTest : public testing::TestWithParam<Cipher::Engine> {};
 INSTANTIATE_TEST_SUITE_P(Engines, CipherTest,
                          testing::Values(Cipher::Engine::openssl, Cipher::Engine::ipsec_mb),
@@ -64,7 +64,7 @@ INSTANTIATE_TEST_SUITE_P(Engines, CipherTest,
                            return engine.param == Cipher::Engine::openssl ? "openssl" : "ipsec_mb";
                          });
 
-TEST_P(CipherTest, opens_what_it_seals) {
+TEST_P(CipherTest, RoundTripsWithEveryKeySizeAndVersion) {
   for (const std::size_t key_size : {16u, 24u, 32u}) {
     Cipher cipher(ring_of({filled_key(3, key_size)}), GetParam());
     for (const unsigned version : {0u, 1u}) {
@@ -82,7 +82,7 @@ TEST_P(CipherTest, opens_what_it_seals) {
   }
 }
 
-TEST_P(CipherTest, reseals_every_recorded_packet_byte_for_byte) {
+TEST_P(CipherTest, ReencryptsEveryRecordedPacketByteForByte) {
   std::size_t checked = 0;
   for (const auto& vector : load_vectors("memberlist.json")["vectors"]) {
     if (!vector.contains("nonce_hex")) continue;
@@ -119,7 +119,7 @@ TEST_P(CipherTest, reseals_every_recorded_packet_byte_for_byte) {
   EXPECT_EQ(checked, 42u);
 }
 
-TEST_P(CipherTest, tries_every_key_also_in_place) {
+TEST_P(CipherTest, TriesEveryKeyWhenDecryptingInPlace) {
   Cipher sender(ring_of({filled_key(7, 32)}), GetParam());
   Cipher receiver(ring_of({filled_key(1), filled_key(2, 24), filled_key(7, 32)}), GetParam());
   const Octets plain(100, std::byte{0x77});
@@ -133,7 +133,7 @@ TEST_P(CipherTest, tries_every_key_also_in_place) {
   }
 }
 
-TEST_P(CipherTest, failure_in_place_leaves_the_ciphertext) {
+TEST_P(CipherTest, FailedInPlaceDecryptionPreservesCiphertext) {
   Cipher sender(ring_of({filled_key(7)}), GetParam());
   Cipher receiver(ring_of({filled_key(1), filled_key(2)}), GetParam());
   const Octets plain(100, std::byte{0x77});
@@ -144,17 +144,17 @@ TEST_P(CipherTest, failure_in_place_leaves_the_ciphertext) {
   EXPECT_TRUE(equal(sealed, before));
 }
 
-TEST_P(CipherTest, failure_releases_nothing) {
+TEST_P(CipherTest, FailedDecryptionLeaksNoPlaintext) {
   Cipher cipher(ring_of({filled_key(7)}), GetParam());
   const Octets plain(40, std::byte{0x77});
   Octets sealed = sealed_by(cipher, 1, {}, plain);
-  sealed.back() ^= std::byte{1};  // the tag: decryption itself would give the true plaintext
+  sealed.back() ^= std::byte{1};  // corrupt only the tag, so the plaintext is still recoverable
   Octets out(40, std::byte{0xee});
   EXPECT_FALSE(cipher.open(sealed, {}, out));
   EXPECT_EQ(std::ranges::count(out, std::byte{0x77}), 0);
 }
 
-TEST_P(CipherTest, every_flipped_bit_but_the_version_is_noticed) {
+TEST_P(CipherTest, DetectsEveryBitFlipAfterVersionByte) {
   Cipher cipher(ring_of({filled_key(7)}), GetParam());
   const Octets plain(33, std::byte{0x41});
   const Octets associated = text_octets("blue");
@@ -173,7 +173,7 @@ TEST_P(CipherTest, every_flipped_bit_but_the_version_is_noticed) {
   EXPECT_EQ(cipher.open(sealed, {}, out).error().fault, WireFault::mismatch);
 }
 
-TEST_P(CipherTest, refuses_short_unknown_and_unroomy_input) {
+TEST_P(CipherTest, RejectsShortInputUnknownVersionAndSmallOutput) {
   Cipher cipher(ring_of({filled_key(7)}), GetParam());
   Octets out(100);
   EXPECT_EQ(cipher.open({}, {}, out).error().fault, WireFault::truncated);
@@ -196,8 +196,8 @@ TEST_P(CipherTest, refuses_short_unknown_and_unroomy_input) {
   EXPECT_EQ(cipher.seal(0, nonce, {}, Octets(16), MutableBytes(out).first(60)), 0u);
 }
 
-// What an attacker with a key can send: Go crashes on both of these.
-TEST_P(CipherTest, empty_plaintext_and_bad_padding_are_errors) {
+// An attacker that holds a key can send either input. The Go implementation crashes on both.
+TEST_P(CipherTest, EmptyPlaintextAndBadPaddingAreErrors) {
   Cipher cipher(ring_of({filled_key(7)}), GetParam());
   Octets out(200);
   const Octets empty1 = sealed_by(cipher, 1, {}, {});
@@ -221,7 +221,7 @@ TEST_P(CipherTest, empty_plaintext_and_bad_padding_are_errors) {
   EXPECT_EQ(with_raw_end(32, {2, 2}).value().size(), 30u);
 }
 
-TEST_P(CipherTest, rekeys_without_allocation_where_room_is_reserved) {
+TEST_P(CipherTest, RekeyWithinReservedCapacityDoesNotAllocate) {
   Keyring ring = ring_of({filled_key(1)});
   Cipher cipher(ring, GetParam());
   Cipher other(ring_of({filled_key(2, 32)}), GetParam());
@@ -239,7 +239,7 @@ TEST_P(CipherTest, rekeys_without_allocation_where_room_is_reserved) {
   EXPECT_TRUE(other.open(sealed_by(cipher, 1, {}, plain), {}, out));
 }
 
-TEST_P(CipherTest, rekeys) {
+TEST_P(CipherTest, RekeyAppliesKeyringChanges) {
   Keyring ring = ring_of({filled_key(1)});
   Cipher cipher(ring, GetParam());
   Cipher old_sender(ring, GetParam());
@@ -249,7 +249,8 @@ TEST_P(CipherTest, rekeys) {
 
   ASSERT_TRUE(ring.add(filled_key(2, 32)));
   cipher.rekey(ring);
-  EXPECT_TRUE(equal(sealed_by(cipher, 1, {}, plain), from_old)) << "still the old primary";
+  EXPECT_TRUE(equal(sealed_by(cipher, 1, {}, plain), from_old))
+      << "the old key must still be the primary";
   ASSERT_TRUE(ring.use(filled_key(2, 32)));
   cipher.rekey(ring);
   EXPECT_TRUE(cipher.open(from_old, {}, out)) << "the old key is still in the ring";
@@ -257,17 +258,17 @@ TEST_P(CipherTest, rekeys) {
   EXPECT_FALSE(old_sender.open(from_new, {}, out));
   ASSERT_TRUE(ring.remove(filled_key(1)));
   cipher.rekey(ring);
-  EXPECT_FALSE(cipher.open(from_old, {}, out)) << "the old key is gone";
+  EXPECT_FALSE(cipher.open(from_old, {}, out)) << "the old key was removed";
   EXPECT_TRUE(cipher.open(from_new, {}, out));
 
   cipher.rekey(Keyring());
   EXPECT_FALSE(cipher.enabled());
   EXPECT_EQ(cipher.open(from_new, {}, out).error().fault, WireFault::no_key);
   cipher.rekey(ring);
-  EXPECT_TRUE(cipher.open(from_new, {}, out)) << "keys may come back";
+  EXPECT_TRUE(cipher.open(from_new, {}, out)) << "encryption can be enabled again";
 }
 
-TEST_P(CipherTest, allocates_nothing_per_packet) {
+TEST_P(CipherTest, DoesNotAllocatePerPacket) {
   ASSERT_TRUE(counting);
   Cipher cipher(ring_of({filled_key(1), filled_key(2)}), GetParam());
   Octets out(2048);
@@ -283,7 +284,7 @@ TEST_P(CipherTest, allocates_nothing_per_packet) {
   EXPECT_EQ(openssl_allocations, before);
 }
 
-TEST(Cipher, engines_agree) {
+TEST(Cipher, EnginesProduceIdenticalOutput) {
   std::mt19937 random(20);
   for (const std::size_t key_size : {16u, 24u, 32u}) {
     const Keyring ring = ring_of({filled_key(0x21, key_size)});
@@ -302,7 +303,7 @@ TEST(Cipher, engines_agree) {
   EXPECT_EQ(Cipher(ring_of({}), Cipher::Engine::openssl).engine_name(), "openssl");
 }
 
-TEST(Cipher, plaintext_may_wait_at_its_final_place) {
+TEST(Cipher, SealsInPlaceWhenPlaintextIsAtCiphertextOffset) {
   Cipher cipher(ring_of({filled_key(1)}));
   const Octets plain(50, std::byte{0x61});
   for (const unsigned version : {0u, 1u}) {

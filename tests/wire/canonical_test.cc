@@ -1,4 +1,4 @@
-// The fast reader must never decide anything: whatever it takes, the lenient reader reads the same.
+// The fast reader must not change behavior: the lenient reader must decode its input identically.
 #include "wire/canonical.h"
 
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ namespace {
 using test::ByteVector;
 using test::from_hex;
 
-TEST(Canonical, ReadsWhatGoWrites) {
+TEST(Canonical, ReadsGoLayout) {
   const ByteVector body = from_hex("83a14105a142a3616263a143c0");
   CanonicalReader in(body);
   std::uint8_t number = 0;
@@ -31,9 +31,8 @@ TEST(Canonical, ReadsWhatGoWrites) {
   EXPECT_EQ(in.used(), body.size());
 }
 
-// The shortcut writes what the ordinary writer does, which it leaves to that one where room is
-// short.
-TEST(Canonical, WritesAlivesAsTheOrdinaryWriterDoes) {
+// The fast path must match the checked writer, which it falls back to when the buffer is tight.
+TEST(Canonical, FastAliveEncodingMatchesCheckedWriter) {
   std::mt19937 random(3);
   const std::string letters(70'000, 'x');
   for (int round = 0; round < 3'000; ++round) {
@@ -88,7 +87,7 @@ std::optional<std::uint32_t> number_of(const char* hex, unsigned field_bytes) {
   return narrow + middle + wide;
 }
 
-TEST(Canonical, LeavesNumbersOfOtherFormsAlone) {
+TEST(Canonical, DeclinesNonCanonicalNumbers) {
   EXPECT_EQ(number_of("7f", 1), 127u);
   EXPECT_EQ(number_of("ccff", 1), 255u);
   EXPECT_EQ(number_of("cd1f0a", 2), 7946u);
@@ -100,7 +99,7 @@ TEST(Canonical, LeavesNumbersOfOtherFormsAlone) {
   EXPECT_EQ(number_of("ce000000", 4), std::nullopt);
 }
 
-TEST(Canonical, LeavesLongAndCutTextsAlone) {
+TEST(Canonical, DeclinesNonCanonicalAndTruncatedStrings) {
   for (const char* hex :
        {"", "a3ab", "da", "da00", "da000241", "d90141", "db0000000141", "c4", "90"}) {
     const ByteVector body = from_hex(hex);
@@ -110,10 +109,10 @@ TEST(Canonical, LeavesLongAndCutTextsAlone) {
   }
   const ByteVector nil = from_hex("c0");
   std::string_view text;
-  EXPECT_FALSE(CanonicalReader(nil).text(text)) << "Go writes the empty text as a0";
+  EXPECT_FALSE(CanonicalReader(nil).text(text)) << "Go encodes the empty string as a0";
 }
 
-// What a decoder made of a body, as text.
+// Formats a decoder's result for comparison.
 std::string told(const WireError& error) {
   return std::string("error ") + error.layer + "." + error.field + " " +
          std::string(to_text(error.fault));
@@ -151,8 +150,8 @@ Decoded<NodeState> decode_node(Bytes body, Scratch& scratch) {
   return decode_node_state(body, scratch, used);
 }
 
-// Damages a body in many ways. The same body behind a map header of 16 bits is out of the fast
-// reader's reach, so both readers can be compared.
+// Corrupts a body in many ways and compares both readers on each variant. A map16 header forces the
+// same body through the lenient reader.
 template <class Decode>
 void compare(ByteVector body, Decode decode) {
   ASSERT_EQ(std::to_integer<unsigned>(body[0]) & 0xf0U, 0x80U);

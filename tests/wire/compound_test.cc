@@ -26,7 +26,7 @@ std::vector<std::string> parts_of(std::string_view body, bool cut_short) {
 TEST(Compound, ReadsPartsInOrder) {
   const std::vector<std::string> both = {"0801", "080203"};
   EXPECT_EQ(parts_of("02000200030801080203", false), both);
-  EXPECT_EQ(parts_of("0200020003080108020399", false), both);  // the rest is ignored
+  EXPECT_EQ(parts_of("0200020003080108020399", false), both);  // trailing bytes are ignored
   EXPECT_EQ(parts_of("00", false), std::vector<std::string>());
   EXPECT_EQ(parts_of("0200000001"
                      "0b",
@@ -34,7 +34,7 @@ TEST(Compound, ReadsPartsInOrder) {
             (std::vector<std::string>{"", "0b"}));
 }
 
-TEST(Compound, KeepsThePartsBeforeTheOneThatIsCutOff) {
+TEST(Compound, KeepsPartsBeforeTruncatedPart) {
   EXPECT_EQ(parts_of("030002000300010801080203", true),
             (std::vector<std::string>{"0801", "080203"}));
   EXPECT_EQ(parts_of("0200ff0001"
@@ -43,7 +43,7 @@ TEST(Compound, KeepsThePartsBeforeTheOneThatIsCutOff) {
             std::vector<std::string>());
 }
 
-TEST(Compound, RefusesAShortTable) {
+TEST(Compound, RejectsTruncatedLengthTable) {
   for (const std::string_view body : {"", "01", "0100", "03000500"}) {
     const auto reader = CompoundReader::open(test::from_hex(body));
     ASSERT_FALSE(reader) << body;
@@ -52,7 +52,7 @@ TEST(Compound, RefusesAShortTable) {
   }
 }
 
-TEST(Compound, BuilderLeavesOnePartBare) {
+TEST(Compound, BuilderOmitsHeaderForSinglePart) {
   std::array<std::byte, 16> buffer;
   CompoundBuilder none(buffer);
   EXPECT_EQ(none.size(), 0u);
@@ -63,7 +63,7 @@ TEST(Compound, BuilderLeavesOnePartBare) {
   EXPECT_EQ(test::to_hex(one.finish()), "0801");
 }
 
-TEST(Compound, BuilderFillsTheRoomToTheLastByte) {
+TEST(Compound, BuilderFillsBufferExactly) {
   std::array<std::byte, 12> buffer;
   CompoundBuilder builder(buffer);
   EXPECT_TRUE(builder.add(test::from_hex("0801")));
@@ -96,7 +96,7 @@ TEST(Compound, BuilderStopsAt127Parts) {
   EXPECT_EQ(count, compound_parts_max);
 }
 
-TEST(Compound, BuilderRefusesPartsThatTheTableCannotDescribe) {
+TEST(Compound, BuilderRejectsPartsOver65535Bytes) {
   ByteVector buffer(1 << 18);
   const ByteVector large(65'536, std::byte{8});
   CompoundBuilder builder(buffer);
@@ -104,7 +104,7 @@ TEST(Compound, BuilderRefusesPartsThatTheTableCannotDescribe) {
   EXPECT_TRUE(builder.add(Bytes(large).first(65'535)));
 }
 
-TEST(CompoundDeathTest, NothingFollowsFinish) {
+TEST(CompoundDeathTest, AddAfterFinishAborts) {
   std::array<std::byte, 8> buffer;
   CompoundBuilder builder(buffer);
   static_cast<void>(builder.finish());

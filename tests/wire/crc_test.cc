@@ -9,7 +9,7 @@ namespace {
 
 using test::ByteVector;
 
-// Bit by bit, from the definition.
+// Bitwise reference implementation.
 std::uint32_t slow_crc(Bytes bytes) {
   std::uint32_t crc = 0xffffffff;
   for (const std::byte byte : bytes) {
@@ -19,7 +19,7 @@ std::uint32_t slow_crc(Bytes bytes) {
   return ~crc;
 }
 
-TEST(Crc, IsTheOneOfEthernet) {
+TEST(Crc, MatchesEthernetCrc32) {
   EXPECT_EQ(crc32_ieee(as_bytes("123456789")), 0xcbf43926u);
   EXPECT_EQ(crc32_ieee({}), 0u);
   ByteVector bytes;
@@ -29,7 +29,7 @@ TEST(Crc, IsTheOneOfEthernet) {
   }
 }
 
-TEST(Crc, HeaderAndBack) {
+TEST(Crc, HeaderRoundTrips) {
   ByteVector message = test::from_hex("00000000000801");
   fill_crc_header(std::span<std::byte, crc_header_bytes>(message.data(), crc_header_bytes),
                   Bytes(message).subspan(crc_header_bytes));
@@ -39,7 +39,7 @@ TEST(Crc, HeaderAndBack) {
   EXPECT_EQ(test::to_hex(*inner), "0801");
 }
 
-TEST(Crc, EveryFlippedBitIsNoticed) {
+TEST(Crc, DetectsEveryBitFlip) {
   ByteVector message = test::from_hex("00000000000801ff7e");
   fill_crc_header(std::span<std::byte, crc_header_bytes>(message.data(), crc_header_bytes),
                   Bytes(message).subspan(crc_header_bytes));
@@ -53,13 +53,13 @@ TEST(Crc, EveryFlippedBitIsNoticed) {
   }
 }
 
-TEST(Crc, ShortMessagesAreTruncated) {
+TEST(Crc, ShortMessageFailsAsTruncated) {
   for (std::size_t bytes = 0; bytes < crc_header_bytes; ++bytes) {
     const auto inner = strip_crc(ByteVector(bytes, std::byte{12}));
     ASSERT_FALSE(inner);
     EXPECT_EQ(inner.error().fault, WireFault::truncated);
   }
-  // A checksum over nothing is right for a message without content.
+  // An empty inner message with the correct checksum is valid.
   const auto nothing = strip_crc(test::from_hex("0c00000000"));
   ASSERT_TRUE(nothing);
   EXPECT_TRUE(nothing->empty());

@@ -1,4 +1,4 @@
-// The extra key of peers of this kind, in every message that may carry it.
+// Tests the digest summary key in every message that can carry it.
 #include "wire/digest_summary.h"
 
 #include <gtest/gtest.h>
@@ -22,17 +22,17 @@ test::ByteVector bytes_of_message(const Message& message) {
   return test::to_vector(out.written());
 }
 
-TEST(DigestSummary, ComesBackAsItWasWritten) {
+TEST(DigestSummary, RoundTrips) {
   DigestSummaryBuffer buffer;
   const Bytes value = write_digest_summary(somewhere, buffer);
   EXPECT_EQ(read_digest_summary(value), somewhere);
   EXPECT_EQ(read_digest_summary({}), std::nullopt);
   EXPECT_EQ(read_digest_summary(value.first(16)), std::nullopt);
   buffer[0] = std::byte{1};
-  EXPECT_EQ(read_digest_summary(buffer), std::nullopt) << "another version";
+  EXPECT_EQ(read_digest_summary(buffer), std::nullopt) << "unknown version";
 }
 
-TEST(DigestSummary, CostsTwentyBytesOfAPingAndAnAck) {
+TEST(DigestSummary, AddsTwentyBytesToPingAndAck) {
   DigestSummaryBuffer buffer;
   const Bytes value = write_digest_summary(somewhere, buffer);
   const std::array<std::byte, 4> address{};
@@ -61,7 +61,7 @@ TEST(DigestSummary, CostsTwentyBytesOfAPingAndAnAck) {
   EXPECT_TRUE(decode_ack(Bytes(bare_ack).subspan(1), scratch)->digest_summary.empty());
 }
 
-TEST(DigestSummary, CarriesACookieWhereThereIsOne) {
+TEST(DigestSummary, CarriesOptionalCookie) {
   DigestSummary given = somewhere;
   given.cookie = SyncCookie{0xc00c1e};
   DigestSummaryBuffer buffer;
@@ -71,8 +71,8 @@ TEST(DigestSummary, CarriesACookieWhereThereIsOne) {
   EXPECT_EQ(read_digest_summary(value.first(19)), std::nullopt);
 }
 
-// A ping without a source, whose map is laid out as no sender of ours does.
-TEST(DigestSummary, IsFoundByTheLenientReaderToo) {
+// A ping without a source is not in the canonical layout, so it takes the lenient path.
+TEST(DigestSummary, IsDecodedByLenientReader) {
   DigestSummaryBuffer buffer;
   Ping ping{.sequence = SequenceNumber{9}, .node = "b", .source = {}};
   ping.digest_summary = write_digest_summary(somewhere, buffer);
@@ -83,7 +83,7 @@ TEST(DigestSummary, IsFoundByTheLenientReaderToo) {
   EXPECT_EQ(read_digest_summary(back->digest_summary), somewhere);
 }
 
-TEST(DigestSummary, MarksAPushPullHeader) {
+TEST(DigestSummary, FlagRoundTripsInPushPullHeader) {
   for (const bool knows : {false, true}) {
     std::array<std::byte, 128> buffer;
     Writer out(buffer);

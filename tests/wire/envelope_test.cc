@@ -20,7 +20,7 @@ using test::from_hex;
 using test::RecordedPacket;
 using test::to_hex;
 
-// A Peeler with its workspace and a list for the parts.
+// An EnvelopeDecoder with its workspace and a list for the parts.
 class Opened {
  public:
   explicit Opened(const EnvelopeLimits& limits = {}, std::size_t list = 4096)
@@ -60,7 +60,7 @@ ByteVector compound_of(std::initializer_list<ByteVector> parts) {
   return test::to_vector(out.written());
 }
 
-// A user message of `size` bytes in all.
+// Returns a user message with a total size of `size` bytes.
 ByteVector user(std::size_t size, std::uint8_t fill = 'u') {
   ByteVector message(size, std::byte{fill});
   message[0] = std::byte{8};
@@ -77,7 +77,7 @@ Keyring ring_filled_with(std::uint8_t fill) {
   return ring;
 }
 
-TEST(EnvelopeDecoder, unfolds_every_recorded_datagram) {
+TEST(EnvelopeDecoder, DecodesEveryRecordedDatagram) {
   Opened opened;
   std::size_t decoded = 0;
   std::size_t rejected = 0;
@@ -91,7 +91,7 @@ TEST(EnvelopeDecoder, unfolds_every_recorded_datagram) {
       for (const json& part : parts) EXPECT_TRUE(test::faulty(part));
       ++rejected;
     } else if (packet.message.contains("fault") || test::faulty(packet.message)) {
-      ADD_FAILURE() << "a recorded message describes as faulty";
+      ADD_FAILURE() << "a recorded message is marked as faulty";
     } else {
       EXPECT_EQ(parts, test::leaves(packet.message));
       ++decoded;
@@ -101,7 +101,7 @@ TEST(EnvelopeDecoder, unfolds_every_recorded_datagram) {
   EXPECT_EQ(rejected, 19u);
 }
 
-TEST(EnvelopeEncoder, wraps_every_recorded_datagram_byte_for_byte) {
+TEST(EnvelopeEncoder, EncodesEveryRecordedDatagramByteForByte) {
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   std::size_t compared = 0;
   for (const RecordedPacket& packet : test::recorded_packets()) {
@@ -109,7 +109,7 @@ TEST(EnvelopeEncoder, wraps_every_recorded_datagram_byte_for_byte) {
     if (packet.id.starts_with("lenient-")) continue;
     SCOPED_TRACE(packet.id);
     const ByteVector message = packet.innermost();
-    // Made by hand: no sender compresses what grows by it.
+    // Skip handcrafted vectors: a real sender does not compress a message that would grow.
     if (packet.is_compressed && packet.keyring.empty() && packet.bytes.size() > message.size()) {
       continue;
     }
@@ -119,7 +119,7 @@ TEST(EnvelopeEncoder, wraps_every_recorded_datagram_byte_for_byte) {
                                                         cipher, packet.nonce, out);
     EXPECT_EQ(to_hex(Bytes(out).first(size)), to_hex(packet.bytes));
     ++compared;
-    // Exactly enough room is enough; one byte less is not.
+    // An exactly sized buffer is sufficient; one byte less is not.
     EXPECT_EQ(envelope_encoder->datagram(message, packet.has_crc, packet.policy(), cipher,
                                          packet.nonce, MutableBytes(out).first(size)),
               size);
@@ -130,7 +130,7 @@ TEST(EnvelopeEncoder, wraps_every_recorded_datagram_byte_for_byte) {
   EXPECT_GT(compared, 60u);
 }
 
-TEST(EnvelopeEncoder, wraps_every_recorded_stream_byte_for_byte) {
+TEST(EnvelopeEncoder, EncodesEveryRecordedStreamByteForByte) {
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   ByteVector scratch(1 << 20);
   ByteVector out(1 << 20);
@@ -154,7 +154,7 @@ TEST(EnvelopeEncoder, wraps_every_recorded_stream_byte_for_byte) {
   EXPECT_EQ(compared, 48u);
 }
 
-TEST(EnvelopeEncoder, compresses_datagrams_only_when_smaller_and_streams_always) {
+TEST(EnvelopeEncoder, CompressesDatagramsOnlyWhenSmallerAndStreamsAlways) {
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   Cipher cipher{Keyring()};
   ByteVector out(4096);
@@ -169,7 +169,7 @@ TEST(EnvelopeEncoder, compresses_datagrams_only_when_smaller_and_streams_always)
   EXPECT_EQ(
       envelope_encoder->stream(small, true, small.size() - 1, policy, cipher, {}, scratch, out),
       small.size())
-      << "too long to compress goes plain";
+      << "a message above the limit is sent uncompressed";
   EXPECT_EQ(envelope_encoder->stream(small, true, 1000, policy, cipher, {},
                                      MutableBytes(scratch).first(5), out),
             0u);
@@ -180,7 +180,7 @@ TEST(EnvelopeEncoder, compresses_datagrams_only_when_smaller_and_streams_always)
   }
 }
 
-TEST(EnvelopeEncoder, sends_plain_when_told_to) {
+TEST(EnvelopeEncoder, SendsPlaintextWhenVerifyOutgoingIsOff) {
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   Cipher cipher(ring_filled_with(1));
   EnvelopePolicy policy;
@@ -193,7 +193,7 @@ TEST(EnvelopeEncoder, sends_plain_when_told_to) {
   ASSERT_EQ(envelope_encoder->stream(message, true, 0, policy, cipher, {}, {}, out), 20u);
 }
 
-TEST(Envelope, every_combination_of_layers_round_trips) {
+TEST(Envelope, EveryCombinationOfLayersRoundTrips) {
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   Opened opened;
   ByteVector out(2000);
@@ -216,7 +216,7 @@ TEST(Envelope, every_combination_of_layers_round_trips) {
   }
 }
 
-TEST(EnvelopeDecoder, with_keys_plaintext_is_refused_unless_verifying_is_off) {
+TEST(EnvelopeDecoder, RejectsPlaintextUnlessVerifyIncomingIsOff) {
   Opened opened;
   EnvelopePolicy policy;
   const ByteVector plain = user(60);
@@ -230,7 +230,7 @@ TEST(EnvelopeDecoder, with_keys_plaintext_is_refused_unless_verifying_is_off) {
   ASSERT_EQ(opened.result.parts, 1u);
   EXPECT_TRUE(equal(opened.parts()[0], plain));
 
-  // Encrypted input still works then.
+  // Encrypted input is still accepted.
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   Cipher cipher(ring_filled_with(1));
   ByteVector out(200);
@@ -240,7 +240,7 @@ TEST(EnvelopeDecoder, with_keys_plaintext_is_refused_unless_verifying_is_off) {
   EXPECT_TRUE(equal(opened.parts()[0], plain));
 }
 
-TEST(EnvelopeDecoder, label_rules) {
+TEST(EnvelopeDecoder, EnforcesLabelPolicy) {
   Opened opened;
   EnvelopePolicy blue;
   blue.label.label = "blue";
@@ -262,22 +262,23 @@ TEST(EnvelopeDecoder, label_rules) {
 
 // --- hostile input (protocol/memberlist section 21) -------------------------------------------
 
-TEST(EnvelopeDecoder, empty_messages_are_faults_wherever_they_hide) {
+TEST(EnvelopeDecoder, RejectsEmptyMessageInAnyLayer) {
   Opened opened;
   opened.decode_envelope({}, {});
   EXPECT_TRUE(opened.result.faulty);
-  opened.decode_envelope(from_hex("0c00000000"), {});  // a checksum over nothing
+  opened.decode_envelope(from_hex("0c00000000"), {});  // CRC with an empty inner message
   EXPECT_TRUE(opened.result.faulty);
   EXPECT_EQ(opened.result.parts, 0u);
-  opened.decode_envelope(from_hex("0982a4416c676f00a3427566a3000302"), {});  // LZW of nothing
+  // compressed empty message
+  opened.decode_envelope(from_hex("0982a4416c676f00a3427566a3000302"), {});
   EXPECT_TRUE(opened.result.faulty);
   opened.decode_envelope(compound_of({user(3), {}, user(4)}), {});
   EXPECT_TRUE(opened.result.faulty);
-  ASSERT_EQ(opened.result.parts, 2u) << "the neighbours live on";
+  ASSERT_EQ(opened.result.parts, 2u) << "the other parts must be kept";
   EXPECT_EQ(opened.parts()[1].size(), 4u);
 }
 
-TEST(EnvelopeDecoder, only_types_of_datagrams_come_out) {
+TEST(EnvelopeDecoder, ReturnsOnlyDatagramMessageTypes) {
   Opened opened;
   for (unsigned type = 0; type < 256; ++type) {
     const ByteVector packet{static_cast<std::byte>(type), std::byte{0x80}};
@@ -291,7 +292,7 @@ TEST(EnvelopeDecoder, only_types_of_datagrams_come_out) {
   }
 }
 
-TEST(EnvelopeDecoder, truncated_compounds_keep_their_whole_parts) {
+TEST(EnvelopeDecoder, TruncatedCompoundKeepsCompleteParts) {
   Opened opened;
   const ByteVector compound = compound_of({user(3), user(5), user(7)});
   const std::size_t table = 2 + 2 * 3;
@@ -311,7 +312,7 @@ TEST(EnvelopeDecoder, truncated_compounds_keep_their_whole_parts) {
   EXPECT_FALSE(opened.result.faulty);
 }
 
-TEST(EnvelopeDecoder, a_wrong_checksum_drops_the_packet) {
+TEST(EnvelopeDecoder, WrongChecksumDropsPacket) {
   Opened opened;
   std::array<std::byte, crc_header_bytes> header;
   const ByteVector message = user(30);
@@ -334,7 +335,7 @@ ByteVector wrapped_times(ByteVector message, int layers) {
   return message;
 }
 
-TEST(EnvelopeDecoder, nesting_is_bounded) {
+TEST(EnvelopeDecoder, NestingIsBounded) {
   Opened opened;
   opened.decode_envelope(wrapped_times(user(10), 8), {});
   EXPECT_EQ(opened.result.parts, 1u);
@@ -350,27 +351,27 @@ TEST(EnvelopeDecoder, nesting_is_bounded) {
   EXPECT_EQ(opened.result.parts, 8u) << "one message on each level but the deepest";
 }
 
-TEST(EnvelopeDecoder, bombs_stop_at_the_cap) {
+TEST(EnvelopeDecoder, DecompressionBombsStopAtLimit) {
   EnvelopeLimits limits;
   limits.inflated_bytes_max = 100'000;
   Opened opened(limits);
   opened.decode_envelope(test::deflate(user(100'000)), {});
-  EXPECT_EQ(opened.result.parts, 1u) << "exactly the cap";
+  EXPECT_EQ(opened.result.parts, 1u) << "exactly at the limit";
   opened.decode_envelope(test::deflate(user(100'001)), {});
   EXPECT_EQ(opened.result.parts, 0u);
   EXPECT_EQ(opened.result.fault.fault, WireFault::too_large);
-  // The cap is for all layers of a datagram together.
+  // The limit applies to the total of all layers of a datagram.
   const ByteVector half = test::deflate(user(60'000));
   opened.decode_envelope(compound_of({half, half, user(9)}), {});
   EXPECT_EQ(opened.result.parts, 2u);
   EXPECT_EQ(opened.result.fault.fault, WireFault::too_large);
-  // A bomb spends what is left, so many bombs are as cheap as one.
+  // A bomb exhausts the budget, so many bombs cost no more than one.
   const ByteVector bomb = test::deflate(user(1'000'000));
   opened.decode_envelope(compound_of({bomb, half, user(9)}), {});
   EXPECT_EQ(opened.result.parts, 1u);
 }
 
-TEST(EnvelopeDecoder, the_list_of_parts_is_bounded) {
+TEST(EnvelopeDecoder, PartCountIsBounded) {
   EnvelopeLimits limits;
   limits.parts_max = 3;
   Opened opened(limits);
@@ -384,7 +385,7 @@ TEST(EnvelopeDecoder, the_list_of_parts_is_bounded) {
   EXPECT_TRUE(small.result.faulty);
 }
 
-TEST(EnvelopeDecoder, several_datagrams_share_the_workspace_until_it_is_full) {
+TEST(EnvelopeDecoder, SeveralDatagramsShareTheWorkspaceUntilItIsFull) {
   EnvelopeLimits limits;
   limits.inflated_bytes_max = 10'000;
   ByteVector workspace(EnvelopeDecoder::workspace_bytes(limits) + 15'000);
@@ -407,20 +408,20 @@ TEST(EnvelopeDecoder, several_datagrams_share_the_workspace_until_it_is_full) {
   lax.verify_incoming = false;
   EXPECT_EQ(cramped.decode_envelope(ByteVector(200), lax, keyed, list).fault.fault,
             WireFault::no_space)
-      << "our own lack of room must not turn ciphertext into plaintext";
+      << "a full workspace must not cause ciphertext to be treated as plaintext";
 }
 
-TEST(EnvelopeDecoder, hostile_compress_bodies_are_faults) {
+TEST(EnvelopeDecoder, RejectsHostileCompressBodies) {
   Opened opened;
   for (const char* hex : {
            "09",                                    // no body
            "0980",                                  // no Buf
            "0981a3427566c0",                        // nil Buf
-           "0982a4416c676f01a3427566a3000302",      // another algorithm
-           "0982a4416c676f00a3427566dbffffffff00",  // a length that is a lie
+           "0982a4416c676f01a3427566a3000302",      // unknown algorithm
+           "0982a4416c676f00a3427566dbffffffff00",  // length exceeds the input
            "0982a4416c676f00a342756605",            // a number as Buf
-           "0982a4416c676f00a3427566a3ffffff",      // a bad code
-           "09dfffffffff",                          // pairs that are not there
+           "0982a4416c676f00a3427566a3ffffff",      // invalid LZW code
+           "09dfffffffff",                          // announced pairs are missing
            "0992c1c1",
        }) {
     opened.decode_envelope(from_hex(hex), {});
@@ -429,7 +430,7 @@ TEST(EnvelopeDecoder, hostile_compress_bodies_are_faults) {
   }
 }
 
-TEST(EnvelopeDecoder, allocates_nothing) {
+TEST(EnvelopeDecoder, DoesNotAllocate) {
   Opened opened;
   Cipher cipher(ring_filled_with(1));
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();

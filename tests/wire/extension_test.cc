@@ -7,7 +7,7 @@
 namespace starling::test {
 namespace {
 
-// With spaces between the fields.
+// Parses hex digits, ignoring the spaces between fields.
 ByteVector hex(std::string digits) {
   std::erase(digits, ' ');
   return from_hex(digits);
@@ -28,7 +28,7 @@ Message decoded(const ByteVector& bytes) {
   return std::get<Message>(message->body);
 }
 
-TEST(ExtensionMessages, AreLaidOutAsTheHeaderSays) {
+TEST(ExtensionMessages, EncodingMatchesDocumentedLayout) {
   const ByteVector ids = hex("1112131415161718 2122232425262728");
   EXPECT_EQ(encoded(EventIHave{EventIds(ids)}),
             hex("54 00 01020304 1112131415161718 2122232425262728"));
@@ -46,7 +46,7 @@ TEST(ExtensionMessages, AreLaidOutAsTheHeaderSays) {
                 "0005 1112131415161718"));
 }
 
-TEST(ExtensionMessages, MembersAreNamedInNineBytesAsARule) {
+TEST(ExtensionMessages, MemberIdIsNameHashAndVarintIncarnation) {
   const ByteVector ids = hex("1112131415161718 07 2122232425262728 ac02");
   const ByteVector members = encoded(MemberIHave{MemberIds(ids)});
   EXPECT_EQ(members, hex("54 08 01020304 1112131415161718 07 2122232425262728 ac02"));
@@ -63,9 +63,9 @@ TEST(ExtensionMessages, MembersAreNamedInNineBytesAsARule) {
 }
 
 const DeliveryStats some_account{
-    .source = EventSource::asked, .hops = 1, .copies = 2, .ids = 3, .answers = 4, .sent = 5};
+    .source = EventSource::requested, .hops = 1, .copies = 2, .ids = 3, .answers = 4, .sent = 5};
 
-TEST(ExtensionMessages, ATaleIsNoLongerThanTheQuestionForIt) {
+TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
   const EventId id{0x1112131415161718};
   const ByteVector question = encoded(TraceRequest{.id = id, .echo = 7});
   const ByteVector answer =
@@ -83,7 +83,7 @@ TEST(ExtensionMessages, ATaleIsNoLongerThanTheQuestionForIt) {
   EXPECT_EQ(delivery_report.account, some_account);
 }
 
-TEST(ExtensionMessages, AreReadAsTheyWereWritten) {
+TEST(ExtensionMessages, RoundTrip) {
   const ByteVector ids = hex("1112131415161718 2122232425262728");
   const ByteVector known = encoded(EventIHave{EventIds(ids)});
   const auto message = decoded<EventIHave>(known);
@@ -100,8 +100,8 @@ TEST(ExtensionMessages, AreReadAsTheyWereWritten) {
   EXPECT_TRUE(equal(decoded<DirectMessageFrame>(note).content, ids));
 }
 
-// A length of several bytes, too.
-TEST(EventParts, MayBeLong) {
+// The stamp is long enough to need a multibyte varint length.
+TEST(EventParts, LongPartRoundTrips) {
   const ByteVector stamp(300, std::byte{7});
   std::array<std::byte, 400> buffer;
   Writer out(buffer);
@@ -112,7 +112,7 @@ TEST(EventParts, MayBeLong) {
   EXPECT_TRUE(find_event_part(out.written().first(200), EventPart::stamp).empty());
 }
 
-TEST(ExtensionMessages, AreRefusedWithWhatIsWrong) {
+TEST(ExtensionMessages, InvalidInputReportsSpecificFault) {
   const auto fault = [](const char* digits) { return decode_extension(hex(digits)).error(); };
   EXPECT_EQ(fault("").fault, WireFault::truncated);
   EXPECT_EQ(fault("00 0102").fault, WireFault::truncated);
@@ -131,7 +131,7 @@ TEST(ExtensionMessages, AreRefusedWithWhatIsWrong) {
             WireFault::out_of_range);
 }
 
-TEST(EventParts, AreFoundAmongOthers) {
+TEST(EventParts, FindsPartAmongOtherKinds) {
   const ByteVector parts = hex("07 02 aabb 01 04 03050001 02 00");
   EXPECT_EQ(to_vector(find_event_part(parts, EventPart::gossip)), hex("03050001"));
   EXPECT_TRUE(find_event_part(hex("07 02 aabb"), EventPart::gossip).empty());
@@ -139,7 +139,7 @@ TEST(EventParts, AreFoundAmongOthers) {
   EXPECT_TRUE(find_event_part({}, EventPart::gossip).empty());
 }
 
-TEST(ExtensionMessages, ShortIdsTakeFourBytesUnlessAWholeOneIsAmongThem) {
+TEST(ExtensionMessages, ShortIdsTakeFourBytesUnlessMixedWithFullIds) {
   EventIds::Buffer buffer;
   std::vector ids{short_id(EventId{0x1112131415161718}), EventId{5}};
   const ByteVector known = encoded(EventIHave{EventIds(ids, buffer)});
@@ -152,7 +152,8 @@ TEST(ExtensionMessages, ShortIdsTakeFourBytesUnlessAWholeOneIsAmongThem) {
   EXPECT_EQ(encoded(EventIHave{EventIds(ids, buffer)}),
             hex("54 00 01020304 0000000015161718 2122232425262728"));
   EXPECT_FALSE(decode_extension(hex("80 01020304 111213")));
-  EXPECT_FALSE(decode_extension(hex("83 01020304 11121314"))) << "only ids are short";
+  EXPECT_FALSE(decode_extension(hex("83 01020304 11121314")))
+      << "the short-id flag is valid only for IHAVE and IWANT";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Known answers that both AES-GCM engines must give: test cases of the GCM specification.
+// Known-answer tests from the GCM specification, shared by both AES-GCM engines.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ struct GcmAnswer {
   const char* tag;
 };
 
-// Cases 1, 2, 4, 10 and 16: every key size, with and without text and associated data.
+// Test cases 1, 2, 4, 10 and 16: every key size, with and without plaintext and associated data.
 inline constexpr std::array<GcmAnswer, 5> gcm_answers{{
     {"00000000000000000000000000000000", "000000000000000000000000", "", "", "",
      "58e2fccefa7e3061367f1d57a4e7455a"},

@@ -24,7 +24,7 @@ std::vector<std::uint8_t> order(const Keyring& ring) {
 
 using KeyOrder = std::vector<std::uint8_t>;
 
-TEST(AesKey, has_16_24_or_32_bytes) {
+TEST(AesKey, AcceptsOnly16Or24Or32Bytes) {
   for (std::size_t size = 0; size <= 40; ++size) {
     const std::vector<std::byte> raw(size, std::byte{7});
     const bool good = size == 16 || size == 24 || size == 32;
@@ -35,13 +35,13 @@ TEST(AesKey, has_16_24_or_32_bytes) {
   }
 }
 
-TEST(AesKey, keys_of_different_sizes_differ) {
+TEST(AesKey, KeysOfDifferentSizesDiffer) {
   EXPECT_EQ(key_of(0, 16), key_of(0, 16));
   EXPECT_FALSE(key_of(0, 16) == key_of(0, 24));
   EXPECT_FALSE(key_of(1) == key_of(2));
 }
 
-TEST(AesKey, leaves_nothing_behind) {
+TEST(AesKey, DestructorWipesKey) {
   alignas(AesKey) std::array<std::byte, sizeof(AesKey)> place;
   AesKey* key = new (place.data()) AesKey(key_of(0xab, 32));
   EXPECT_EQ(std::ranges::count(place, std::byte{0xab}), 32);
@@ -49,7 +49,7 @@ TEST(AesKey, leaves_nothing_behind) {
   EXPECT_EQ(std::ranges::count(place, std::byte{0xab}), 0);
 }
 
-TEST(Keyring, first_key_becomes_primary_and_others_queue_up) {
+TEST(Keyring, FirstKeyIsPrimaryAndLaterKeysAreAppended) {
   Keyring ring;
   EXPECT_TRUE(ring.empty());
   ASSERT_TRUE(ring.add(key_of(1)));
@@ -59,7 +59,7 @@ TEST(Keyring, first_key_becomes_primary_and_others_queue_up) {
   EXPECT_EQ(order(ring), (KeyOrder{1, 2, 3}));
 }
 
-TEST(Keyring, adding_twice_changes_nothing) {
+TEST(Keyring, AddingTwiceChangesNothing) {
   Keyring ring;
   ASSERT_TRUE(ring.add(key_of(1)));
   ASSERT_TRUE(ring.add(key_of(2)));
@@ -67,7 +67,7 @@ TEST(Keyring, adding_twice_changes_nothing) {
   EXPECT_EQ(order(ring), (KeyOrder{1, 2}));
 }
 
-TEST(Keyring, use_moves_to_the_front_and_keeps_the_rest_in_order) {
+TEST(Keyring, UseMovesToTheFrontAndKeepsTheRestInOrder) {
   Keyring ring;
   for (std::uint8_t i = 1; i <= 4; ++i) ASSERT_TRUE(ring.add(key_of(i)));
   ASSERT_TRUE(ring.use(key_of(3)));
@@ -78,7 +78,7 @@ TEST(Keyring, use_moves_to_the_front_and_keeps_the_rest_in_order) {
   EXPECT_EQ(order(ring), (KeyOrder{3, 1, 2, 4}));
 }
 
-TEST(Keyring, remove_refuses_the_primary_and_shrugs_at_strangers) {
+TEST(Keyring, RemoveRejectsPrimaryAndIgnoresUnknownKey) {
   Keyring ring;
   for (std::uint8_t i = 1; i <= 4; ++i) ASSERT_TRUE(ring.add(key_of(i)));
   EXPECT_EQ(ring.remove(key_of(1)).error(), KeyringError::is_primary);
@@ -89,7 +89,7 @@ TEST(Keyring, remove_refuses_the_primary_and_shrugs_at_strangers) {
   EXPECT_FALSE(ring.contains(key_of(2)));
 }
 
-TEST(Keyring, removed_key_is_wiped_from_the_ring) {
+TEST(Keyring, RemovedKeyIsWipedFromTheRing) {
   Keyring ring;
   ASSERT_TRUE(ring.add(key_of(1)));
   ASSERT_TRUE(ring.add(key_of(0xcd)));
@@ -99,17 +99,17 @@ TEST(Keyring, removed_key_is_wiped_from_the_ring) {
   EXPECT_EQ(std::ranges::count(image, std::byte{0xcd}), 0);
 }
 
-TEST(Keyring, is_bounded) {
+TEST(Keyring, AddFailsWhenFull) {
   Keyring ring;
   for (std::size_t i = 0; i < Keyring::keys_max; ++i) {
     ASSERT_TRUE(ring.add(key_of(static_cast<std::uint8_t>(i))));
   }
   EXPECT_EQ(ring.add(key_of(200)).error(), KeyringError::full);
-  EXPECT_TRUE(ring.add(key_of(5)));  // present: still no change, still a success
+  EXPECT_TRUE(ring.add(key_of(5)));  // adding an installed key still succeeds
   EXPECT_EQ(ring.keys().size(), Keyring::keys_max);
 }
 
-TEST(Keyring, every_error_has_a_text) {
+TEST(Keyring, EveryErrorHasAText) {
   EXPECT_FALSE(to_text(KeyringError::full).empty());
   EXPECT_FALSE(to_text(KeyringError::not_found).empty());
   EXPECT_FALSE(to_text(KeyringError::is_primary).empty());

@@ -28,14 +28,14 @@ std::optional<WireFault> label_fault(std::string_view digits, const LabelPolicy&
   return rest ? std::nullopt : std::optional(rest.error().fault);
 }
 
-TEST(Label, IsNamedWhateverWeWant) {
+TEST(Label, LabelOfReturnsLabelRegardlessOfPolicy) {
   EXPECT_EQ(label_of(test::from_hex(std::string(label_header) + "00")), "blue");
   EXPECT_EQ(label_of(test::from_hex("00")), "");
   EXPECT_EQ(label_of(test::from_hex("f404626c")), "");
   EXPECT_EQ(label_of({}), "");
 }
 
-TEST(Label, HeaderAndBack) {
+TEST(Label, HeaderRoundTrips) {
   std::array<std::byte, 300> buffer;
   Writer out(buffer);
   encode_label("", out);
@@ -65,19 +65,19 @@ TEST(Label, DatagramsNeedTheConfiguredLabel) {
   EXPECT_EQ(stripped(std::string(label_header) + "f4016108", blue), "f4016108");
 }
 
-TEST(Label, BrokenHeadersAreRefused) {
+TEST(Label, RejectsMalformedHeaders) {
   EXPECT_EQ(label_fault("f4", blue), WireFault::truncated);
   EXPECT_EQ(label_fault("f400", blue), WireFault::malformed);
   EXPECT_EQ(label_fault("f4000801", no_label), WireFault::malformed);
   EXPECT_EQ(label_fault("f409626c", blue), WireFault::truncated);
 }
 
-TEST(Label, SkippingWantsNoHeader) {
+TEST(Label, SkipInboundCheckRejectsLabeledPacket) {
   EXPECT_EQ(stripped("0801", skipping), "0801");
   EXPECT_EQ(label_fault(std::string(label_header) + "0801", skipping), WireFault::mismatch);
 }
 
-TEST(Label, StreamsAreInspectedAsTheyCome) {
+TEST(Label, StreamLabelIsParsedIncrementally) {
   const ByteVector stream = test::from_hex(std::string(label_header) + "06");
   for (std::size_t bytes = 0; bytes <= stream.size(); ++bytes) {
     const auto label = inspect_stream_label(Bytes(stream).first(bytes), blue);
@@ -92,7 +92,7 @@ TEST(Label, StreamsAreInspectedAsTheyCome) {
   EXPECT_FALSE(inspect_stream_label({}, blue)->complete);
 }
 
-TEST(Label, StreamFaults) {
+TEST(Label, RejectsStreamWithWrongOrMalformedLabel) {
   const auto stream_fault = [](std::string_view digits, const LabelPolicy& policy) {
     const auto label = inspect_stream_label(test::from_hex(digits), policy);
     return label ? std::nullopt : std::optional(label.error().fault);

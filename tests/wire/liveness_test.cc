@@ -15,20 +15,20 @@ ByteVector encoded_liveness_hello(const LivenessHello& message) {
   return to_vector(out.written());
 }
 
-TEST(LivenessConnections, AreLaidOutAsTheHeaderSays) {
-  const LivenessHello message{.meant = 0x0102030405060708, .from = 0x1112131415161718};
+TEST(LivenessHello, EncodingMatchesDocumentedLayout) {
+  const LivenessHello message{.target = 0x0102030405060708, .from = 0x1112131415161718};
   const ByteVector bytes = encoded_liveness_hello(message);
   EXPECT_EQ(bytes, from_hex("5501020304050607081112131415161718"));
   EXPECT_EQ(decode_liveness_hello(Bytes(bytes).subspan(1)), message);
 }
 
-TEST(LivenessConnections, OfAnotherLengthAreRefused) {
+TEST(LivenessHello, RejectsWrongLength) {
   const ByteVector bytes = encoded_liveness_hello({});
   const Bytes body = Bytes(bytes).subspan(1);
   for (std::size_t size = 0; size < body.size(); ++size) {
     EXPECT_EQ(decode_liveness_hello(body.first(size)).error().fault, WireFault::truncated) << size;
   }
-  EXPECT_EQ(decode_liveness_hello(bytes).error().fault, WireFault::malformed) << "a byte too many";
+  EXPECT_EQ(decode_liveness_hello(bytes).error().fault, WireFault::malformed) << "one extra byte";
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ namespace {
 using nlohmann::json;
 using test::ByteVector;
 
-// The machines are too large for a stack frame that a sanitizer pads.
+// On the heap, because the codecs are too large for a stack frame with sanitizer padding.
 const std::unique_ptr<LzwEncoder> encoder = std::make_unique<LzwEncoder>();
 const std::unique_ptr<LzwDecoder> decoder = std::make_unique<LzwDecoder>();
 
@@ -33,7 +33,7 @@ ByteVector lzw_decoded(Bytes input, std::size_t space) {
   return output;
 }
 
-// Both directions with the given chunk sizes for input and output.
+// Encodes, or below decodes, with the given input and output chunk sizes.
 ByteVector encoded_in_pieces(Bytes input, std::size_t in_bytes, std::size_t out_bytes) {
   encoder->reset();
   ByteVector output;
@@ -46,7 +46,7 @@ ByteVector encoded_in_pieces(Bytes input, std::size_t in_bytes, std::size_t out_
     output.insert(output.end(), buffer.begin(), buffer.begin() + static_cast<long>(step.produced));
     if (step.done) return output;
   }
-  ADD_FAILURE() << "no end";
+  ADD_FAILURE() << "the encoder did not finish";
   return output;
 }
 
@@ -62,7 +62,7 @@ ByteVector decoded_in_pieces(Bytes input, std::size_t in_bytes, std::size_t out_
     output.insert(output.end(), buffer.begin(), buffer.begin() + static_cast<long>(step->produced));
     if (step->done) return output;
   }
-  ADD_FAILURE() << "no end";
+  ADD_FAILURE() << "the decoder did not finish";
   return output;
 }
 
@@ -73,8 +73,8 @@ ByteVector noise(std::size_t bytes, unsigned mask, std::uint32_t seed) {
   return made;
 }
 
-// The inputs of the recorded answers that are too long to be written out; the rule stands in the
-// vector file.
+// Generates the test vector inputs that are too long to store. The vector file documents the
+// formula.
 ByteVector recorded_stream(std::size_t bytes, unsigned mask) {
   ByteVector made(bytes);
   std::uint32_t x = 1;
@@ -92,7 +92,7 @@ std::string sha256(Bytes bytes) {
   return test::to_hex(digest);
 }
 
-TEST(Lzw, KnownAnswers) {
+TEST(Lzw, MatchesTestVectors) {
   for (const json& vector : test::load_vectors("memberlist.json").at("lzw")) {
     if (!vector.contains("input_hex")) continue;
     SCOPED_TRACE(vector.at("id"));
@@ -103,7 +103,7 @@ TEST(Lzw, KnownAnswers) {
   }
 }
 
-TEST(Lzw, LongKnownAnswersCrossEveryWidthAndTheClearCode) {
+TEST(Lzw, MatchesLongTestVectorsAcrossAllWidthsAndClearCode) {
   std::size_t checked = 0;
   for (const json& vector : test::load_vectors("memberlist.json").at("lzw")) {
     if (vector.contains("input_hex")) continue;
@@ -121,7 +121,7 @@ TEST(Lzw, LongKnownAnswersCrossEveryWidthAndTheClearCode) {
   EXPECT_EQ(checked, 3u);
 }
 
-TEST(Lzw, EveryPieceSizeGivesTheSame) {
+TEST(Lzw, OutputIsIndependentOfChunkSize) {
   const ByteVector inputs[] = {{},
                                noise(1, 0xff, 1),
                                noise(5000, 0xff, 2),
@@ -140,15 +140,15 @@ TEST(Lzw, EveryPieceSizeGivesTheSame) {
   }
 }
 
-TEST(Lzw, LongRunsOfOneByteComeBack) {
-  // Runs make the longest expansions, each the previous and one byte more.
+TEST(Lzw, LongRunsRoundTrip) {
+  // Runs produce the longest expansions: each is one byte longer than the previous one.
   for (const std::size_t bytes : {7U, 8U, 9U, 63U, 64U, 65U, 1'000'000U}) {
     const ByteVector input(bytes, std::byte{0});
     EXPECT_EQ(lzw_decoded(lzw_encoded(input), bytes), input);
   }
 }
 
-TEST(Lzw, BytesBehindTheEndAreNotTaken) {
+TEST(Lzw, DoesNotConsumeBytesAfterEndCode) {
   ByteVector input = lzw_encoded(test::to_vector("testing"));
   const std::size_t size = input.size();
   input.resize(size + 5, std::byte{0xff});
@@ -165,7 +165,7 @@ TEST(Lzw, BytesBehindTheEndAreNotTaken) {
   EXPECT_EQ(after->consumed + after->produced, 0u);
 }
 
-TEST(Lzw, ErrorsNameWhatIsWrong) {
+TEST(Lzw, InvalidInputReportsSpecificFault) {
   ByteVector buffer(100);
   const ByteVector good = lzw_encoded(test::to_vector("aaaaaaaaaaaaaaaaaaaa"));
   const auto fault = [&](Bytes input, std::size_t buffer_bytes) {
@@ -179,14 +179,14 @@ TEST(Lzw, ErrorsNameWhatIsWrong) {
   EXPECT_EQ(fault(good, 19), WireFault::too_large);
   EXPECT_EQ(fault(good, 0), WireFault::too_large);
   EXPECT_EQ(lzw_decode(*decoder, good, MutableBytes(buffer).first(20)), 20u);
-  // An error is final until reset().
+  // An error is sticky until reset().
   decoder->reset();
   ASSERT_FALSE(decoder->decode(test::from_hex("ffffff"), buffer));
   EXPECT_FALSE(decoder->decode(good, buffer));
   EXPECT_EQ(lzw_encode(*encoder, buffer, MutableBytes(buffer).first(3)), 0u);
 }
 
-TEST(Lzw, TheBoundHolds) {
+TEST(Lzw, OutputFitsWithinBound) {
   for (const std::size_t bytes : {0U, 1U, 2U, 300U, 3838U, 3839U, 20'000U}) {
     const ByteVector input = noise(bytes, 0xff, 7);
     ByteVector output(LzwEncoder::bound(bytes));
@@ -194,7 +194,7 @@ TEST(Lzw, TheBoundHolds) {
   }
 }
 
-TEST(Lzw, NothingAllocates) {
+TEST(Lzw, DoesNotAllocate) {
   const ByteVector input = noise(5000, 0x0f, 5);
   ByteVector output(LzwEncoder::bound(input.size()));
   ByteVector again(input.size());

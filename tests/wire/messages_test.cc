@@ -1,4 +1,4 @@
-// What the recorded vectors do not show; see vectors_test.cc for those.
+// Tests the cases that the recorded vectors (vectors_test.cc) do not cover.
 #include "wire/messages.h"
 
 #include <gtest/gtest.h>
@@ -20,7 +20,7 @@ std::string encoded_as_hex(const Message& message) {
   return test::to_hex(out.written());
 }
 
-TEST(Messages, OptionalSourceFieldsAreLeftOutOneByOne) {
+TEST(Messages, OmitsEachEmptySourceField) {
   const ByteVector address = test::from_hex("0a000001");
   EXPECT_EQ(encoded_as_hex(Ping{.sequence = SequenceNumber{1}, .node = "b", .source = {}}),
             "0082a44e6f6465a162a55365714e6f01");
@@ -34,7 +34,7 @@ TEST(Messages, OptionalSourceFieldsAreLeftOutOneByOne) {
             "0084a44e6f6465a162a55365714e6f01aa536f757263654e6f6465a178aa536f75726365506f727407");
 }
 
-TEST(Messages, ArraysFollowTheDeclaration) {
+TEST(Messages, ArrayFormUsesGoDeclarationOrder) {
   Scratch scratch;
   const ByteVector ping = test::from_hex("9501a162a40a0000010703");
   const auto refused = decode_ping(ping, scratch);
@@ -71,7 +71,7 @@ TEST(Messages, ArraysFollowTheDeclaration) {
   EXPECT_EQ(accusation->from, "a");
 }
 
-TEST(Messages, FieldsBeyondTheirWidthAreRefused) {
+TEST(Messages, RejectsValuesWiderThanField) {
   Scratch scratch;
   const auto port = decode_alive(test::from_hex("81a4506f7274ce00010000"), scratch);
   ASSERT_FALSE(port);
@@ -84,7 +84,7 @@ TEST(Messages, FieldsBeyondTheirWidthAreRefused) {
   EXPECT_STREQ(algorithm.error().field, "Algo");
 }
 
-TEST(Messages, EveryPrefixIsTruncated) {
+TEST(Messages, EveryPrefixFailsAsTruncated) {
   ByteVector buffer(256);
   Writer out(buffer);
   const ByteVector address = test::from_hex("0a000001");
@@ -99,7 +99,7 @@ TEST(Messages, EveryPrefixIsTruncated) {
   Scratch scratch;
   ASSERT_TRUE(decode_alive(body, scratch));
   for (std::size_t bytes = 0; bytes < body.size(); ++bytes) {
-    // A copy of its own, so that a sanitizer sees a read past the end.
+    // An exactly sized copy lets a sanitizer catch a read past the end.
     const ByteVector prefix = test::to_vector(body.first(bytes));
     const auto message = decode_alive(prefix, scratch);
     ASSERT_FALSE(message) << bytes;
@@ -113,7 +113,7 @@ TEST(Messages, EveryPrefixIsTruncated) {
   }
 }
 
-TEST(Messages, APeekFindsTheSubjectOfWhatGoWrites) {
+TEST(Messages, PeekReturnsMemberNameOfCanonicalMessage) {
   const auto peek = [](const auto& message) {
     std::array<std::byte, 512> buffer;
     Writer out(buffer);
@@ -136,7 +136,7 @@ TEST(Messages, TypesHaveNames) {
   EXPECT_EQ(to_text(MessageType{14}), "unknown");
 }
 
-TEST(Messages, NothingAllocates) {
+TEST(Messages, DoesNotAllocate) {
   const ByteVector ping = test::from_hex(
       "85a44e6f6465a5627261766fa55365714e6f2aaa536f7572636541646472a40a000001aa536f757263654e6f6465"
       "a5616c706861aa536f75726365506f7274cd1f0a");
@@ -151,7 +151,7 @@ TEST(Messages, NothingAllocates) {
   if (decoded_ping) encode(*decoded_ping, out);
   if (decoded_ack) encode(*decoded_ack, out);
   EXPECT_EQ(allocations.count(), 0u);
-  EXPECT_TRUE(refused);  // only unknown keys
+  EXPECT_TRUE(refused);  // succeeds, because unknown keys are skipped
   EXPECT_EQ(test::to_hex(out.written()).substr(2, 2 * ping.size()), test::to_hex(ping));
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 using test::ByteVector;
 
-// Reads one value from hexadecimal text; shows the fault when there is one.
+// Decodes one value from hex digits. Returns the value or the error.
 template <class Read>
 auto reading(std::string_view digits, Read&& read) {
   const ByteVector input = test::from_hex(digits);
@@ -37,7 +37,7 @@ auto read_bytes(std::string_view digits) {
                  [&](Reader& in) { return test::to_hex(msgpack::read_bytes(in, scratch)); });
 }
 
-// The fault, or nothing when the read succeeded.
+// Returns the fault, or nullopt if the read succeeded.
 template <class Value>
 std::optional<WireFault> fault(const Decoded<Value>& value) {
   return value ? std::nullopt : std::optional(value.error().fault);
@@ -69,7 +69,7 @@ TEST(Msgpack, IntegersOfEveryFamilyAreRead) {
   EXPECT_EQ(read_signed("cf7fffffffffffffff"), INT64_MAX);
 }
 
-TEST(Msgpack, IntegersOutOfRangeAreRefused) {
+TEST(Msgpack, RejectsOutOfRangeIntegers) {
   for (const std::string_view digits : {"ff", "d0ff", "d3ffffffffffffffff", "cf0000000100000000"}) {
     EXPECT_EQ(fault(read_u32(digits)), WireFault::out_of_range) << digits;
   }
@@ -82,7 +82,7 @@ TEST(Msgpack, IntegersOutOfRangeAreRefused) {
             WireFault::out_of_range);
 }
 
-TEST(Msgpack, OtherKindsAreNotIntegers) {
+TEST(Msgpack, RejectsOtherKindsAsIntegers) {
   for (const std::string_view digits :
        {"c2", "c3", "ca3f800000", "cb3ff0000000000000", "a131", "90", "80", "c40131", "d40000"}) {
     EXPECT_EQ(fault(read_u32(digits)), WireFault::wrong_type) << digits;
@@ -94,7 +94,7 @@ TEST(Msgpack, OtherKindsAreNotIntegers) {
   }
 }
 
-TEST(Msgpack, BooleansAreReadAlsoAsOneAndZero) {
+TEST(Msgpack, ReadsOneAndZeroAsBooleans) {
   EXPECT_EQ(reading("c3", msgpack::read_bool), true);
   EXPECT_EQ(reading("01", msgpack::read_bool), true);
   EXPECT_EQ(reading("c2", msgpack::read_bool), false);
@@ -154,7 +154,7 @@ TEST(Msgpack, BytesAreReadFromArraysAndMapsOfIntegers) {
       "abc");
 }
 
-TEST(Msgpack, HeadersOfAnyWidth) {
+TEST(Msgpack, ReadsHeadersOfEveryWidth) {
   const auto array = [](std::string_view digits) {
     return reading(digits, msgpack::read_array_header);
   };
@@ -202,7 +202,7 @@ void expect_pair(std::string_view digits, std::uint32_t number, std::string_view
   EXPECT_EQ(pair->text, text) << digits;
 }
 
-TEST(Msgpack, StructsInEveryForm) {
+TEST(Msgpack, ReadsStructsInEveryForm) {
   expect_pair("82a14e07a454657874a161", 7, "a");         // map
   expect_pair("82a454657874a161a14e07", 7, "a");         // any order
   expect_pair("de0001a14e07", 7, "");                    // map16
@@ -213,9 +213,9 @@ TEST(Msgpack, StructsInEveryForm) {
   expect_pair("dc000207a161", 7, "a");                   // array16
   expect_pair("c0", 0, "");                              // nil
   expect_pair("80", 0, "");                              // empty
-  expect_pair("82a14e07a14e08", 8, "");                  // the last wins
+  expect_pair("82a14e07a14e08", 8, "");                  // last duplicate wins
   expect_pair("82d9014e07c40454657874a161", 7, "a");     // keys as str8 and bin8
-  expect_pair("82a16e05a14e07", 7, "");                  // other case
+  expect_pair("82a16e05a14e07", 7, "");                  // keys are case-sensitive
   expect_pair("82c005a14e07", 7, "");                    // nil key
   expect_pair("82a1588293010203c0a161a0a14e07", 7, "");  // unknown, with an array as key
   expect_pair("83a14107a142c70102ffa14e07", 7, "");      // unknown extension
@@ -238,7 +238,7 @@ TEST(Msgpack, StructErrorsNameTheField) {
   EXPECT_EQ(fault(read_pair("dfffffffff")), WireFault::truncated);
 }
 
-TEST(Msgpack, TakeValueGivesItsBytes) {
+TEST(Msgpack, TakeValueReturnsEncodedBytes) {
   const ByteVector input = test::from_hex("07829101c0a16101c3");
   Reader in(input);
   EXPECT_EQ(msgpack::read_u32(in), 7u);
@@ -251,7 +251,7 @@ TEST(Msgpack, TakeValueGivesItsBytes) {
   EXPECT_EQ(in.error().fault, WireFault::truncated);
 }
 
-TEST(Msgpack, WritesUnsignedSmallest) {
+TEST(Msgpack, WritesShortestUnsignedForm) {
   const auto hex = [](std::uint64_t value) {
     return written([=](Writer& out) { msgpack::write_unsigned(out, value); });
   };
@@ -322,7 +322,7 @@ TEST(Msgpack, WritesTextAndBytesInBothDialects) {
   EXPECT_EQ(written([](Writer& out) { msgpack::write_key(out, "SeqNo"); }), "a55365714e6f");
 }
 
-TEST(Msgpack, WritesTheRest) {
+TEST(Msgpack, WritesNilBooleansFloatsAndHeaders) {
   EXPECT_EQ(written([](Writer& out) {
               msgpack::write_nil(out);
               msgpack::write_bool(out, true);
@@ -338,7 +338,7 @@ TEST(Msgpack, WritesTheRest) {
             "c0c3c2cb3ff80000000000009fdc0010dd000100008fde0010df00010000");
 }
 
-TEST(Msgpack, NothingAllocates) {
+TEST(Msgpack, DoesNotAllocate) {
   const ByteVector input = test::from_hex("9307a161810203");
   Scratch scratch;
   std::array<std::byte, 64> buffer;

@@ -24,7 +24,7 @@ void expect_round_trip(const std::string& hex, const nlohmann::json& expected) {
   EXPECT_EQ(to_hex(out.written()), hex);
 }
 
-TEST(PingPayload, decode_and_encode_every_recording) {
+TEST(PingPayload, RoundTripsEveryRecording) {
   std::size_t checked = 0;
   for (const auto& vector : load_vectors("serf.json")["message_bodies"]) {
     if (!vector["name"].get<std::string>().starts_with("ping_payload")) continue;
@@ -41,7 +41,7 @@ TEST(PingPayload, decode_and_encode_every_recording) {
   EXPECT_GE(checked, 4u);
 }
 
-TEST(PingPayload, a_fresh_coordinate_is_the_recorded_origin) {
+TEST(PingPayload, DefaultCoordinateMatchesRecordedOrigin) {
   std::array<std::byte, 256> buffer;
   Writer out(buffer);
   encode_ping_payload(Coordinate{}, out);
@@ -52,7 +52,7 @@ TEST(PingPayload, a_fresh_coordinate_is_the_recorded_origin) {
   EXPECT_EQ(to_hex(out.written()), (*origin)["hex"].get<std::string>());
 }
 
-TEST(PingPayload, refuses_other_versions_and_dimensions) {
+TEST(PingPayload, RejectsWrongVersionAndDimensions) {
   EXPECT_EQ(decode_ping_payload({}).error().fault, WireFault::truncated);
   EXPECT_EQ(decode_ping_payload(from_hex("0280")).error().fault, WireFault::unsupported);
   EXPECT_EQ(decode_ping_payload(from_hex("0180")).error().fault, WireFault::out_of_range);
@@ -67,7 +67,7 @@ TEST(PingPayload, refuses_other_versions_and_dimensions) {
   EXPECT_EQ(integers->error, 0.0) << "a missing field is zero";
 }
 
-TEST(PingPayload, passes_strange_numbers_on) {
+TEST(PingPayload, PreservesNan) {
   Coordinate strange;
   strange.height = std::nan("");
   std::array<std::byte, 256> buffer;

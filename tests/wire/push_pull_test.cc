@@ -14,7 +14,7 @@ namespace {
 using test::ByteVector;
 using Progress = PushPullReader::Progress;
 
-// Everything that a reader reported, as text.
+// A sink that records every item as text.
 struct Recorder {
   std::string text;
   std::size_t refuse_node = SIZE_MAX;
@@ -69,7 +69,7 @@ Decoded<Progress> feed_all(Bytes body, std::size_t chunk_bytes, Recorder& record
   Decoded<Progress> progress = Progress::more;
   for (std::size_t at = 0; at < body.size() && progress && *progress == Progress::more;
        at += chunk_bytes) {
-    // A copy of its own: views must not outlive the chunk, and reads must not leave it.
+    // A temporary copy, so that a sanitizer catches dangling views and reads past the chunk.
     const ByteVector chunk =
         test::to_vector(body.subspan(at, std::min(chunk_bytes, body.size() - at)));
     progress = reader.feed(chunk, recorder);
@@ -77,7 +77,7 @@ Decoded<Progress> feed_all(Bytes body, std::size_t chunk_bytes, Recorder& record
   return progress;
 }
 
-TEST(PushPull, EveryChunkSizeGivesTheSame) {
+TEST(PushPull, ResultIsIndependentOfChunkSize) {
   const ByteVector body =
       example({.nodes = 4, .user_state_bytes = 200, .join = true}, std::string(200, 'u'));
   Recorder whole;
@@ -91,7 +91,7 @@ TEST(PushPull, EveryChunkSizeGivesTheSame) {
   }
 }
 
-TEST(PushPull, EverySplitGivesTheSame) {
+TEST(PushPull, ResultIsIndependentOfSplitPosition) {
   const ByteVector body = example({.nodes = 2, .user_state_bytes = 3, .join = false}, "abc");
   Recorder whole;
   EXPECT_EQ(feed_all(body, body.size(), whole), Progress::done);
@@ -107,7 +107,7 @@ TEST(PushPull, EverySplitGivesTheSame) {
   }
 }
 
-TEST(PushPull, EmptyListsAndSurplusAreFine) {
+TEST(PushPull, AcceptsEmptyListsAndTrailingBytes) {
   Recorder recorder;
   ByteVector body = example({.nodes = 0, .user_state_bytes = 0, .join = true}, "");
   EXPECT_EQ(feed_all(body, 1, recorder), Progress::done);
@@ -116,13 +116,13 @@ TEST(PushPull, EmptyListsAndSurplusAreFine) {
   EXPECT_EQ(recorder.text, "header 0 0 join\nheader 0 0 join\n");
 }
 
-TEST(PushPull, AShortBodyIsNotDone) {
+TEST(PushPull, TruncatedBodyNeedsMoreInput) {
   const ByteVector body = example({.nodes = 2, .user_state_bytes = 3, .join = false}, "abc");
   Recorder recorder;
   EXPECT_EQ(feed_all(Bytes(body).first(body.size() - 1), 100'000, recorder), Progress::more);
 }
 
-// The fault of a whole body, which must not depend on the chunks.
+// Returns the error for a body, and checks that the fault does not depend on the chunk size.
 WireError fault_of(const ByteVector& body, const PushPullLimits& limits = {},
                    std::size_t carry_bytes = 1024) {
   std::optional<WireError> first;
@@ -137,7 +137,7 @@ WireError fault_of(const ByteVector& body, const PushPullLimits& limits = {},
   return *first;
 }
 
-TEST(PushPull, CountsBeyondTheLimitsAreRefused) {
+TEST(PushPull, RejectsCountsAboveLimits) {
   EXPECT_STREQ(fault_of(example({.nodes = -1, .user_state_bytes = 0}, "")).field, "Nodes");
   EXPECT_STREQ(fault_of(example({.nodes = 0, .user_state_bytes = -1}, "")).field, "UserStateLen");
   EXPECT_EQ(fault_of(example({.nodes = 0, .user_state_bytes = INT64_MAX}, "")).fault,
@@ -152,14 +152,14 @@ TEST(PushPull, CountsBeyondTheLimitsAreRefused) {
             Progress::done);
 }
 
-TEST(PushPull, ItemsBeyondTheLimitAreRefused) {
+TEST(PushPull, RejectsItemsAboveSizeLimit) {
   const ByteVector body = example({.nodes = 3, .user_state_bytes = 0}, "");
   const PushPullLimits limits{.item_bytes_max = 100};
   EXPECT_EQ(fault_of(body, limits).fault, WireFault::too_large);
   EXPECT_EQ(fault_of(body, {}, 100).fault, WireFault::too_large);
 }
 
-TEST(PushPull, WrongItemsAreRefusedAndStayRefused) {
+TEST(PushPull, InvalidItemIsFinalError) {
   const ByteVector wrong =
       test::from_hex("83a54e6f64657301ac5573657253746174654c656e00a44a6f696e05");
   EXPECT_EQ(fault_of(wrong).fault, WireFault::wrong_type);
@@ -173,7 +173,7 @@ TEST(PushPull, WrongItemsAreRefusedAndStayRefused) {
   EXPECT_EQ(recorder.text, "");
 }
 
-TEST(PushPull, ASinkMayRefuse) {
+TEST(PushPull, SinkCanRefuseAtEveryStage) {
   const ByteVector body = example({.nodes = 2, .user_state_bytes = 3}, "abc");
   Recorder header;
   header.refuse_header = true;
@@ -188,7 +188,7 @@ TEST(PushPull, ASinkMayRefuse) {
   EXPECT_EQ(feed_all(body, body.size(), state), Progress::refused);
 }
 
-TEST(PushPull, UserHeadersInBothStyles) {
+TEST(PushPull, UserHeaderRoundTripsInBothStyles) {
   std::array<std::byte, 32> buffer;
   for (const SignedStyle style : {SignedStyle::unsigned_form, SignedStyle::signed_form}) {
     Writer out(buffer);
@@ -201,7 +201,7 @@ TEST(PushPull, UserHeadersInBothStyles) {
   }
 }
 
-// Counts and checks nodes as they come, keeping none.
+// A sink that counts and checks nodes without storing them.
 struct Counter {
   std::int64_t nodes = 0;
   std::int64_t wrong = 0;
@@ -219,7 +219,7 @@ struct Counter {
   }
 };
 
-TEST(PushPull, AMillionNodesPassThroughSmallMemory) {
+TEST(PushPull, StreamsMillionNodesWithoutAllocating) {
   constexpr std::int64_t nodes = 1'000'000;
   constexpr std::int64_t user_state_bytes = 100'000;
   ByteVector carry(65'536);
@@ -234,7 +234,7 @@ TEST(PushPull, AMillionNodesPassThroughSmallMemory) {
   const test::AllocationCounter allocations;
   Writer out(sent);
   bool failed = false;
-  // Hands over what is written, in pieces of odd sizes; they end inside items all the time.
+  // Feeds the buffer to the reader in chunks of random size, which usually end inside an item.
   const auto flush = [&](std::size_t skipped) {
     Bytes written = out.written().subspan(skipped);
     while (!written.empty()) {
@@ -281,7 +281,7 @@ TEST(PushPull, AMillionNodesPassThroughSmallMemory) {
   EXPECT_EQ(counter.user_state_bytes, user_state_bytes);
 }
 
-// Remembers what it was told to expect; refuses the node after `nodes_max`.
+// A sink that records expect_nodes() calls and refuses the first node beyond `nodes_max`.
 struct Expecting {
   std::int64_t nodes_max = 0;
   std::vector<std::string> expected;
@@ -289,12 +289,12 @@ struct Expecting {
   bool on_header(const PushPullHeader&) { return true; }
   void expect_nodes(std::span<const NodeState> nodes) {
     EXPECT_LE(nodes.size(), nodes_ahead_max);
-    EXPECT_EQ(expected.size(), given.size()) << "all that was expected comes first";
+    EXPECT_EQ(expected.size(), given.size()) << "the previous batch must be delivered first";
     for (const NodeState& node : nodes) expected.emplace_back(node.name);
   }
   bool on_node(const NodeState& node) {
     given.emplace_back(node.name);
-    // A node that a boundary splits comes without notice.
+    // A node that spans chunks is delivered without an expect_nodes() call.
     if (expected.size() < given.size()) expected.push_back(given.back());
     EXPECT_EQ(expected.at(given.size() - 1), given.back());
     return static_cast<std::int64_t>(given.size()) <= nodes_max;
@@ -302,7 +302,7 @@ struct Expecting {
   bool on_user_state(Bytes) { return true; }
 };
 
-TEST(PushPull, NodesComeAsExpectedWhateverThePieces) {
+TEST(PushPull, DeliversNodesInAnnouncedOrderForAnyChunkSize) {
   constexpr std::int64_t nodes = 50;
   std::array<std::byte, 8192> buffer;
   Writer out(buffer);

@@ -9,7 +9,7 @@ namespace {
 using test::from_hex;
 using test::to_hex;
 
-TEST(SerfConflict, nil_means_unknown_and_a_map_means_known) {
+TEST(SerfConflict, NilMeansUnknownAndAMapMeansKnown) {
   Scratch scratch;
   const auto unknown = decode_conflict_response(from_hex("c0"), scratch);
   ASSERT_TRUE(unknown);
@@ -17,17 +17,17 @@ TEST(SerfConflict, nil_means_unknown_and_a_map_means_known) {
   const auto empty = decode_conflict_response(from_hex("80"), scratch);
   ASSERT_TRUE(empty);
   EXPECT_TRUE(empty->known);
-  EXPECT_EQ(empty->versions.protocol_max, 0) << "what is not said is zero, not our default";
+  EXPECT_EQ(empty->versions.protocol_max, 0) << "an absent field is zero, not the Versions default";
   EXPECT_FALSE(decode_conflict_response({}, scratch));
 }
 
-TEST(SerfConflict, malformed_tags_spoil_the_answer) {
+TEST(SerfConflict, RejectsResponseWithMalformedTags) {
   Scratch scratch;
   const auto body = from_hex("81a45461677381a16105");
   EXPECT_EQ(decode_conflict_response(body, scratch).error().fault, WireFault::wrong_type);
 }
 
-TEST(SerfConflict, versions_find_their_places) {
+TEST(SerfConflict, VersionFieldsRoundTrip) {
   ConflictResponse response;
   response.known = true;
   response.port = 1;
@@ -45,7 +45,7 @@ TEST(SerfConflict, versions_find_their_places) {
   EXPECT_EQ(again->tags.size(), 2u);
 }
 
-TEST(SerfKeys, the_empty_key_is_not_nil) {
+TEST(SerfKeys, EmptyKeyIsNotEncodedAsNil) {
   std::array<std::byte, 16> buffer;
   Writer out(buffer);
   encode(KeyRequest{}, out);
@@ -54,7 +54,7 @@ TEST(SerfKeys, the_empty_key_is_not_nil) {
   EXPECT_TRUE(decode_key_request(from_hex("80"), scratch).value().key.empty());
 }
 
-TEST(SerfKeys, a_key_may_come_as_an_array_of_numbers) {
+TEST(SerfKeys, AcceptsKeyAsIntegerArray) {
   Scratch scratch;
   const auto body = from_hex("81a34b6579dc0010000102030405060708090a0b0c0d0e0f");
   const auto request = decode_key_request(body, scratch);
@@ -62,7 +62,7 @@ TEST(SerfKeys, a_key_may_come_as_an_array_of_numbers) {
   EXPECT_EQ(to_hex(request->key), "000102030405060708090a0b0c0d0e0f");
 }
 
-TEST(SerfKeys, a_response_with_a_wrong_list_is_an_error) {
+TEST(SerfKeys, RejectsResponseWithWrongFieldTypes) {
   EXPECT_FALSE(decode_key_response(from_hex("81a44b6579739107")));
   EXPECT_FALSE(decode_key_response(from_hex("81a6526573756c7407")));
   EXPECT_TRUE(decode_key_response(from_hex("81a6526573756c7401")).value().result);

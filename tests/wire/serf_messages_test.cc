@@ -14,18 +14,18 @@ using test::reencode_serf;
 using test::serf_json;
 using test::to_hex;
 
-// An empty byte string may stand as a0 in a recording; we write c0, as Go does for nil.
+// A recording may encode an empty byte string as a0. starling writes c0, as Go does for nil.
 bool encodes_deterministically(const std::string& name) {
   return name != "user_event_empty_payload" && name != "query_nobroadcast";
 }
 
-TEST(SerfMessages, decode_and_encode_every_recorded_body) {
+TEST(SerfMessages, RoundTripsEveryRecordedBody) {
   std::size_t checked = 0;
   for (const auto& vector : load_vectors("serf.json")["message_bodies"]) {
     const auto name = vector["name"].get<std::string>();
     SCOPED_TRACE(name);
     const auto& decoded = vector["decoded"];
-    if (!decoded.contains("type") || decoded["type"] == 2) continue;  // other test files
+    if (!decoded.contains("type") || decoded["type"] == 2) continue;  // covered by other test files
     auto expected = recorded_serf_json(decoded);
     const bool is_relay = expected["type"] == 9;
     for (const char* form : {"hex", "hex_head"}) {
@@ -47,14 +47,14 @@ TEST(SerfMessages, decode_and_encode_every_recorded_body) {
   EXPECT_EQ(checked, 25u);
 }
 
-TEST(SerfMessages, decode_and_encode_every_live_message) {
+TEST(SerfMessages, RoundTripsEveryLiveMessage) {
   std::size_t checked = 0;
   for (const auto& vector : load_vectors("serf.json")["live_udp"]) {
     if (vector["kind"] != "user message") continue;
     SCOPED_TRACE(vector["serf_hex"].get<std::string>());
     const auto bytes = from_hex(vector["serf_hex"].get<std::string>());
     EXPECT_EQ(serf_json(bytes), recorded_serf_json(vector["decoded"]));
-    // 0.9.4 and HEAD senders differ in the form of the one signed field above 127.
+    // Serf 0.9.4 and HEAD encode the one signed field above 127 differently.
     const auto old_form = to_hex(reencode_serf(bytes, SignedStyle::unsigned_form));
     const auto new_form = to_hex(reencode_serf(bytes, SignedStyle::signed_form));
     EXPECT_TRUE(vector["serf_hex"] == old_form || vector["serf_hex"] == new_form);
@@ -63,7 +63,7 @@ TEST(SerfMessages, decode_and_encode_every_live_message) {
   EXPECT_GE(checked, 15u);
 }
 
-TEST(SerfMessages, every_cut_is_an_error_or_the_same_prefix) {
+TEST(SerfMessages, RejectsEveryTruncatedMessage) {
   for (const auto& vector : load_vectors("serf.json")["message_bodies"]) {
     const auto& decoded = vector["decoded"];
     if (!decoded.contains("type") || decoded["type"] == 2 || decoded["type"] == 9) continue;
@@ -75,7 +75,7 @@ TEST(SerfMessages, every_cut_is_an_error_or_the_same_prefix) {
   }
 }
 
-TEST(SerfMessages, old_peers_leave_out_prune_and_strangers_add_fields) {
+TEST(SerfMessages, AcceptsMissingPruneAndUnknownFields) {
   // {"LTime": 5, "Node": "a", "Zzz": [nil, {1: 2}]}
   const auto body = from_hex("83a54c54696d6505a44e6f6465a161a35a7a7a92c0810102");
   const auto intent = decode_leave_intent(body);
@@ -85,7 +85,7 @@ TEST(SerfMessages, old_peers_leave_out_prune_and_strangers_add_fields) {
   EXPECT_FALSE(intent->prune);
 }
 
-TEST(SerfMessages, structs_may_be_nil_or_arrays) {
+TEST(SerfMessages, StructsMayBeNilOrArrays) {
   EXPECT_TRUE(decode_leave_intent(from_hex("c0")));
   const auto event_body = from_hex("9407a16ea170c3");
   Scratch scratch;
@@ -100,7 +100,7 @@ TEST(SerfMessages, structs_may_be_nil_or_arrays) {
   EXPECT_EQ(join->time, LamportTime{9});
 }
 
-TEST(SerfMessages, errors_name_message_and_field) {
+TEST(SerfMessages, ErrorsNameMessageAndField) {
   const auto wrong = decode_leave_intent(from_hex("81a44e6f646505"));
   ASSERT_FALSE(wrong);
   EXPECT_STREQ(wrong.error().layer, "leave");
@@ -111,7 +111,7 @@ TEST(SerfMessages, errors_name_message_and_field) {
             WireFault::out_of_range);
 }
 
-TEST(SerfMessages, lists_are_checked_when_passed_over_and_when_walked) {
+TEST(SerfMessages, ListsAreValidatedOnReadAndOnIteration) {
   const auto good = from_hex("93a161c0c40162");
   Reader in(good);
   const BytesList list = read_bytes_list(in);
@@ -130,14 +130,14 @@ TEST(SerfMessages, lists_are_checked_when_passed_over_and_when_walked) {
   }
 }
 
-TEST(SerfMessages, every_type_has_a_text) {
+TEST(SerfMessages, EveryTypeHasAText) {
   for (std::uint8_t type = 0; type < 10; ++type) {
     EXPECT_NE(to_text(static_cast<SerfType>(type)), "unknown");
   }
   EXPECT_EQ(to_text(static_cast<SerfType>(10)), "unknown");
 }
 
-TEST(SerfMessages, encoding_into_too_little_room_says_so) {
+TEST(SerfMessages, EncodingFailsIfBufferIsTooSmall) {
   std::array<std::byte, 20> buffer;
   Writer out(buffer);
   encode(LeaveIntent{.time = LamportTime{1}, .node = "a-long-enough-name"}, out);

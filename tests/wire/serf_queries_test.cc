@@ -18,7 +18,7 @@ const nlohmann::json& recorded(std::string_view name) {
   return load_vectors("serf.json");
 }
 
-TEST(SerfFilters, node_filter_reads_and_writes_the_recording) {
+TEST(SerfFilters, NodeFilterRoundTripsRecording) {
   const auto bytes = from_hex(recorded("filter_node")["hex"].get<std::string>());
   const auto filter = decode_node_filter(Bytes(bytes).subspan(1));
   ASSERT_TRUE(filter);
@@ -31,7 +31,7 @@ TEST(SerfFilters, node_filter_reads_and_writes_the_recording) {
   EXPECT_EQ(to_hex(out.written()), to_hex(bytes));
 }
 
-TEST(SerfFilters, tag_filter_reads_and_writes_the_recording) {
+TEST(SerfFilters, TagFilterRoundTripsRecording) {
   const auto bytes = from_hex(recorded("filter_tag")["hex"].get<std::string>());
   const auto filter = decode_tag_filter(Bytes(bytes).subspan(1));
   ASSERT_TRUE(filter);
@@ -43,7 +43,7 @@ TEST(SerfFilters, tag_filter_reads_and_writes_the_recording) {
   EXPECT_EQ(to_hex(out.written()), to_hex(bytes));
 }
 
-TEST(SerfFilters, broken_ones_are_errors) {
+TEST(SerfFilters, RejectsMalformedFilters) {
   EXPECT_FALSE(decode_node_filter({}));
   EXPECT_FALSE(decode_node_filter(from_hex("92a161")));
   EXPECT_FALSE(decode_node_filter(from_hex("9105")));
@@ -51,7 +51,7 @@ TEST(SerfFilters, broken_ones_are_errors) {
   EXPECT_FALSE(decode_tag_filter(from_hex("81a354616705")));
 }
 
-TEST(SerfQuery, refuses_numbers_beyond_their_width) {
+TEST(SerfQuery, RejectsValuesWiderThanField) {
   Scratch scratch;
   const auto port = from_hex("81a4506f7274ce00011170");
   EXPECT_EQ(decode_query(port, scratch).error().fault, WireFault::out_of_range);
@@ -63,7 +63,7 @@ TEST(SerfQuery, refuses_numbers_beyond_their_width) {
   EXPECT_EQ(decode_query(negative, scratch).value().timeout_ns, -1);
 }
 
-TEST(SerfQuery, a_filter_that_is_no_byte_string_spoils_the_message) {
+TEST(SerfQuery, RejectsFilterThatIsNotByteString) {
   Scratch scratch;
   const auto body = from_hex("81a746696c746572739105");
   const auto query = decode_query(body, scratch);
@@ -71,7 +71,7 @@ TEST(SerfQuery, a_filter_that_is_no_byte_string_spoils_the_message) {
   EXPECT_STREQ(query.error().field, "Filters");
 }
 
-TEST(SerfQuery, byte_fields_may_be_arrays) {
+TEST(SerfQuery, ByteFieldsMayBeArrays) {
   Scratch scratch;
   const auto body = from_hex("81a4416464729401020304");
   const auto query = decode_query(body, scratch);
@@ -79,7 +79,7 @@ TEST(SerfQuery, byte_fields_may_be_arrays) {
   EXPECT_EQ(to_hex(query->address), "01020304");
 }
 
-TEST(SerfRelay, everything_behind_the_header_is_the_inner_message) {
+TEST(SerfRelay, BytesAfterHeaderAreInnerMessage) {
   Scratch scratch;
   const auto no_inner = from_hex("80");
   const auto empty = decode_relay(no_inner, scratch);
@@ -92,7 +92,7 @@ TEST(SerfRelay, everything_behind_the_header_is_the_inner_message) {
   EXPECT_TRUE(relay->address.empty());
 }
 
-TEST(SerfRelay, carries_zones_and_long_addresses) {
+TEST(SerfRelay, RoundTripsIpv6AddressWithZone) {
   const auto address = from_hex("fe800000000000000000000000000001");
   const Relay relay{.address = address, .port = 70000, .zone = "eth0", .node = "b", .inner = {}};
   std::array<std::byte, 128> buffer;

@@ -32,7 +32,7 @@ struct Outcome {
   }
 };
 
-// Reads `body` in pieces: next_size() says how large the next one is.
+// Reads `body` in chunks whose sizes come from next_size().
 template <class NextSize>
 Outcome read_in_pieces(Bytes body, NextSize&& next_size, std::size_t carry_size = carry_bytes) {
   ByteVector carry(carry_size);
@@ -40,7 +40,7 @@ Outcome read_in_pieces(Bytes body, NextSize&& next_size, std::size_t carry_size 
   StateCollector collector;
   Outcome outcome;
   while (!body.empty() && outcome.error.empty()) {
-    // A piece of its own, so that a view into an earlier piece would be noticed by ASan.
+    // A temporary copy, so that ASan catches a view into an earlier chunk.
     const ByteVector piece = test::to_vector(body.first(std::min(body.size(), next_size())));
     body = body.subspan(piece.size());
     const auto progress = reader.feed(piece, collector);
@@ -77,7 +77,7 @@ void expect_same_in_any_pieces(Bytes body, std::size_t carry_size = carry_bytes)
   }
 }
 
-// The recorded state in the collector's shape.
+// Converts recorded event slots to StateCollector's format.
 json flat_events(const json& slots) {
   json events = json::array();
   for (const json& slot : slots) {
@@ -109,7 +109,7 @@ json recorded_state(const json& decoded) {
   return state;
 }
 
-TEST(SerfState, reads_every_recording_in_any_pieces) {
+TEST(SerfState, ReadsEveryRecordingWithAnyChunkSize) {
   std::size_t checked = 0;
   const auto check = [&](const std::string& hex, const json& decoded) {
     const auto bytes = from_hex(hex);
@@ -174,7 +174,7 @@ class Replay {
   std::array<std::vector<Event>, event_slots> slots_;
 };
 
-TEST(SerfState, writes_the_live_recordings_byte_for_byte) {
+TEST(SerfState, WritesTheLiveRecordingsByteForByte) {
   for (const auto& vector : load_vectors("serf.json")["live_pushpull_user_state"]) {
     const auto bytes = from_hex(vector["user_state_hex"].get<std::string>());
     ByteVector buffer(4096);
@@ -189,7 +189,7 @@ TEST(SerfState, writes_the_live_recordings_byte_for_byte) {
   }
 }
 
-TEST(SerfState, keys_may_come_in_any_order_with_strangers_between) {
+TEST(SerfState, AcceptsAnyKeyOrderAndUnknownKeys) {
   // {"StatusLTimes": {"a": 7}, "New": [{1: [2, "x"]}, ext], "LeftMembers": ["b"], "LTime": 9,
   //  "Events": [{"LTime": 3, "Zzz": {}, "Events": [{"Payload": "p", "Name": "n"}]}]}
   const auto body = from_hex(
@@ -205,7 +205,7 @@ TEST(SerfState, keys_may_come_in_any_order_with_strangers_between) {
   expect_same_in_any_pieces(body);
 }
 
-TEST(SerfState, empty_nil_and_missing_parts_are_nothing) {
+TEST(SerfState, EmptyNilAndMissingFieldsYieldEmptyState) {
   for (const char* hex : {"80", "c0", "81ab4c6566744d656d62657273c0", "81a64576656e747390",
                           "81ac5374617475734c54696d6573de0000"}) {
     const Outcome outcome = read_whole(from_hex(hex));
@@ -215,19 +215,18 @@ TEST(SerfState, empty_nil_and_missing_parts_are_nothing) {
   }
 }
 
-TEST(SerfState, wrong_kinds_are_errors_in_any_pieces) {
+TEST(SerfState, RejectsWrongTypesWithAnyChunkSize) {
   for (const char* hex : {
-           "05",                                                      // no map
+           "05",                                                      // not a map
            "81a54c54696d65a161",                                      // a clock that is text
            "81a54c54696d65ff",                                        // a negative clock
-           "81a54c54696d65dc00110102030405060708090a0b0c0d0e0f1011",  // a clock that is a long
-                                                                      // array
+           "81a54c54696d65dc00110102030405060708090a0b0c0d0e0f1011",  // a long array as clock
            "81ab4c6566744d656d6265727381a161",                        // a map of left members
            "81ab4c6566744d656d626572739105",                          // a number as a name
            "81ac5374617475734c54696d657391a1",                        // an array of statuses
            "81ac5374617475734c54696d657381a161a162",
            "81a64576656e74739105",  // a slot that is a number
-           "81a64576656e747391c1",  // a byte that no encoder writes
+           "81a64576656e747391c1",  // the reserved byte c1
            "8105c0",                // a key that is a number
            "81a64576656e74739181a64576656e747305",
        }) {
@@ -237,7 +236,7 @@ TEST(SerfState, wrong_kinds_are_errors_in_any_pieces) {
   }
 }
 
-TEST(SerfState, an_error_is_final) {
+TEST(SerfState, ErrorIsFinal) {
   ByteVector carry(carry_bytes);
   SerfStateReader reader(carry);
   StateCollector collector;
@@ -245,13 +244,13 @@ TEST(SerfState, an_error_is_final) {
   EXPECT_FALSE(reader.feed(from_hex("80"), collector));
 }
 
-TEST(SerfState, deep_nesting_is_refused_without_recursion) {
+TEST(SerfState, RejectsDeepNestingWithoutRecursion) {
   ByteVector body = from_hex("81a14e");
   body.insert(body.end(), 100000, std::byte{0x91});
   EXPECT_EQ(read_whole(body).error, "too deeply nested ");
 }
 
-TEST(SerfState, announced_counts_cost_nothing) {
+TEST(SerfState, HugeAnnouncedCountOnlyWaitsForInput) {
   const auto body = from_hex("81ac5374617475734c54696d6573dfffffffffa16105");
   const Outcome outcome = read_whole(body);
   EXPECT_FALSE(outcome.done);
@@ -278,7 +277,7 @@ ByteVector state_with(std::string_view long_name, std::size_t slot_payload) {
   return test::to_vector(out.written().subspan(1));
 }
 
-TEST(SerfState, items_of_every_size_around_the_carry) {
+TEST(SerfState, OversizedNameFailsAndOversizedSlotIsSkipped) {
   constexpr std::size_t carry_size = 200;
   for (std::size_t size = 100; size < 260; ++size) {
     const auto long_name = state_with(std::string(size, 'n'), 10);
@@ -296,8 +295,8 @@ TEST(SerfState, items_of_every_size_around_the_carry) {
   }
 }
 
-// A million statuses pass through a carry of 1 KiB.
-TEST(SerfState, a_million_members_need_no_more_memory) {
+// A million statuses are streamed through a 1 KiB carry buffer.
+TEST(SerfState, StreamsMillionMembersWithoutAllocating) {
   class Counter {
    public:
     void on_member_clock(LamportTime) {}

@@ -29,7 +29,7 @@ Stamp third_of(Order order) {
           .first = Hlc{0x0f00}};
 }
 
-void expect_same(const Stamp& a, const Stamp& b) {
+void expect_same_stamp(const Stamp& a, const Stamp& b) {
   EXPECT_EQ(a.order, b.order);
   EXPECT_EQ(a.topic, b.topic);
   EXPECT_EQ(a.sender, b.sender);
@@ -42,7 +42,7 @@ void expect_same(const Stamp& a, const Stamp& b) {
   EXPECT_TRUE(equal(a.token, b.token));
 }
 
-TEST(Stamps, AreLaidOutAsTheHeaderSays) {
+TEST(Stamps, EncodingMatchesDocumentedLayout) {
   EXPECT_EQ(encoded_stamp(third_of(Order::fifo)),
             stamp_hex("01 03 776562 02 6e31 0000000000001000 02 8002"));
 
@@ -62,7 +62,7 @@ TEST(Stamps, AreLaidOutAsTheHeaderSays) {
             stamp_hex("04 03 776562 02 6e31 0000000000001000 02 0000000000000800 09 02 a1a2"));
 }
 
-TEST(Stamps, AreReadAsTheyWereWritten) {
+TEST(Stamps, RoundTripInEveryOrder) {
   for (const Order order : {Order::fifo, Order::causal, Order::time, Order::total}) {
     Stamp stamp = third_of(order);
     if (order == Order::total) stamp.first = {};
@@ -76,8 +76,8 @@ TEST(Stamps, AreReadAsTheyWereWritten) {
     const ByteVector bytes = encoded_stamp(stamp);
     const auto read = decode_stamp(bytes);
     ASSERT_TRUE(read);
-    expect_same(*read, stamp);
-    // Every cut is noticed, and so is a byte too many.
+    expect_same_stamp(*read, stamp);
+    // Every truncation is rejected, and so is a trailing byte.
     for (std::size_t size = 0; size < bytes.size(); ++size) {
       EXPECT_FALSE(decode_stamp(Bytes(bytes).first(size)));
     }
@@ -87,7 +87,7 @@ TEST(Stamps, AreReadAsTheyWereWritten) {
   }
 }
 
-TEST(Stamps, TheFirstOfAChainHasNoneBefore) {
+TEST(Stamps, FirstEventOfChainHasNoPredecessor) {
   Stamp stamp = third_of(Order::fifo);
   stamp.before = {};
   stamp.first = stamp.mark;
@@ -98,7 +98,7 @@ TEST(Stamps, TheFirstOfAChainHasNoneBefore) {
   EXPECT_EQ(read->first, stamp.mark);
 }
 
-TEST(Stamps, TheLargestFits) {
+TEST(Stamps, LargestStampFitsSizeLimit) {
   const std::string topic(topic_bytes_max, 't');
   const std::string sender(255, 's');
   Stamp stamp{.order = Order::causal, .topic = topic, .sender = sender, .mark = Hlc{1u << 20}};
@@ -106,7 +106,7 @@ TEST(Stamps, TheLargestFits) {
   EXPECT_LE(encoded_stamp(stamp).size(), stamp_bytes_max);
 }
 
-TEST(Stamps, RefuseWhatCannotBe) {
+TEST(Stamps, InvalidStampReportsField) {
   const auto fault = [](std::string digits) {
     const ByteVector bytes = stamp_hex(std::move(digits));
     const auto read = decode_stamp(bytes);
@@ -114,19 +114,20 @@ TEST(Stamps, RefuseWhatCannotBe) {
   };
   EXPECT_EQ(fault("00 00 00 0000000000001000 00 00"), "order");
   EXPECT_EQ(fault("05 00 00 0000000000001000 00 00"), "order");
-  EXPECT_EQ(fault("41 00 00 0000000000001000 00 00"), "order");  // another version
+  EXPECT_EQ(fault("41 00 00 0000000000001000 00 00"), "order");  // unknown version
   EXPECT_EQ(fault("01 41 " + std::string(130, '0')), "topic");   // too long
-  EXPECT_EQ(fault("01 00 00 0000000000000001 02 00"), "back");   // before the beginning
-  EXPECT_EQ(fault("01 00 00 0000000000000001 01 00"), "back");   // nobody gives the mark 0
-  EXPECT_EQ(fault("01 00 00 0000000000000009 02 01"), "first");  // after the one before it
-  EXPECT_EQ(fault("01 00 00 0000000000000009 00 01"), "first");  // first, and not the first
+  EXPECT_EQ(fault("01 00 00 0000000000000001 02 00"), "back");   // negative timestamp
+  EXPECT_EQ(fault("01 00 00 0000000000000001 01 00"), "back");   // 0 is never assigned
+  EXPECT_EQ(fault("01 00 00 0000000000000009 02 01"), "first");  // later than the predecessor
+  // no predecessor, yet not the first
+  EXPECT_EQ(fault("01 00 00 0000000000000009 00 01"), "first");
   EXPECT_EQ(fault("02 00 00 0000000000000009 00 00 3d"), "dependencies");
   EXPECT_EQ(fault("02 00 00 0000000000000009 00 00 02 000000000007 01 000000000007 02"),
             "dependencies")
-      << "twice";
+      << "duplicate chain";
 }
 
-TEST(Orders, HaveNames) {
+TEST(Orders, NamesRoundTrip) {
   for (std::uint8_t number = 0; number < orders; ++number) {
     EXPECT_EQ(parse_order(to_text(Order{number})), Order{number});
   }

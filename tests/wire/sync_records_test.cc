@@ -65,7 +65,7 @@ IpAddress v6(std::uint8_t last) {
   return IpAddress(raw);
 }
 
-TEST(SyncRecords, EveryField) {
+TEST(SyncRecords, EveryFieldRoundTrips) {
   expect_same_rows({});
   expect_same_rows({{.name = "a"}});
   expect_same_rows({{.name = std::string(255, 'x'),
@@ -81,7 +81,7 @@ TEST(SyncRecords, EveryField) {
   }
 }
 
-TEST(SyncRecords, NamesShareWhatTheyCan) {
+TEST(SyncRecords, NamesWithSharedPrefixesAndSuffixesRoundTrip) {
   const std::vector<std::string> names{"web-1.example.com",
                                        "web-2.example.com",
                                        "web-2.example.com",
@@ -103,8 +103,8 @@ TEST(SyncRecords, NamesShareWhatTheyCan) {
   }
 }
 
-// More distinct addresses and metas than are remembered, coming back in many distances.
-TEST(SyncRecords, IndexesAreUsedInTurn) {
+// Uses more distinct addresses and metas than the context holds, repeating at many distances.
+TEST(SyncRecords, RoundTripWhenIndexesWrapAround) {
   for (std::uint32_t period = 1; period < 45; ++period) {
     std::vector<Row> rows;
     for (std::uint32_t i = 0; i < 150; ++i) {
@@ -123,9 +123,9 @@ TEST(SyncRecords, IndexesAreUsedInTurn) {
   }
 }
 
-// The promise of the header: 16-byte names that share nothing, an address each, shared meta and
-// versions.
-TEST(SyncRecords, CostsNoMoreThanThirtyBytes) {
+// Checks the size documented in sync_records.h: unrelated 16-byte names, unique addresses, and
+// shared metas and versions.
+TEST(SyncRecords, TypicalRecordTakes27Bytes) {
   std::vector<Row> rows;
   for (std::uint32_t i = 0; i < 50; ++i) {
     Row row{.name = std::string(16, static_cast<char>('A' + i)),
@@ -139,7 +139,7 @@ TEST(SyncRecords, CostsNoMoreThanThirtyBytes) {
   expect_same_rows(rows);
 }
 
-TEST(SyncRecords, WhatDoesNotFitIsNotWritten) {
+TEST(SyncRecords, RecordThatDoesNotFitIsNotWritten) {
   const Row small{.name = "n1", .meta = "role=web"};
   const Row large{
       .name = "n2", .endpoint = {IpAddress::v4(1, 1, 1, 1), 1}, .meta = std::string(300, 'x')};
@@ -157,8 +157,8 @@ TEST(SyncRecords, WhatDoesNotFitIsNotWritten) {
   }
 }
 
-// Cut anywhere: a fault, or fewer records; never something else.
-TEST(SyncRecords, CutShort) {
+// Truncation yields an error or fewer records, never a wrong record.
+TEST(SyncRecords, TruncationNeverYieldsWrongRecord) {
   std::vector<Row> rows;
   for (std::uint32_t i = 0; i < 6; ++i) {
     rows.push_back({.name = "node-" + std::to_string(i),
@@ -186,10 +186,10 @@ struct Faulty {
   WireFault fault;
 };
 
-TEST(SyncRecords, Faults) {
-  constexpr std::uint8_t plain = 0b11'11'11'00;  // no address, no meta, port and versions as before
+TEST(SyncRecords, InvalidRecordReportsFieldAndFault) {
+  constexpr std::uint8_t plain = 0b11'11'11'00;  // no address or meta; port and versions unchanged
   const std::vector<Faulty> cases{
-      {{plain, 0x10, 1, 'a', 1, 1}, "name", WireFault::malformed},  // shares with nothing
+      {{plain, 0x10, 1, 'a', 1, 1}, "name", WireFault::malformed},  // no previous name
       {{plain, 0x00, 0, 1, 1}, "name", WireFault::malformed},       // empty
       {{plain, 0x00, 5, 'a'}, "name", WireFault::truncated},
       {{plain, 0x00, 1, 'a', 0xff, 0xff, 0xff, 0xff, 0x1f, 1},
@@ -218,7 +218,7 @@ TEST(SyncRecords, Faults) {
   }
 }
 
-TEST(SyncRecords, ANameMayNotGrowBeyondItsLimit) {
+TEST(SyncRecords, RejectsNameAboveSizeLimit) {
   std::vector<std::byte> bytes = pack(std::vector<Row>{{.name = std::string(255, 'a')}});
   const std::uint8_t plain = 0b11'11'11'00;
   for (const std::uint8_t byte : {plain, std::uint8_t{0xff}, std::uint8_t{226}}) {
@@ -233,7 +233,7 @@ TEST(SyncRecords, ANameMayNotGrowBeyondItsLimit) {
   EXPECT_EQ(reader.error().fault, WireFault::too_large);
 }
 
-TEST(SyncRecords, AllocatesNothing) {
+TEST(SyncRecords, DoesNotAllocate) {
   const Row row{.name = "node-1", .meta = "role=web"};
   std::array<std::byte, 1400> buffer;
   const test::AllocationCounter allocations;

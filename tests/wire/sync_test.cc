@@ -46,7 +46,7 @@ ByteVector cell_bytes(std::size_t cells) {
   return buffer;
 }
 
-TEST(Sync, TheHeader) {
+TEST(Sync, HeaderRoundTrips) {
   for (const bool from_responder : {false, true}) {
     const ByteVector bytes = sync_bytes(SyncFinished{}, {.exchange = ExchangeId{7},
                                                          .from_responder = from_responder,
@@ -59,7 +59,7 @@ TEST(Sync, TheHeader) {
   }
 }
 
-TEST(Sync, Digest) {
+TEST(Sync, DigestRoundTrips) {
   const ByteVector sums(100, std::byte{0x5a});
   const ByteVector cells = cell_bytes(3);
   const ByteVector bytes = sync_bytes(SyncDigest{.root = 1ULL << 63,
@@ -81,7 +81,7 @@ TEST(Sync, Digest) {
             (SyncCell{.sum = 0x010203040506070a, .check = 0xa0b0c0d0, .count = 2}));
 }
 
-TEST(Sync, Differing) {
+TEST(Sync, DifferingRoundTrips) {
   const ByteVector bitmap{std::byte{0b1000'0001}, std::byte{0b0100'0000}};
   const ByteVector bytes = sync_bytes(SyncDiffering{.root = 5,
                                                     .count = 6,
@@ -98,7 +98,7 @@ TEST(Sync, Differing) {
   EXPECT_EQ(message.cells.size(), 0U);
 }
 
-TEST(Sync, TheSmallOnes) {
+TEST(Sync, SmallMessagesRoundTrip) {
   const auto wanted =
       read_as<SyncCellsWanted>(sync_bytes(SyncCellsWanted{.first = 17, .count = 848}));
   EXPECT_EQ(wanted.first, 17U);
@@ -135,7 +135,7 @@ TEST(Sync, TheSmallOnes) {
   EXPECT_EQ(finished.count, 13U);
 }
 
-TEST(Sync, Records) {
+TEST(Sync, RecordsRoundTripWithEveryFlag) {
   const ByteVector inside(20, std::byte{1});
   for (std::uint8_t flags = 0; flags <= SyncRecords::flags_known; ++flags) {
     const SyncRecords sent{
@@ -156,7 +156,7 @@ TEST(Sync, Records) {
   }
 }
 
-TEST(Sync, OffsetsForWhatIsKnownLater) {
+TEST(Sync, FlagsAndLastPageCanBePatchedAfterEncoding) {
   ByteVector bytes = sync_bytes(SyncRecords{.flags = SyncRecords::flag_range,
                                             .range = {.buckets = 1, .page = 1, .last_page = 1}});
   Writer patch(bytes);
@@ -167,7 +167,7 @@ TEST(Sync, OffsetsForWhatIsKnownLater) {
   EXPECT_EQ(message.range.last_page, 0x0102);
 }
 
-TEST(Sync, CutShortIsAFault) {
+TEST(Sync, TruncatedMessageFails) {
   const ByteVector some(13, std::byte{0});
   const std::vector<ByteVector> messages{
       sync_bytes(SyncDigest{.fold_log2 = 12, .sums = some, .cells = SyncCells(some)}),
@@ -182,7 +182,7 @@ TEST(Sync, CutShortIsAFault) {
     const Bytes body = Bytes(message).subspan(1);
     for (std::size_t size = 0; size < body.size(); ++size) {
       const auto decoded = decode_sync(body.first(size));
-      // Without its only cell a message is whole, too.
+      // A message is still valid without its only coded symbol.
       const bool whole =
           body.size() - size == sync_cell_bytes && (body[0] & std::byte{3}) != std::byte{2};
       if (decoded) {
@@ -202,7 +202,7 @@ WireError sync_fault_of(const Message& message) {
   return decoded.has_value() ? WireError{} : decoded.error();
 }
 
-TEST(Sync, Faults) {
+TEST(Sync, InvalidInputReportsSpecificFault) {
   const ByteVector sums(5, std::byte{0});
   EXPECT_EQ(sync_fault_of(SyncDigest{.byte = 8}).fault, WireFault::out_of_range);
   EXPECT_EQ(sync_fault_of(SyncDigest{.fold_log2 = 13}).fault, WireFault::out_of_range);

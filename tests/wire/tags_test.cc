@@ -12,7 +12,7 @@ using test::load_vectors;
 using test::tags_json;
 using test::to_hex;
 
-TEST(Tags, decode_and_encode_every_recording) {
+TEST(Tags, RoundTripsEveryRecording) {
   std::size_t checked = 0;
   for (const auto& vector : load_vectors("serf.json")["message_bodies"]) {
     const auto name = vector["name"].get<std::string>();
@@ -40,14 +40,14 @@ TEST(Tags, decode_and_encode_every_recording) {
   EXPECT_EQ(checked, 6u);
 }
 
-TEST(Tags, live_metadata) {
+TEST(Tags, DecodesLiveMetadata) {
   for (const auto& vector : load_vectors("serf.json")["live_udp"]) {
     if (vector["kind"] != "alive meta (tags)") continue;
     EXPECT_EQ(tags_json(from_hex(vector["meta_hex"].get<std::string>())), vector["decoded"]);
   }
 }
 
-TEST(Tags, malformed_maps_keep_what_came_before) {
+TEST(Tags, MalformedMapKeepsEarlierTags) {
   EXPECT_EQ(tags_json(from_hex("ff")), (nlohmann::json{{"error", "malformed"}}));
   EXPECT_EQ(tags_json(from_hex("ff05")), (nlohmann::json{{"error", "malformed"}}));
   EXPECT_EQ(tags_json(from_hex("ff82a161a162a163")),
@@ -56,14 +56,14 @@ TEST(Tags, malformed_maps_keep_what_came_before) {
             (nlohmann::json{{"a", "b"}, {"error", "malformed"}}));
 }
 
-TEST(Tags, bare_bytes_are_a_role) {
+TEST(Tags, BareBytesAreARole) {
   const auto meta = decode_meta(as_bytes("web"));
   ASSERT_TRUE(meta);
   EXPECT_TRUE(meta->bare_role);
   EXPECT_EQ(meta->role, "web");
 }
 
-TEST(Tags, a_map_inside_a_message_is_checked_whole) {
+TEST(Tags, ReadTagMapValidatesEveryPair) {
   const auto good = from_hex("81a161a16207");
   Reader in(good);
   EXPECT_EQ(read_tag_map(in).size(), 1u);

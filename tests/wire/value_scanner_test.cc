@@ -70,7 +70,7 @@ TEST(ValueScanner, FindsTheEndOfEveryKind) {
   }
 }
 
-TEST(ValueScanner, BoundariesDoNotMatter) {
+TEST(ValueScanner, ResultIsIndependentOfSplitPosition) {
   for (const std::string& digits : values) {
     const ByteVector input = test::from_hex(digits);
     for (std::size_t split = 0; split <= input.size(); ++split) {
@@ -83,7 +83,7 @@ TEST(ValueScanner, BoundariesDoNotMatter) {
   }
 }
 
-TEST(ValueScanner, RefusesTheUnusedByteAndDeepNesting) {
+TEST(ValueScanner, RejectsReservedByteAndDeepNesting) {
   ValueScanner scanner;
   const auto unused = scanner.scan(test::from_hex("92c0c1"));
   ASSERT_FALSE(unused);
@@ -101,7 +101,7 @@ TEST(ValueScanner, RefusesTheUnusedByteAndDeepNesting) {
   EXPECT_EQ(deep.error().fault, WireFault::too_deep);
 }
 
-TEST(ValueScanner, LyingLengthsOnlyWait) {
+TEST(ValueScanner, HugeAnnouncedLengthOnlyWaitsForInput) {
   for (const std::string_view digits : {"ddffffffff", "dfffffffff", "dbffffffff", "c9ffffffff"}) {
     ValueScanner scanner;
     EXPECT_EQ(scanner.scan(test::from_hex(digits)), 5u);
@@ -109,7 +109,7 @@ TEST(ValueScanner, LyingLengthsOnlyWait) {
   }
 }
 
-TEST(ValueCarry, CutsARowOfValuesAtAnyBoundary) {
+TEST(ValueCarry, ReassemblesValuesForAnyChunkSize) {
   ByteVector row;
   for (const std::string& digits : values) {
     const ByteVector value = test::from_hex(digits);
@@ -135,7 +135,7 @@ TEST(ValueCarry, CutsARowOfValuesAtAnyBoundary) {
   }
 }
 
-TEST(ValueCarry, RefusesWhatIsLongerThanItsBuffer) {
+TEST(ValueCarry, RejectsValueLargerThanBuffer) {
   for (const std::size_t chunk_bytes : {1U, 3U, 6U}) {
     std::array<std::byte, 5> buffer;
     ValueCarry carry(buffer);
@@ -153,8 +153,8 @@ TEST(ValueCarry, RefusesWhatIsLongerThanItsBuffer) {
   }
 }
 
-TEST(ValueCarry, AFaultBehindItsRoomIsNotLookedAt) {
-  // An array whose third element is the unused byte, in a room that ends before it.
+TEST(ValueCarry, ErrorBeyondBufferLimitDoesNotMaskTooLarge) {
+  // An array whose third element is the reserved byte c1. The buffer ends before that element.
   const ByteVector array = test::from_hex("93a16101c1");
   for (const std::size_t chunk_bytes : {1U, 5U}) {
     std::array<std::byte, 3> buffer;

@@ -15,7 +15,7 @@ std::vector<std::byte> varint_of(std::uint64_t value) {
   return {out.written().begin(), out.written().end()};
 }
 
-TEST(Varint, ReadsWhatItWrote) {
+TEST(Varint, RoundTrips) {
   for (std::uint32_t bits = 0; bits <= 64; ++bits) {
     const std::uint64_t power = bits == 64 ? 0 : std::uint64_t{1} << bits;
     for (const std::uint64_t value : {power - 1, power, power + 1}) {
@@ -45,7 +45,7 @@ WireFault varint_fault_of(std::initializer_list<std::uint8_t> bytes) {
   return in.error().fault;
 }
 
-TEST(Varint, Faults) {
+TEST(Varint, RejectsTruncatedOverlongAndOverflowingInput) {
   EXPECT_EQ(varint_fault_of({}), WireFault::truncated);
   EXPECT_EQ(varint_fault_of({0x80}), WireFault::truncated);
   EXPECT_EQ(varint_fault_of({0x80, 0x00}), WireFault::malformed);

@@ -1,4 +1,4 @@
-// Every recorded packet and stream without encryption: decode, compare, encode again.
+// Decodes, compares and re-encodes every recorded unencrypted packet and stream.
 #include <gtest/gtest.h>
 
 #include "tests/support/message_json.h"
@@ -17,12 +17,12 @@ struct Recorded {
   const json& vector;
   std::string id = vector.at("id");
   Carrier carrier = vector.at("transport") == "udp" ? Carrier::datagram : Carrier::stream;
-  // Answers on a stream carry no label, whatever is configured.
+  // Responses on a stream never carry a label, even if one is configured.
   bool labelled = vector.contains("label") && vector.at("kind") != "reply";
   bool lenient = id.starts_with("lenient-");
 };
 
-// What stands behind label and checksum.
+// Returns the message without its label, CRC and stream compression.
 Decoded<ByteVector> unwrap(const Recorded& recorded) {
   const ByteVector packet = test::from_hex(recorded.vector.at("hex").get<std::string>());
   const std::string label =
@@ -41,7 +41,7 @@ Decoded<ByteVector> unwrap(const Recorded& recorded) {
   return inner;
 }
 
-// The recorded packet, built again from the decoded message.
+// Rebuilds the recorded packet from its decoded message.
 ByteVector encode_envelope(const Recorded& recorded, SignedStyle style) {
   const auto inner = unwrap(recorded);
   ByteVector message = test::encode_again(*inner, recorded.carrier, style);
@@ -67,13 +67,13 @@ std::vector<Recorded> plain_vectors() {
   return plain;
 }
 
-TEST(Vectors, AreAllThere) {
+TEST(Vectors, FileHasExpectedCount) {
   const json& file = test::load_vectors("memberlist.json");
   EXPECT_EQ(file.at("vectors").size(), 153u);
   EXPECT_EQ(plain_vectors().size(), 107u);
 }
 
-TEST(Vectors, DecodeToWhatWasRecorded) {
+TEST(Vectors, DecodeToRecordedValues) {
   for (const Recorded& recorded : plain_vectors()) {
     if (recorded.vector.at("expect") != "decode") continue;
     SCOPED_TRACE(recorded.id);
@@ -84,7 +84,7 @@ TEST(Vectors, DecodeToWhatWasRecorded) {
   }
 }
 
-TEST(Vectors, RejectsAreRejected) {
+TEST(Vectors, InvalidVectorsAreRejected) {
   std::size_t rejected = 0;
   for (const Recorded& recorded : plain_vectors()) {
     if (recorded.vector.at("expect") != "reject") continue;
@@ -96,7 +96,8 @@ TEST(Vectors, RejectsAreRejected) {
   EXPECT_GT(rejected, 10u);
 }
 
-// Go tells empty from nil byte fields; we always write nil, as the older generation does.
+// Go distinguishes empty from nil byte fields. starling always writes nil, as older memberlist
+// does.
 bool has_empty_bytes(const json& recorded) {
   return recorded == json{{"hex", ""}} ||
          (recorded.is_structured() &&
@@ -107,7 +108,7 @@ TEST(Vectors, EncodeToTheSameBytes) {
   std::size_t compared = 0;
   for (const Recorded& recorded : plain_vectors()) {
     if (recorded.vector.at("expect") != "decode" || recorded.lenient) continue;
-    if (recorded.id == "compound-255") continue;  // more parts than we ever send
+    if (recorded.id == "compound-255") continue;  // starling never sends this many parts
     if (has_empty_bytes(recorded.vector.at("decoded"))) continue;
     SCOPED_TRACE(recorded.id);
     ++compared;

@@ -1,8 +1,8 @@
-// Cursors over bytes: Reader takes from a view, Writer puts into a bounded span.
+// Byte cursors: Reader reads from a view, and Writer writes into a bounded span.
 //
-// Both have a sticky error: after the first failure every further call is a no-op that yields zero
-// values, so a message needs one check, not one per field. Neither allocates. A Reader or Writer is
-// a value on somebody's stack, used by one thread.
+// Errors are sticky: after the first failure, every call is a no-op and reads return zero. A
+// message therefore needs one check instead of one per field. Both classes are stack values, do not
+// allocate, and are not thread-safe.
 #pragma once
 
 #include <cstring>
@@ -22,12 +22,12 @@ class Reader {
 
   std::size_t offset() const { return at_; }
   std::size_t left() const { return input_.size() - at_; }
-  // All bytes not yet read.
+  // Returns the unread bytes.
   Bytes rest() const { return input_.subspan(at_); }
 
   const char* layer() const { return layer_; }
   void set_layer(const char* layer) { layer_ = layer; }
-  // The field that the next error names. A static string.
+  // Sets the field name for the next error. `field` must be a static string.
   void set_field(const char* field) { field_ = field; }
 
   // Records the first error, at the current offset or at `offset`.
@@ -43,7 +43,7 @@ class Reader {
   std::uint32_t u32() { return static_cast<std::uint32_t>(big_endian<4>()); }
   std::uint64_t u64() { return big_endian<8>(); }
 
-  // The next `count` bytes as a view into the input.
+  // Consumes `count` bytes and returns them as a view into the input.
   Bytes take(std::size_t count) {
     if (!need(count)) return {};
     const Bytes taken = input_.subspan(at_, count);
@@ -84,17 +84,17 @@ class Writer {
  public:
   explicit Writer(MutableBytes output) : output_(output) {}
 
-  // False when something did not fit; what was written before stays valid up to size().
+  // False if a write did not fit. The first size() bytes remain valid.
   bool ok() const { return !failed_; }
   std::size_t size() const { return at_; }
   std::size_t space() const { return output_.size() - at_; }
   Bytes written() const { return Bytes(output_).first(at_); }
-  // The unwritten part; call advance() after filling some of it by hand.
+  // Returns the unwritten part of the buffer. Call advance() after writing to it directly.
   MutableBytes spare() { return output_.subspan(at_); }
   void advance(std::size_t count) {
     if (need(count)) at_ += count;
   }
-  // Forgets everything after `size` and clears the error: for "write it unless it does not fit".
+  // Truncates the output to `size` and clears the error, to undo a write that did not fit.
   void rewind(std::size_t size) {
     at_ = size;
     failed_ = false;
@@ -109,7 +109,7 @@ class Writer {
     if (!bytes.empty()) std::memcpy(output_.data() + at_, bytes.data(), bytes.size());
     at_ += bytes.size();
   }
-  // Overwrites bytes written earlier (a length that is known only afterwards).
+  // Overwrites bytes that were already written, such as a length that is known only later.
   void patch_u16(std::size_t offset, std::uint16_t value) {
     output_[offset] = static_cast<std::byte>(value >> 8);
     output_[offset + 1] = static_cast<std::byte>(value & 0xff);

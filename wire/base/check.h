@@ -1,7 +1,8 @@
-// CHECK and DCHECK: assertions about our own mistakes, never about input.
+// CHECK and DCHECK: assertions for programming errors. Never use them to validate input.
 //
-// A failed CHECK is a bug in starling. It prints the condition and the place and ends the process.
-// The outside's mistakes are values (see Decoded in types.h). Used on every floor, by any thread.
+// A failed CHECK is a bug in starling. It prints the condition and its location and aborts. Invalid
+// input is reported as an error value instead (see Decoded in types.h). Usable in every layer and
+// from any thread.
 #pragma once
 
 namespace starling {
@@ -11,12 +12,12 @@ namespace starling {
 
 }  // namespace starling
 
-// Always on, also in release builds.
+// Enabled in all builds, including release builds.
 #define CHECK(condition)                               \
   (static_cast<bool>(condition) ? static_cast<void>(0) \
                                 : ::starling::check_failed(__FILE__, __LINE__, #condition))
 
-// Only in builds without NDEBUG; the condition must have no side effect.
+// Enabled only without NDEBUG. The condition must have no side effects.
 #ifdef NDEBUG
 #define DCHECK(condition) static_cast<void>(sizeof(static_cast<bool>(condition)))
 #else

@@ -1,8 +1,8 @@
-// A small bump area for decoded fields that are not contiguous in the input.
+// A small bump allocator for decoded fields that are not contiguous in the input.
 //
-// Go peers accept a byte field sent as a msgpack array of small integers; decoding it needs a copy.
-// A Scratch must live as long as the message decoded with it. A value on somebody's stack, used by
-// one thread; its memory is inside, untouched until a sender uses such a form.
+// Go peers accept a byte field sent as a msgpack array of small integers, and decoding that form
+// needs a copy. A Scratch must outlive the messages decoded with it. It is a stack value used by
+// one thread. Its inline storage is not touched until a sender uses the array form.
 #pragma once
 
 #include "wire/base/types.h"
@@ -15,7 +15,7 @@ class Scratch {
   static constexpr std::size_t bytes_max = 1024;
 
   std::size_t left() const { return bytes_max - used_; }
-  // Empty when `count` bytes are no longer free.
+  // Allocates `count` bytes. Returns an empty span if fewer are left.
   MutableBytes take(std::size_t count) {
     if (count > left()) return {};
     const MutableBytes taken = MutableBytes(room_).subspan(used_, count);
@@ -25,7 +25,7 @@ class Scratch {
   void reset() { used_ = 0; }
 
  private:
-  // Left uninitialised on purpose: clearing it would cost more than decoding a ping.
+  // Deliberately uninitialized: clearing it would cost more than decoding a ping.
   std::array<std::byte, bytes_max> room_;
   std::size_t used_ = 0;
 };

@@ -23,11 +23,11 @@ std::string_view to_text(WireFault fault) {
     case WireFault::mismatch:
       return "mismatch";
     case WireFault::no_key:
-      return "encrypted, and there is no key";
+      return "encrypted, but no key is configured";
     case WireFault::no_space:
       return "no space";
     case WireFault::not_encrypted:
-      return "not encrypted, and there is a key";
+      return "not encrypted, but a key is configured";
   }
   std::unreachable();
 }

@@ -1,6 +1,6 @@
-// The vocabulary of every floor: bytes, addresses, protocol integers and decoding errors.
+// Basic types shared by every layer: bytes, addresses, protocol integers and decoding errors.
 //
-// Values only: nothing here owns memory or depends on anything but the standard library.
+// All are values that own no memory and depend only on the standard library.
 #pragma once
 
 #include <algorithm>
@@ -26,10 +26,10 @@ inline std::string_view as_text(Bytes bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 inline bool equal(Bytes a, Bytes b) {
-  return as_text(a) == as_text(b);  // memcmp, which std::equal does not find for std::byte
+  return as_text(a) == as_text(b);  // compiles to memcmp, unlike std::equal on std::byte
 }
 
-// memberlist's counter by which a member overrules older statements about itself.
+// memberlist's incarnation number. A member increments it to supersede older updates about itself.
 enum class Incarnation : std::uint32_t {};
 // Serf's logical clocks (one each for members, events and queries).
 enum class LamportTime : std::uint64_t {};
@@ -39,7 +39,8 @@ enum class SequenceNumber : std::uint32_t {};
 constexpr std::uint32_t to_number(Incarnation value) {
   return static_cast<std::uint32_t>(value);
 }
-// What a member says next. After the last one it begins anew, above the 0 of whom nobody has heard.
+// Returns the next incarnation. Wraps around to 1, because 0 is the incarnation of an unknown
+// member.
 constexpr Incarnation raised(Incarnation value) {
   return Incarnation{std::max(static_cast<std::uint32_t>(value) + 1, 1u)};
 }
@@ -50,10 +51,10 @@ constexpr std::uint32_t to_number(SequenceNumber value) {
   return static_cast<std::uint32_t>(value);
 }
 
-// memberlist's node states as push/pull carries them. Only append.
+// memberlist's node states, as encoded in a push/pull. Append only.
 enum class MemberState : std::uint8_t { alive = 0, suspect = 1, dead = 2, left = 3 };
 
-// Serf's member states as the conflict response carries them. Only append.
+// Serf's member statuses, as encoded in a conflict response. Append only.
 enum class MemberStatus : std::uint8_t { none = 0, alive = 1, leaving = 2, left = 3, failed = 4 };
 constexpr std::string_view to_text(MemberStatus status) {
   switch (status) {
@@ -68,18 +69,18 @@ constexpr std::string_view to_text(MemberStatus status) {
     case MemberStatus::failed:
       return "failed";
   }
-  return "none";  // a number that a newer Serf may know
+  return "none";  // possibly a status of a newer Serf version
 }
 
-// An IP address exactly as it stood on the wire: 4 or 16 bytes, or none. IPv4 in 4 bytes and the
-// same address mapped into 16 bytes are different values, as they are to memberlist.
+// An IP address in its wire form: 4 bytes, 16 bytes or empty. As in memberlist, an IPv4 address and
+// its IPv4-mapped IPv6 form are different values.
 class IpAddress {
  public:
   constexpr IpAddress() = default;
   // Empty when `raw` has neither 4 nor 16 bytes.
   explicit IpAddress(Bytes raw) {
-    // Every packet brings some, and they are handed on at once: written in one piece, they can be
-    // read in one.
+    // Hot path: addresses are built for every packet and copied immediately. A single 16-byte store
+    // lets that copy use a single load.
     if (raw.size() == 4) {
       using Words __attribute__((vector_size(16))) = std::uint32_t;
       Words words{};
@@ -100,8 +101,8 @@ class IpAddress {
   Bytes bytes() const { return Bytes(octets_).first(size_); }
   bool empty() const { return size_ == 0; }
   friend bool operator==(const IpAddress& one, const IpAddress& other) {
-    // Octets that do not count are zeros. By words: where the compiler takes a branch for rare it
-    // would call memcmp.
+    // Unused octets are zero. Compare by words, because the compiler would call memcmp on a branch
+    // that it considers cold.
     using Words = std::array<std::uint64_t, 2>;
     const auto a = std::bit_cast<Words>(one.octets_), b = std::bit_cast<Words>(other.octets_);
     return ((a[0] ^ b[0]) | (a[1] ^ b[1])) == 0 && one.size_ == other.size_;
@@ -113,7 +114,7 @@ class IpAddress {
   std::uint8_t size_ = 0;
 };
 
-// Where a member can be reached: one port number for datagrams and streams.
+// A member's address and port. Datagrams and streams use the same port number.
 struct Endpoint {
   IpAddress address;
   std::uint16_t port = 0;
@@ -125,32 +126,32 @@ struct Endpoint {
 struct Versions {
   std::uint8_t protocol_min = 1, protocol_max = 5, protocol_current = 2;
   std::uint8_t delegate_min = 2, delegate_max = 5, delegate_current = 5;
-  // What the member can do that Go's cannot: a seventh number, left out when it is zero.
+  // The starling extensions that the member supports: a seventh number, omitted if zero.
   std::uint8_t abilities = 0;
   friend bool operator==(const Versions&, const Versions&) = default;
 };
 
-// What was wrong with a piece of input.
+// The reason why input failed to decode.
 enum class WireFault : std::uint8_t {
   truncated,      // the input ends inside the field
-  wrong_type,     // a msgpack value of a kind the field cannot take
-  out_of_range,   // a number beyond the field's width, or beyond a limit from options
-  malformed,      // bytes that no encoder writes
+  wrong_type,     // a msgpack value of the wrong kind for the field
+  out_of_range,   // a number too wide for the field, or above a configured limit
+  malformed,      // an invalid encoding
   unsupported,    // an unknown message type, algorithm or version
   too_deep,       // nesting beyond the limit
-  too_large,      // a length beyond the limit from options
+  too_large,      // a length above a configured limit
   mismatch,       // checksum, label or authentication does not match
   no_key,         // encrypted input without a key
   no_space,       // the caller's output or scratch space is too small
-  not_encrypted,  // plain input where a key is required
+  not_encrypted,  // plaintext input although encryption is required
 };
 std::string_view to_text(WireFault fault);
 
-// A decoding error as a value: which layer, which field, at which byte of that layer's input.
-// Both names point to static strings.
+// A decoding error: the layer, the field, and the byte offset in that layer's input. Both names
+// point to static strings.
 struct WireError {
   const char* layer = "";  // "label", "encryption", "crc", "compress", "compound", "ping", ...
-  const char* field = "";  // the wire's own key, e.g. "SeqNo"; "" for the layer as a whole
+  const char* field = "";  // the key on the wire, e.g. "SeqNo"; "" for the layer as a whole
   WireFault fault = WireFault::malformed;
   std::uint32_t offset = 0;
 };

@@ -1,8 +1,9 @@
 // cluster measures memberlist's detection and dissemination times.
 //
-// It runs real memberlist nodes in one process, on loopback addresses of their own, and prints raw samples as JSON:
-// how long after a crash each survivor reports the victim as gone, and how long after a change each node reports it.
-// A victim is shut down without a leave and comes back under its name and address before the next repetition.
+// It runs real memberlist nodes in one process, each on its own loopback address, and prints raw
+// samples as JSON: the time from a crash until each survivor reports it, and from a metadata update
+// until each node reports it. A victim is shut down without a leave. It rejoins with the same name
+// and address before the next repetition.
 package main
 
 import (
@@ -22,7 +23,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// observer is one node's view: it notes when its memberlist reports something about another node.
+// observer records when one node's memberlist reports a join, leave or update of another node.
 type observer struct {
 	mutex    sync.Mutex
 	meta     []byte
@@ -106,42 +107,42 @@ type detection struct {
 	Victim      string    `json:"victim"`
 	Survivors   int       `json:"survivors"`
 	FirstMs     float64   `json:"first_ms"`
-	AllMs       float64   `json:"all_ms"` // -1: not all within the limit
+	AllMs       float64   `json:"all_ms"` // -1 if a survivor did not report within the limit
 	ObserversMs []float64 `json:"observers_ms"`
 }
 
 type dissemination struct {
 	Origin  string    `json:"origin"`
 	Others  int       `json:"others"`
-	AllMs   float64   `json:"all_ms"` // -1: not all within the limit
+	AllMs   float64   `json:"all_ms"` // -1 if a node did not report within the limit
 	TimesMs []float64 `json:"times_ms"`
 }
 
 var (
-	profile      = flag.String("profile", "lan", "base constants: lan, wan, local, or fast (lan, four times as fast)")
+	profile      = flag.String("profile", "lan", "base configuration: lan, wan, local, or fast (lan, four times as fast)")
 	nodesCount   = flag.Int("nodes", 64, "nodes in the cluster, up to 254")
-	prefix       = flag.String("prefix", "", "first three numbers of the loopback addresses (default: drawn at random)")
+	prefix       = flag.String("prefix", "", "first three octets of the loopback addresses (default: random)")
 	port         = flag.Int("port", 7946, "port of every node")
 	detections   = flag.Int("detections", 3, "repetitions of the crash measurement")
-	victims      = flag.Int("victims", 4, "victims at once in a repetition, each a sample")
+	victims      = flag.Int("victims", 4, "nodes crashed at once in each repetition; each yields one sample")
 	updates      = flag.Int("updates", 20, "repetitions of the dissemination measurement")
 	metaBytes    = flag.Int("meta-bytes", 32, "bytes of metadata that an update carries")
-	limit        = flag.Duration("limit", 120*time.Second, "longest wait for one repetition")
-	encryptKey   = flag.String("encrypt", "", "base64 key, empty for plain packets")
+	limit        = flag.Duration("limit", 120*time.Second, "timeout of one repetition")
+	encryptKey   = flag.String("encrypt", "", "base64 encryption key; empty disables encryption")
 	compress     = flag.Bool("compress", true, "compress packets")
-	seed         = flag.Int64("seed", 1, "seed of the choice of victims and origins")
-	processors   = flag.Int("processors", 0, "processors to use (0: all)")
+	seed         = flag.Int64("seed", 1, "random seed for choosing victims and origins")
+	processors   = flag.Int("processors", 0, "number of CPUs to use (0: all)")
 	durations    = map[string]*time.Duration{}
 	counts       = map[string]*int{}
 	durationText = map[string]string{
-		"probe-interval": "time between probes", "probe-timeout": "wait for a direct ack",
-		"gossip-interval": "time between gossip rounds", "push-pull-interval": "time between full exchanges (0: none)",
-		"gossip-to-the-dead": "time to go on gossiping to the dead", "tcp-timeout": "limit of a stream",
+		"probe-interval": "time between probes", "probe-timeout": "timeout of a direct ack",
+		"gossip-interval": "time between gossip rounds", "push-pull-interval": "time between push/pulls (0: disabled)",
+		"gossip-to-the-dead": "time to keep gossiping to dead nodes", "tcp-timeout": "timeout of a TCP stream",
 	}
 	countText = map[string]string{
-		"indirect-checks": "helpers of a failed probe", "retransmit-mult": "transmissions, times log n",
-		"suspicion-mult": "shortest suspicion, times log n", "suspicion-max-mult": "longest suspicion, times the shortest",
-		"gossip-nodes": "peers of a gossip round", "awareness-max": "bound of the health score", "udp-bytes": "bytes of a packet",
+		"indirect-checks": "indirect pings after a failed probe", "retransmit-mult": "retransmissions, times log n",
+		"suspicion-mult": "minimum suspicion timeout, times log n", "suspicion-max-mult": "maximum suspicion timeout, times the minimum",
+		"gossip-nodes": "peers per gossip round", "awareness-max": "upper bound of the health score", "udp-bytes": "maximum packet size",
 	}
 )
 
@@ -165,7 +166,7 @@ func baseConfig() *memberlist.Config {
 	return nil
 }
 
-// fields names the constants of a configuration by flag.
+// fields maps flag names to the corresponding fields of config.
 func fields(config *memberlist.Config) (map[string]*time.Duration, map[string]*int) {
 	return map[string]*time.Duration{
 			"probe-interval": &config.ProbeInterval, "probe-timeout": &config.ProbeTimeout,
@@ -232,7 +233,7 @@ func start(member *node, contact string) {
 	}
 }
 
-// wait polls until done; false if the limit passed first.
+// wait polls until done returns true. It returns false if the limit expires first.
 func wait(done func() bool) bool {
 	for end := time.Now().Add(*limit); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if done() {
@@ -258,7 +259,7 @@ func milliseconds(since, when time.Time) float64 {
 func measureDetections(members []*node, random *rand.Rand) []detection {
 	samples := []detection{}
 	for repetition := 0; repetition < *detections; repetition++ {
-		// A random moment between two probe ticks.
+		// Start at a random phase of the probe interval.
 		time.Sleep(time.Duration(random.Int63n(int64(baseConfig().ProbeInterval) + 1)))
 		chosen := map[int]bool{}
 		for len(chosen) < *victims {
@@ -319,7 +320,7 @@ func measureDetections(members []*node, random *rand.Rand) []detection {
 			return settled(members)
 		})
 		if !back {
-			fail("the victims of repetition %d did not come back", repetition)
+			fail("the victims of repetition %d did not rejoin", repetition)
 		}
 	}
 	return samples
@@ -328,7 +329,7 @@ func measureDetections(members []*node, random *rand.Rand) []detection {
 func measureDisseminations(members []*node, random *rand.Rand) []dissemination {
 	samples := []dissemination{}
 	for repetition := 0; repetition < *updates; repetition++ {
-		// A random moment between two gossip ticks.
+		// Start at a random phase of the gossip interval.
 		time.Sleep(time.Duration(random.Int63n(int64(baseConfig().GossipInterval) + 1)))
 		origin := members[random.Intn(len(members))]
 		meta := fmt.Sprintf("%0*d", *metaBytes, repetition+1)
@@ -371,7 +372,7 @@ func main() {
 	}
 	flag.Parse()
 	if *nodesCount < 2 || *nodesCount > 254 || *victims >= *nodesCount {
-		fail("2 to 254 nodes, and fewer victims than nodes")
+		fail("-nodes must be between 2 and 254, and -victims must be less than -nodes")
 	}
 	if *processors > 0 {
 		runtime.GOMAXPROCS(*processors)
@@ -399,7 +400,7 @@ func main() {
 		for _, member := range members {
 			counts = append(counts, member.list.NumMembers())
 		}
-		fail("the cluster did not come together; members seen by each: %v", counts)
+		fail("the cluster did not converge; member count of each node: %v", counts)
 	}
 
 	used := configure(members[0])

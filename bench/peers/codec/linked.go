@@ -11,9 +11,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberlist keeps its codec and its rules to itself. These declarations link to the originals, so that what is timed is
-// memberlist's own code; linked.s makes the compiler accept them without bodies. The structs below have the same fields in the
-// same order as the originals, which both the wire format and the calls with a slice or pointer rely on.
+// memberlist does not export its codec or its state transitions. These declarations link to the
+// originals, so that the benchmarks time memberlist's own code; linked.s lets the compiler accept
+// them without bodies. The structs below must have the same fields in the same order as the
+// originals. Both the wire format and the calls that pass a slice or pointer depend on it.
 
 //go:linkname encode github.com/hashicorp/memberlist.encode
 func encode(kind uint8, in interface{}) (*bytes.Buffer, error)

@@ -1,8 +1,9 @@
-// codec times memberlist's own code for the work starling does per message: decode, encode, judge, encrypt, compress.
+// codec times memberlist's own code for the per-message work that starling does: decode, encode,
+// apply, encrypt and compress.
 //
-// It prints JSON: {"name": nanoseconds per item}, the fastest of several rounds. Names ending in _per_node are divided by the
-// number of nodes in the message, alives_* by the number of alive messages. The time is the CPU time of the whole process, so
-// garbage collection counts and other programs do not.
+// It prints JSON, {"name": nanoseconds per item}, from the fastest of several rounds. An item is
+// one node of the message for names ending in _per_node, and one alive message for alives_*. Times
+// are CPU time of the whole process, so they include garbage collection but not other programs.
 package main
 
 import (
@@ -26,11 +27,11 @@ import (
 )
 
 var (
-	part    = flag.String("part", "", "run only these parts: messages, push_pulls, lzw, ciphers, shards, table, memory (comma separated; all but memory)")
-	only    = flag.String("only", "", "run only what matches this regular expression")
+	part    = flag.String("part", "", "comma-separated parts to run: messages, push_pulls, lzw, ciphers, shards, table, memory (default: all but memory)")
+	only    = flag.String("only", "", "run only the benchmarks that match this regular expression")
 	rounds  = flag.Int("rounds", 5, "rounds of each measurement")
-	round   = flag.Duration("round", 100*time.Millisecond, "shortest time of a round")
-	members = flag.Int("members", 1000000, "size of the table of memory")
+	round   = flag.Duration("round", 100*time.Millisecond, "minimum duration of a round")
+	members = flag.Int("members", 1000000, "number of members in the memory part")
 	address = flag.String("address", "127.0.0.1", "loopback address to bind the nodes to")
 	results = map[string]float64{}
 	pattern *regexp.Regexp
@@ -50,16 +51,16 @@ func cpu() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// least is the round that other work on the machine disturbed least.
-func least(samples []float64) float64 {
+// fastest returns the smallest sample, which other load on the machine disturbed least.
+func fastest(samples []float64) float64 {
 	sort.Float64s(samples)
 	return samples[0]
 }
 
-// measure runs an operation often enough for each round, and keeps the fastest round.
+// measure repeats an operation enough times to fill each round and records the fastest round.
 func measure(name string, operation func()) { measureMany(name, 1, operation) }
 
-// measureMany does the same for an operation that does its work `divisor` times.
+// measureMany is like measure for an operation that processes `divisor` items.
 func measureMany(name string, divisor int, operation func()) {
 	if !pattern.MatchString(name) {
 		return
@@ -86,7 +87,7 @@ func measureMany(name string, divisor int, operation func()) {
 		}
 		samples = append(samples, float64((cpu()-began).Nanoseconds())/float64(times*divisor))
 	}
-	results[name] = least(samples)
+	results[name] = fastest(samples)
 }
 
 // measureOnce times an operation that cannot be repeated on the same object; prepare makes a fresh one for each round.
@@ -101,10 +102,10 @@ func measureOnce(name string, divisor int, prepare func() func()) {
 		operation()
 		samples = append(samples, float64((cpu()-began).Nanoseconds())/float64(divisor))
 	}
-	results[name] = least(samples)
+	results[name] = fastest(samples)
 }
 
-// quietNode is a real memberlist node that does nothing on its own.
+// quietNode returns a real memberlist node with its periodic timers disabled.
 func quietNode() *memberlist.Memberlist { return nodeWith(func(*memberlist.Config) {}) }
 
 func nodeWith(change func(*memberlist.Config)) *memberlist.Memberlist {
@@ -162,7 +163,7 @@ func messages() {
 		back := message.fresh()
 		check(decode(bytes, back))
 		if !reflect.DeepEqual(back, message.value) {
-			check(fmt.Errorf("%s does not survive encoding", name))
+			check(fmt.Errorf("%s changed in an encode/decode round trip", name))
 		}
 		measure(name+"_decode", func() { check(decode(bytes, message.fresh())) })
 	}
@@ -190,7 +191,7 @@ func messages() {
 	})
 }
 
-// pushPullStream is what follows the type byte of a push/pull.
+// pushPullStream returns the bytes that follow the type byte of a push/pull.
 func pushPullStream(nodes int) []byte {
 	var buffer bytes.Buffer
 	encoder := codec.NewEncoder(&buffer, &codec.MsgpackHandle{})
@@ -267,7 +268,7 @@ func lzw() {
 		back, err := decompressPayload(message)
 		check(err)
 		if !bytes.Equal(back, plain) {
-			check(fmt.Errorf("compression does not survive"))
+			check(fmt.Errorf("data changed in a compression round trip"))
 		}
 		measure(fmt.Sprintf("lzw_compress_%d", size), func() {
 			_, err := compressPayload(plain)

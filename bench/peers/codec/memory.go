@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// forgetBroadcasts empties the queue of what gossip would send, which quiet nodes never do.
+// forgetBroadcasts empties the broadcast queue, which a quiet node never drains.
 func forgetBroadcasts(list *memberlist.Memberlist) {
 	field := reflect.ValueOf(list).Elem().FieldByName("broadcasts")
 	(*memberlist.TransmitLimitedQueue)(unsafe.Pointer(field.Pointer())).Prune(0)
@@ -28,15 +28,16 @@ func resident() int {
 	return pages * os.Getpagesize()
 }
 
-// memory is what a member takes in a memberlist node that has heard of so many by gossip, without the queue of what it would pass
-// on. `resident` is what the process has grown by, as an operator sees it; `live` after garbage collection and with what is free
-// given back, the least that the tables need.
+// memory measures the bytes per member of a memberlist node that learned all members by gossip,
+// excluding the broadcast queue. `resident` is the growth of the process, as an operator sees it.
+// `live` is the growth after garbage collection and after free memory is returned to the OS, which
+// is the minimum that the tables need.
 func memory() {
 	list := quietNode()
 	runtime.GC()
 	debug.FreeOSMemory()
 	before := resident()
-	// One member at a time: nothing of the messages is kept by this program.
+	// Encode one member at a time, so that this program retains no messages.
 	for number := 0; number < *members; number++ {
 		one := aliveOf(number, 1)
 		handleAlive(list, encoded(aliveKind, &one)[1:], sender)
@@ -48,9 +49,9 @@ func memory() {
 	if list.NumMembers() != *members+1 {
 		check(fmt.Errorf("%d members", list.NumMembers()))
 	}
-	results[fmt.Sprintf("memory_%d_resident_bytes_a_member", *members)] = float64(resident()-before) / float64(*members)
+	results[fmt.Sprintf("memory_%d_resident_bytes_per_member", *members)] = float64(resident()-before) / float64(*members)
 	runtime.GC()
 	debug.FreeOSMemory()
-	results[fmt.Sprintf("memory_%d_live_bytes_a_member", *members)] = float64(resident()-before) / float64(*members)
+	results[fmt.Sprintf("memory_%d_live_bytes_per_member", *members)] = float64(resident()-before) / float64(*members)
 	check(list.Shutdown())
 }

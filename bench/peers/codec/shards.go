@@ -11,46 +11,49 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// What a starling shard does in its turns, done by a real memberlist node.
+// The work of a starling shard's poll, done by a real memberlist node.
 //
-// Pings go through ingestPacket and come out as acks at the transport, which drops them: like starling's figure, everything but
-// the system calls. Alives are taken from their compound and given to handleAlive, the function that decodes and applies one;
-// memberlist itself has a channel and a goroutine between the two, which are left out in its favour.
+// Pings go through ingestPacket, and the transport drops the acks. As in starling's benchmark, this
+// covers everything but the system calls. Alives are unpacked from their compound message and
+// passed to handleAlive, which decodes and applies them. memberlist normally has a channel and a
+// goroutine between those two steps; omitting them favors memberlist.
 
-// deaf is a transport that drops what it is given and receives nothing.
-type deaf struct {
+// nullTransport drops all outgoing packets and receives none.
+type nullTransport struct {
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	sent    int
 }
 
-func (d *deaf) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (t *nullTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return net.IPv4(127, 0, 0, 1), 7946, nil
 }
 
-func (d *deaf) WriteTo([]byte, string) (time.Time, error) {
-	d.sent++
+func (t *nullTransport) WriteTo([]byte, string) (time.Time, error) {
+	t.sent++
 	return time.Now(), nil
 }
 
-func (d *deaf) PacketCh() <-chan *memberlist.Packet { return d.packets }
+func (t *nullTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-func (d *deaf) StreamCh() <-chan net.Conn { return d.streams }
+func (t *nullTransport) StreamCh() <-chan net.Conn { return t.streams }
 
-func (d *deaf) DialTimeout(string, time.Duration) (net.Conn, error) { return nil, fmt.Errorf("deaf") }
+func (t *nullTransport) DialTimeout(string, time.Duration) (net.Conn, error) {
+	return nil, fmt.Errorf("null transport")
+}
 
-func (d *deaf) Shutdown() error { return nil }
+func (t *nullTransport) Shutdown() error { return nil }
 
 const (
 	alivesPerPacket = 20
-	packetsPerTurn  = 32
-	wideIncarnation = 0x10000 // the smallest one written in four bytes
+	packetsPerPoll  = 32
+	wideIncarnation = 0x10000 // the smallest value encoded in four bytes
 )
 
 var sender = &net.UDPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 7946}
 
 func pings(name string, key []byte) {
-	transport := &deaf{packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+	transport := &nullTransport{packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
 	list := nodeWith(func(config *memberlist.Config) {
 		config.Transport, config.EnableCompression = transport, false
 		if key != nil {
@@ -61,7 +64,7 @@ func pings(name string, key []byte) {
 	})
 	defer list.Shutdown()
 	packets := [][]byte{}
-	for number := 0; number < packetsPerTurn; number++ {
+	for number := 0; number < packetsPerPoll; number++ {
 		packet := encoded(pingKind, &ping{SeqNo: 123456 + uint32(number), Node: "bench", SourceAddr: []byte{10, 0, 0, 1},
 			SourcePort: 7946, SourceNode: "node-000001"})
 		if key != nil {
@@ -72,20 +75,21 @@ func pings(name string, key []byte) {
 		packets = append(packets, packet)
 	}
 	buffer := make([]byte, 2048)
-	turn := func() {
+	poll := func() {
 		for _, packet := range packets {
-			// Opening a packet overwrites it.
+			// Decryption overwrites the packet.
 			ingestPacket(list, buffer[:copy(buffer, packet)], sender, time.Now())
 		}
 	}
-	turn()
-	if transport.sent != packetsPerTurn {
-		check(fmt.Errorf("%d of %d pings answered", transport.sent, packetsPerTurn))
+	poll()
+	if transport.sent != packetsPerPoll {
+		check(fmt.Errorf("only %d of %d pings were acked", transport.sent, packetsPerPoll))
 	}
-	measureMany(name, packetsPerTurn, turn)
+	measureMany(name, packetsPerPoll, poll)
 }
 
-// alivePackets are the bodies of compounds of 20 alives that together name members first..first+count-1 once, in a random order.
+// alivePackets returns the bodies of compound messages of 20 alives each. Together they name each
+// of the members first..first+count-1 once, in random order.
 func alivePackets(first, count int, incarnation uint32) [][]byte {
 	packets := [][]byte{}
 	parts := [][]byte{}
@@ -128,27 +132,27 @@ func known(members int) {
 		apply(list, packets[next])
 		next = (next + 1) % len(packets)
 	})
-	// News: each packet says more than all before it.
-	places := make([][]int, len(packets))
-	mark := []byte("Incarnation\xce")
+	// Updates: each packet has a higher incarnation than all before it.
+	offsets := make([][]int, len(packets))
+	key := []byte("Incarnation\xce")
 	for i, packet := range packets {
-		for at := bytes.Index(packet, mark); at >= 0; {
-			at += len(mark)
-			places[i] = append(places[i], at)
-			further := bytes.Index(packet[at:], mark)
+		for at := bytes.Index(packet, key); at >= 0; {
+			at += len(key)
+			offsets[i] = append(offsets[i], at)
+			further := bytes.Index(packet[at:], key)
 			if further < 0 {
 				break
 			}
 			at += further
 		}
-		if len(places[i]) != alivesPerPacket {
-			check(fmt.Errorf("%d incarnations in a packet", len(places[i])))
+		if len(offsets[i]) != alivesPerPacket {
+			check(fmt.Errorf("%d incarnations in a packet", len(offsets[i])))
 		}
 	}
 	incarnation := uint32(wideIncarnation)
 	measureMany(fmt.Sprintf("alives_newer_%d", members), alivesPerPacket, func() {
 		incarnation++
-		for _, at := range places[next] {
+		for _, at := range offsets[next] {
 			binary.BigEndian.PutUint32(packets[next][at:], incarnation)
 		}
 		apply(list, packets[next])
@@ -156,7 +160,7 @@ func known(members int) {
 	})
 }
 
-func strangers(members int) {
+func newMembers(members int) {
 	before := alivePackets(0, members, 1)
 	fresh := alivePackets(members, members, 1)
 	var list *memberlist.Memberlist
@@ -177,14 +181,14 @@ func strangers(members int) {
 }
 
 func shards() {
-	pings("shard_turn_32_pings_per_packet", nil)
-	pings("shard_turn_32_pings_sealed_per_packet", append([]byte{1, 2, 3}, make([]byte, 13)...))
+	pings("shard_poll_32_pings_per_packet", nil)
+	pings("shard_poll_32_pings_sealed_per_packet", append([]byte{1, 2, 3}, make([]byte, 13)...))
 	same := alivePackets(0, alivesPerPacket, 1)
 	list := nodeKnowing(same)
 	measure("compound_20_alives_decode_and_apply_known", func() { apply(list, same[0]) })
 	check(list.Shutdown())
 	for _, members := range []int{10000, 100000} {
 		known(members)
-		strangers(members)
+		newMembers(members)
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberState is memberlist's row of a member, and a map from names to pointers to rows is its table.
+// memberState models memberlist's per-member state. memberlist's table maps names to pointers to
+// it.
 type memberState struct {
 	memberlist.Node
 	Incarnation uint32
@@ -32,10 +33,10 @@ func table() {
 	if rows == nil {
 		fill()
 	}
-	// Asked for in another order, by other copies of the names.
-	asked := make([]string, members)
+	// Look up copies of the names, in a different order than they were inserted.
+	lookups := make([]string, members)
 	for i, number := range random.Perm(members) {
-		asked[i] = string([]byte(names[number]))
+		lookups[i] = string([]byte(names[number]))
 	}
 	next := 0
 	seen := uint32(0)
@@ -43,7 +44,7 @@ func table() {
 		if next+findsPerOperation > members {
 			next = 0
 		}
-		for _, name := range asked[next : next+findsPerOperation] {
+		for _, name := range lookups[next : next+findsPerOperation] {
 			row, ok := rows[name]
 			if !ok {
 				check(fmt.Errorf("%s is missing", name))

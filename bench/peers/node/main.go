@@ -1,6 +1,6 @@
-// node is one memberlist node that does nothing but answer, for programs that measure how fast it does.
+// node runs one memberlist node that only responds, for benchmarks of ping throughput.
 //
-//	node ADDRESS PORT NAME     prints "ready" when it listens; ends when standard input does
+//	node ADDRESS PORT NAME     prints "ready" once listening; exits on EOF on standard input
 package main
 
 import (

@@ -9,7 +9,7 @@ auto compiled(std::string_view text) {
   return ExpressionBudget(4'096).compile(text);
 }
 
-TEST(BoundedRegex, IsFoundAnywhere) {
+TEST(BoundedRegex, MatchesAnywhereInText) {
   const auto expression = compiled("b+c");
   ASSERT_TRUE(expression);
   EXPECT_TRUE(expression->is_in("abbcd"));
@@ -18,19 +18,19 @@ TEST(BoundedRegex, IsFoundAnywhere) {
   EXPECT_LT(expression->size(), 20U);
 }
 
-TEST(BoundedRegex, SaysWhatIsWrong) {
+TEST(BoundedRegex, ReportsSyntaxError) {
   EXPECT_EQ(compiled("(web").error(), "missing ): (web");
 }
 
-TEST(BoundedRegex, RefusesWhatIsTooLarge) {
+TEST(BoundedRegex, RejectsOversizedProgram) {
   for (const char* const bomb :
        {R"((\pL{99}\pL{99})?)", R"(\pL{30}\pN{30}\pL{30})", "(x{1000}){1000}"}) {
     EXPECT_FALSE(compiled(bomb)) << bomb;
   }
 }
 
-// RE2's own refusal, with other words, would come after tenths of a second.
-TEST(BoundedRegex, RefusesWhatTakesLongToReadWithoutReadingIt) {
+// RE2 would reject these with a different error, after tenths of a second.
+TEST(BoundedRegex, RejectsExpensiveExpressionBeforeParsing) {
   for (const char* const part : {R"(\PL)", "a{0,999}", "a?", R"([ -\x{ffff}])"}) {
     std::string bomb = "(?i)";
     while (bomb.size() < 2'000) bomb += part;
@@ -38,8 +38,8 @@ TEST(BoundedRegex, RefusesWhatTakesLongToReadWithoutReadingIt) {
   }
 }
 
-// RE2 joins them into one, and takes the square of its length for that.
-TEST(BoundedRegex, RefusesManyOptionalRepetitions) {
+// RE2 merges them into one repetition, at a cost quadratic in its length.
+TEST(BoundedRegex, RejectsManyOptionalRepetitions) {
   std::string bomb;
   for (int i = 0; i < 8; ++i) bomb += "a{0,1000}";
   EXPECT_FALSE(ExpressionBudget(16'384).compile(bomb));
@@ -48,14 +48,14 @@ TEST(BoundedRegex, RefusesManyOptionalRepetitions) {
   EXPECT_TRUE(compiled("[a-z]{1,255}-[0-9a-f]{64}"));
 }
 
-TEST(BoundedRegex, TakesListsOfPortsAndOfNames) {
+TEST(BoundedRegex, AcceptsListsOfPortsAndNames) {
   EXPECT_TRUE(compiled("8080,8081,8443,9090,9100,9200"));
   std::string names = "(?i)(?:x";
   for (int i = 0; i < 100; ++i) names += "|ip-10-0-1-" + std::to_string(i);
   EXPECT_TRUE(compiled(names + ")"));
 }
 
-TEST(BoundedRegex, ThoseOfARequestShareTheBudget) {
+TEST(BoundedRegex, ExpressionsShareOneBudget) {
   for (const char* const text : {"", "a{999}", R"(\pL)"}) {
     ExpressionBudget budget(4'096);
     int taken = 0;

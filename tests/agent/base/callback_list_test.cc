@@ -8,7 +8,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(CallbackList, AreToldWhileTheyKeepTheirSeats) {
+TEST(CallbackList, CallsCallbackWhileHandleExists) {
   std::string heard;
   std::optional<CallbackHandle> late;
   {
@@ -18,17 +18,17 @@ TEST(CallbackList, AreToldWhileTheyKeepTheirSeats) {
         listeners.add([&](int number) { heard += "a" + std::to_string(number); });
     CallbackHandle second =
         listeners.add([&](int number) { heard += "b" + std::to_string(number); });
-    listeners.tell(1);
+    listeners.notify(1);
     first = CallbackHandle();
-    listeners.tell(2);
+    listeners.notify(2);
     late = std::move(second);
-    listeners.tell(3);
+    listeners.notify(3);
   }
-  late.reset();  // they are gone already
+  late.reset();  // the list is already destroyed
   EXPECT_EQ(heard, "a1b1b2b3");
 }
 
-TEST(CallbackList, MayChangeWhileTheyAreTold) {
+TEST(CallbackList, CallbacksMayAddAndRemoveOthers) {
   CallbackList<> listeners;
   int heard = 0;
   std::optional<CallbackHandle> next, added;
@@ -38,7 +38,7 @@ TEST(CallbackList, MayChangeWhileTheyAreTold) {
     ++heard;
   });
   next = listeners.add([&] { heard += 10; });
-  listeners.tell();
+  listeners.notify();
   EXPECT_EQ(heard, 101);
 }
 

@@ -19,7 +19,7 @@ struct ContainerFixture {
   }
 };
 
-TEST(ContainerLimits, TheLeastOfAllGroupsAbove) {
+TEST(ContainerLimits, UsesLowestLimitOfAllAncestors) {
   ContainerFixture f;
   f.write("self", "0::/slice/pod\n");
   f.write("groups/slice/pod/cpu.max", "max 100000\n");
@@ -32,7 +32,7 @@ TEST(ContainerLimits, TheLeastOfAllGroupsAbove) {
   EXPECT_EQ(f.limits().free_memory, 400'000U);
 }
 
-TEST(ContainerLimits, TheOldKindOfGroups) {
+TEST(ContainerLimits, ReadsCgroupV1) {
   ContainerFixture f;
   f.write("self", "4:memory:/a\n3:cpu,cpuacct:/a\n0::/\n");
   f.write("groups/cpu/a/cpu.cfs_quota_us", "50000\n");
@@ -47,8 +47,8 @@ TEST(ContainerLimits, TheOldKindOfGroups) {
   EXPECT_EQ(f.limits().free_memory, 50'000U);
 }
 
-// A container sees its own group as the root, but may read the host's path.
-TEST(ContainerLimits, ThePathMayBeTheHosts) {
+// A container sees its own cgroup as the root, but /proc/self/cgroup may show the host's path.
+TEST(ContainerLimits, FallsBackToRootForHostPath) {
   ContainerFixture f;
   f.write("self", "0::/docker/123\n");
   f.write("groups/cpu.max", "200000 100000\n");
@@ -57,14 +57,14 @@ TEST(ContainerLimits, ThePathMayBeTheHosts) {
   EXPECT_EQ(ContainerFixture().limits().cpus, std::nullopt);
 }
 
-TEST(ContainerLimits, Worth) {
+TEST(ContainerLimits, UsableCoresAreCappedByQuota) {
   EXPECT_EQ(worth_of(8, {}), 8U);
   EXPECT_EQ(worth_of(8, {.cpus = 1.5}), 2U);
   EXPECT_EQ(worth_of(8, {.cpus = 0.1}), 1U);
   EXPECT_EQ(worth_of(8, {.cpus = 64.0}), 8U);
 }
 
-TEST(ContainerLimits, KnowWhatIsFree) {
+TEST(ContainerLimits, ReportsAvailableMemory) {
   EXPECT_GT(memory_available(), 0u);
 }
 

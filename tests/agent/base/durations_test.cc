@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Durations, Parse) {
+TEST(Durations, ParsesGoSyntax) {
   EXPECT_EQ(*parse_duration("30s"), 30s);
   EXPECT_EQ(*parse_duration("300ms"), 300ms);
   EXPECT_EQ(*parse_duration("1.5h"), 90min);
@@ -20,7 +20,7 @@ TEST(Durations, Parse) {
   EXPECT_EQ(*parse_duration("9223372036854775807ns"), Duration(INT64_MAX));
 }
 
-TEST(Durations, ErrorsAreGos) {
+TEST(Durations, ErrorsMatchGo) {
   EXPECT_EQ(parse_duration("1").error(), "time: missing unit in duration \"1\"");
   EXPECT_EQ(parse_duration("5x").error(), "time: unknown unit \"x\" in duration \"5x\"");
   EXPECT_EQ(parse_duration("zz").error(), "time: invalid duration \"zz\"");
@@ -32,7 +32,7 @@ TEST(Durations, ErrorsAreGos) {
   EXPECT_EQ(parse_duration("3000000h").error(), "time: invalid duration \"3000000h\"");
 }
 
-TEST(Durations, Format) {
+TEST(Durations, FormatsLikeGo) {
   EXPECT_EQ(format_duration(0ns), "0s");
   EXPECT_EQ(format_duration(30s), "30s");
   EXPECT_EQ(format_duration(60s), "1m0s");

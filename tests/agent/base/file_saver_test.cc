@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(FileSaver, GivesTheFileItsLastContent) {
+TEST(FileSaver, ReplacesFileContent) {
   const test::TemporaryDirectory directory;
   FileSaver saver(directory.path("file"));
   for (const char* const content : {"a longer one", "short"}) {
@@ -17,7 +17,7 @@ TEST(FileSaver, GivesTheFileItsLastContent) {
   }
 }
 
-TEST(FileSaver, SaysOnceWhatWentWrong) {
+TEST(FileSaver, ReportsErrorOnce) {
   const test::TemporaryDirectory directory;
   FileSaver saver(directory.path("no/directory"));
   saver.save("content");

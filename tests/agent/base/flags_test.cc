@@ -22,7 +22,7 @@ struct Example {
   }
 };
 
-TEST(Flags, AllForms) {
+TEST(Flags, ParsesAllForms) {
   Example e;
   const auto rest = e.parse(
       {"-name", "a b", "--list=1", "-list", "-2", "-on", "-count=-0x10", "p", "-name=late"});
@@ -51,7 +51,7 @@ TEST(Flags, EndsAtDashDashAndSingleDash) {
   EXPECT_FALSE(e.flags.given("on"));
 }
 
-TEST(Flags, ANumberThatIsThereAlready) {
+TEST(Flags, InvalidIntegerKeepsPreviousValue) {
   int count = 7;
   FlagSet flags;
   flags.integer({"count", "", "Number."}, count);
@@ -61,7 +61,7 @@ TEST(Flags, ANumberThatIsThereAlready) {
   EXPECT_EQ(count, 16);
 }
 
-TEST(Flags, ADuration) {
+TEST(Flags, ParsesDuration) {
   Duration pause = std::chrono::seconds(5);
   FlagSet flags;
   flags.duration({"pause", "5s", "How long."}, pause);
@@ -72,14 +72,14 @@ TEST(Flags, ADuration) {
   EXPECT_EQ(pause, std::chrono::minutes(1));
 }
 
-TEST(Flags, EmptyValue) {
+TEST(Flags, AcceptsEmptyValue) {
   Example e;
   e.name = "before";
   ASSERT_TRUE(e.parse({"-name="}));
   EXPECT_EQ(e.name, "");
 }
 
-TEST(Flags, ErrorsAreGos) {
+TEST(Flags, ErrorsMatchGo) {
   Example e;
   EXPECT_EQ(e.parse({"-x"}).error().text, "flag provided but not defined: -x");
   EXPECT_EQ(e.parse({"--x=1"}).error().text, "flag provided but not defined: -x");
@@ -95,7 +95,7 @@ TEST(Flags, ErrorsAreGos) {
   EXPECT_TRUE(e.parse({"-h"}).error().help_wanted);
 }
 
-TEST(Flags, Usage) {
+TEST(Flags, UsageListsFlagsInOrder) {
   EXPECT_EQ(Example().flags.usage(),
             "  -name=x                   A name.\n"
             "  -list                     Several.\n"

@@ -8,14 +8,14 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-TEST(Figures, Counts) {
+TEST(Humanize, GroupsDigits) {
   EXPECT_EQ(grouped(0), "0");
   EXPECT_EQ(grouped(999), "999");
   EXPECT_EQ(grouped(1'000), "1 000");
   EXPECT_EQ(grouped(1'234'567), "1 234 567");
 }
 
-TEST(Figures, Bytes) {
+TEST(Humanize, FormatsBytes) {
   EXPECT_EQ(bytes_text(0), "0 B");
   EXPECT_EQ(bytes_text(1023), "1023 B");
   EXPECT_EQ(bytes_text(1536), "1.50 KiB");
@@ -23,7 +23,7 @@ TEST(Figures, Bytes) {
   EXPECT_EQ(bytes_text(300.0 * (1u << 20)), "300 MiB");
 }
 
-TEST(Figures, Times) {
+TEST(Humanize, FormatsDurations) {
   EXPECT_EQ(time_text(std::chrono::microseconds(3'210)), "3.2 ms");
   EXPECT_EQ(time_text(milliseconds(53)), "53 ms");
   EXPECT_EQ(time_text(std::chrono::microseconds(999'600)), "1.00 s");
@@ -33,7 +33,7 @@ TEST(Figures, Times) {
   EXPECT_EQ(time_text(seconds(3'725)), "1h02m");
 }
 
-TEST(Figures, BarsFillEveryEighth) {
+TEST(Humanize, BarHasFixedWidthAtEveryEighth) {
   for (int eighths = 0; eighths <= 80; ++eighths) {
     EXPECT_EQ(columns_of(bar(eighths / 80.0, 10)), 10u) << eighths;
   }
@@ -44,14 +44,14 @@ TEST(Figures, BarsFillEveryEighth) {
   EXPECT_EQ(bar(0.125, 2), "▎ ");
 }
 
-TEST(Figures, Sparklines) {
+TEST(Humanize, SparklineScalesToLargestValue) {
   const std::vector<double> values = {9, 0, 1, 4, 8};
   EXPECT_EQ(sparkline(values, 4), " ▁▄█");
   EXPECT_EQ(sparkline({}, 4), "");
   EXPECT_EQ(sparkline(std::vector<double>{0, 0}, 4), "  ");
 }
 
-TEST(Figures, FittedKeepsColoursWhole) {
+TEST(Humanize, TruncationPreservesEscapeSequences) {
   EXPECT_EQ(fitted("abc", 5), "abc  ");
   EXPECT_EQ(fitted("abcdef", 3), "abc");
   EXPECT_EQ(fitted("▁▂▃", 2), "▁▂");

@@ -8,14 +8,14 @@
 namespace starling::agent {
 namespace {
 
-// Notes what begins and ends; a job called "quick" ends while it is begun.
+// Records job starts and ends. A job named "quick" ends inside `begin`.
 struct DirectMessages {
   std::vector<std::string> seen;
   SerialQueue<std::string> jobs{[this](const std::string& job) {
     seen.push_back("+" + job);
     if (job == "quick") end();
   }};
-  std::vector<std::string> when_told;  // are added when the next end is told
+  std::vector<std::string> when_told;  // jobs that the next completion callback adds
   void end() {
     jobs.end([this](const std::string& job) {
       for (const std::string& more : std::exchange(when_told, {})) jobs.add(more);
@@ -24,7 +24,7 @@ struct DirectMessages {
   }
 };
 
-TEST(SerialQueue, TheNextBeginsWhenOneHasEnded) {
+TEST(SerialQueue, StartsNextJobAfterCurrentEnds) {
   DirectMessages notes;
   notes.jobs.add("a");
   notes.jobs.add("b");
@@ -38,20 +38,20 @@ TEST(SerialQueue, TheNextBeginsWhenOneHasEnded) {
   EXPECT_EQ(notes.jobs.size(), 0U);
 }
 
-TEST(SerialQueue, WhoIsToldOfAnEndMayAddJobs) {
+TEST(SerialQueue, CompletionCallbackMayAddJobs) {
   DirectMessages notes;
   notes.jobs.add("a");
   notes.when_told = {"b", "quick", "c"};
   notes.end();
   EXPECT_EQ(notes.seen, (std::vector<std::string>{"+a", "-a", "+b"}))
-      << "none begins before everybody has been told";
+      << "no job may start before the completion callback returns";
   notes.end();
   EXPECT_EQ(notes.seen,
             (std::vector<std::string>{"+a", "-a", "+b", "-b", "+quick", "-quick", "+c"}));
 }
 
-// Each job ends while it is begun and asks for the next: the stack must not grow with them.
-TEST(SerialQueue, AMillionQuickJobsOneInTheOther) {
+// Each job ends inside `begin` and adds the next one. The stack must not grow.
+TEST(SerialQueue, SynchronousJobsDoNotGrowStack) {
   std::size_t left = 1'000'000;
   SerialQueue<int>* self = nullptr;
   SerialQueue<int> jobs([&](int) {

@@ -27,7 +27,7 @@ starling::Stats notified_stats(std::uint32_t alive, std::uint32_t failed = 0) {
   return stats;
 }
 
-// What systemd has: a socket that takes what services say.
+// Stands in for systemd's notification socket.
 class ManagerSocket {
  public:
   explicit ManagerSocket(const std::string& name)
@@ -39,7 +39,7 @@ class ManagerSocket {
     const auto bytes = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
     EXPECT_EQ(::bind(socket_.descriptor(), reinterpret_cast<const sockaddr*>(&address), bytes), 0);
   }
-  // The next datagram; empty: there is none.
+  // Returns the next datagram, or empty if there is none.
   std::string heard() {
     std::array<char, 512> text{};
     const ssize_t bytes = ::recv(socket_.descriptor(), text.data(), text.size(), 0);
@@ -50,16 +50,16 @@ class ManagerSocket {
   io::File socket_;
 };
 
-TEST(ServiceManager, HearsWhenTheAgentIsReadyAndWhatItDoes) {
+TEST(ServiceManager, ReportsReadinessStatusReloadAndStop) {
   const test::TemporaryDirectory directory;
   ManagerSocket systemd(directory.path("notify"));
   ServiceManager manager({.socket = directory.path("notify")});
-  manager.alive(told_at, "looking for the cluster", notified_stats(1));
-  EXPECT_EQ(systemd.heard(), "STATUS=looking for the cluster\n");
+  manager.alive(told_at, "joining the cluster", notified_stats(1));
+  EXPECT_EQ(systemd.heard(), "STATUS=joining the cluster\n");
   manager.alive(told_at + seconds(1), "", notified_stats(3));
   EXPECT_EQ(systemd.heard(), "READY=1\nSTATUS=3 members alive\n");
   manager.alive(told_at + seconds(2), "", notified_stats(3));
-  EXPECT_EQ(systemd.heard(), "") << "nothing is new";
+  EXPECT_EQ(systemd.heard(), "") << "an unchanged status is not sent again";
   manager.alive(told_at + seconds(3), "", notified_stats(2, 1));
   EXPECT_EQ(systemd.heard(), "STATUS=2 members alive, 1 failed\n");
   manager.reload(told_at + seconds(4),
@@ -69,17 +69,17 @@ TEST(ServiceManager, HearsWhenTheAgentIsReadyAndWhatItDoes) {
   EXPECT_EQ(systemd.heard(), "STOPPING=1\n");
 }
 
-TEST(ServiceManager, IsToldNothingOfAReloadBeforeTheAgentIsReady) {
+TEST(ServiceManager, DoesNotReportReloadBeforeReady) {
   const test::TemporaryDirectory directory;
   ManagerSocket systemd(directory.path("notify"));
   ServiceManager manager({.socket = directory.path("notify")});
   bool reloaded = false;
   manager.reload(told_at, [&] { reloaded = true; });
   EXPECT_TRUE(reloaded);
-  EXPECT_EQ(systemd.heard(), "") << "READY=1 would end the start";
+  EXPECT_EQ(systemd.heard(), "") << "READY=1 would mark startup as complete";
 }
 
-TEST(ServiceManager, IsToldFourTimesAsOftenAsItLooksThatTheShardsAnswer) {
+TEST(ServiceManager, PingsWatchdogFourTimesPerPeriod) {
   const test::TemporaryDirectory directory;
   ManagerSocket systemd(directory.path("notify"));
   ServiceManager manager({.socket = directory.path("notify"), .watchdog = seconds(20)});
@@ -93,21 +93,21 @@ TEST(ServiceManager, IsToldFourTimesAsOftenAsItLooksThatTheShardsAnswer) {
   EXPECT_EQ(words, "0 5 10 15 ");
 }
 
-TEST(ServiceManager, IsToldAgainWhatItCouldNotTake) {
+TEST(ServiceManager, RepeatsLostNotification) {
   const test::TemporaryDirectory directory;
   ManagerSocket systemd(directory.path("notify"));
   ServiceManager manager({.socket = directory.path("notify")});
-  // A socket takes a few hundred datagrams that nobody reads.
+  // Fill the socket's queue, which holds a few hundred unread datagrams.
   for (int words = 0; words < 10'000; ++words) manager.stopping();
   manager.alive(told_at, "", notified_stats(1));
   std::string last;
   for (std::string next = systemd.heard(); !next.empty(); next = systemd.heard()) last = next;
-  EXPECT_EQ(last, "STOPPING=1\n") << "the word about readiness was not to fit";
+  EXPECT_EQ(last, "STOPPING=1\n") << "READY=1 should not have fit into the queue";
   manager.alive(told_at + seconds(1), "", notified_stats(1));
   EXPECT_EQ(systemd.heard(), "READY=1\nSTATUS=1 member alive\n");
 }
 
-TEST(ServiceManager, MayListenAtAnAbstractName) {
+TEST(ServiceManager, SupportsAbstractSocketName) {
   const std::string name = "@starling-test-" + std::to_string(::getpid());
   ManagerSocket systemd(name);
   ServiceManager manager({.socket = name});
@@ -115,7 +115,7 @@ TEST(ServiceManager, MayListenAtAnAbstractName) {
   EXPECT_EQ(systemd.heard(), "READY=1\nSTATUS=1 member alive\n");
 }
 
-TEST(ServiceManager, IsNotMissedWhereThereIsNone) {
+TEST(ServiceManager, DoesNothingWithoutSocket) {
   for (const std::string& nowhere :
        {std::string(), std::string("/nowhere"), std::string(200, 'x')}) {
     ServiceManager manager({.socket = nowhere, .watchdog = seconds(1)});
@@ -127,7 +127,7 @@ TEST(ServiceManager, IsNotMissedWhereThereIsNone) {
   }
 }
 
-TEST(ServiceManager, IsNamedByTheEnvironment) {
+TEST(ServiceManager, ReadsSettingsFromEnvironment) {
   ::setenv("NOTIFY_SOCKET", "/run/systemd/notify", 1);
   ::setenv("WATCHDOG_USEC", "30000000", 1);
   EXPECT_EQ(ServiceManager::named_by_environment().socket, "/run/systemd/notify");
@@ -135,7 +135,8 @@ TEST(ServiceManager, IsNamedByTheEnvironment) {
   ::setenv("WATCHDOG_PID", std::to_string(::getpid()).c_str(), 1);
   EXPECT_EQ(ServiceManager::named_by_environment().watchdog, seconds(30));
   ::setenv("WATCHDOG_PID", "1", 1);
-  EXPECT_EQ(ServiceManager::named_by_environment().watchdog, seconds(0)) << "meant for another";
+  EXPECT_EQ(ServiceManager::named_by_environment().watchdog, seconds(0))
+      << "set for another process";
   ::unsetenv("WATCHDOG_PID");
   ::setenv("WATCHDOG_USEC", "18446744073709551615", 1);
   EXPECT_EQ(ServiceManager::named_by_environment().watchdog, std::chrono::hours(24));

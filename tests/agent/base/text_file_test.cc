@@ -11,7 +11,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(TextFile, WriteReadReplace) {
+TEST(TextFile, WriteReplacesContentWithMode0600) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("x");
   EXPECT_FALSE(file_exists(path));
@@ -24,7 +24,7 @@ TEST(TextFile, WriteReadReplace) {
   EXPECT_EQ(status.st_mode & 0777U, 0600U);
 }
 
-TEST(TextFile, TakesThePlaceOfNothingButAFile) {
+TEST(TextFile, DoesNotReplaceSpecialFile) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("pipe");
   ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
@@ -32,7 +32,7 @@ TEST(TextFile, TakesThePlaceOfNothingButAFile) {
   EXPECT_TRUE(std::filesystem::is_fifo(path));
 }
 
-TEST(TextFile, IsMadeWhereALinkLeads) {
+TEST(TextFile, CreatesMissingSymlinkTarget) {
   const test::TemporaryDirectory directory;
   std::filesystem::create_directory(directory.path("volume"));
   std::filesystem::create_symlink("volume/tags", directory.path("tags"));
@@ -41,7 +41,7 @@ TEST(TextFile, IsMadeWhereALinkLeads) {
   EXPECT_EQ(directory.read("volume/tags"), "first");
 }
 
-TEST(TextFile, ALinkStaysALink) {
+TEST(TextFile, PreservesSymlink) {
   const test::TemporaryDirectory directory;
   std::filesystem::create_directory(directory.path("real"));
   directory.write("real/keys", "old and longer");
@@ -51,13 +51,13 @@ TEST(TextFile, ALinkStaysALink) {
   EXPECT_EQ(directory.read("real/keys"), "new");
 }
 
-// As a container's secret: the file is a mount, nothing can take its place.
-TEST(TextFile, AMountedFileIsOverwritten) {
+// A bind-mounted file, such as a container secret, cannot be replaced by a rename.
+TEST(TextFile, OverwritesMountedFileInPlace) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.write("keys", "");
   const std::string secret = directory.write("secret", "old and longer");
   if (mount(secret.c_str(), path.c_str(), nullptr, MS_BIND, nullptr) != 0) {
-    GTEST_SKIP() << "no right to mount a file";
+    GTEST_SKIP() << "no permission to mount a file";
   }
   const auto written = write_text_file(path, "new");
   EXPECT_TRUE(written) << written.error();
@@ -66,12 +66,12 @@ TEST(TextFile, AMountedFileIsOverwritten) {
   EXPECT_FALSE(file_exists(path + ".new"));
 }
 
-TEST(TextFile, InADirectoryThatMayNotBeWrittenTheFileIsOverwritten) {
+TEST(TextFile, OverwritesInPlaceInReadOnlyDirectory) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.write("keys", "old and longer");
   ASSERT_EQ(chmod(path.c_str(), 0666), 0);
   ASSERT_EQ(chmod(directory.path("").c_str(), 0555), 0);
-  // Root may write everywhere, so somebody else tries.
+  // Root ignores permissions, so write as an unprivileged user.
   await_end_of_other_threads();
   const pid_t child = fork();
   if (child == 0) {
@@ -85,7 +85,7 @@ TEST(TextFile, InADirectoryThatMayNotBeWrittenTheFileIsOverwritten) {
   chmod(directory.path("").c_str(), 0755);
 }
 
-TEST(TextFile, Errors) {
+TEST(TextFile, ErrorsMatchGo) {
   EXPECT_EQ(read_text_file("/nonexistent/x").error(),
             "open /nonexistent/x: no such file or directory");
   EXPECT_EQ(write_text_file("/nonexistent/x", "").error(),
@@ -93,7 +93,7 @@ TEST(TextFile, Errors) {
   EXPECT_EQ(read_text_file("/").error(), "read /: is a directory");
 }
 
-TEST(ResultFile, KeepsWhatItHeldUntilThereIsSomethingNew) {
+TEST(ResultFile, KeepsOldContentUntilWrite) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("results");
   ASSERT_TRUE(write_text_file(path, "older and longer"));
@@ -104,7 +104,7 @@ TEST(ResultFile, KeepsWhatItHeldUntilThereIsSomethingNew) {
   EXPECT_EQ(read_text_file(path), "new");
   EXPECT_EQ(ResultFile::open(directory.path("none/results")).error(),
             "open " + directory.path("none/results") + ": no such file or directory");
-  EXPECT_TRUE(ResultFile::open("/dev/null")->write("nobody reads it"));
+  EXPECT_TRUE(ResultFile::open("/dev/null")->write("discarded"));
   EXPECT_EQ(ResultFile::open("/dev/full")->write("x").error(),
             "write /dev/full: no space left on device");
 }

@@ -5,14 +5,14 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(AgentCommand, WrongFlags) {
+TEST(AgentCommand, UnknownFlagPrintsErrorAndHelp) {
   const Outcome outcome = run_command(agent_command(), {"-x"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.err, "flag provided but not defined: -x\n");
   EXPECT_TRUE(outcome.out.starts_with("==> Usage: starling agent [options]\n"));
 }
 
-TEST(AgentCommand, WrongConfiguration) {
+TEST(AgentCommand, InvalidConfigurationExitsWithError) {
   const Outcome outcome = run_command(agent_command(), {"-config-file", "/nonexistent"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.err, "");
@@ -24,8 +24,8 @@ TEST(AgentCommand, WrongConfiguration) {
             "==> Unknown profile: x\n");
 }
 
-// Flags stand for most; the manual page has them all.
-TEST(AgentCommand, KeysOfFilesAreExplained) {
+// The help lists only the keys that have no flag; the manual page lists all keys.
+TEST(AgentCommand, DocumentsEveryConfigurationKey) {
   const Command command = agent_command();
   const std::string page = man_page(command);
   for (const Option& option : all_options) {
@@ -35,8 +35,8 @@ TEST(AgentCommand, KeysOfFilesAreExplained) {
     const bool in_help = command.help.text.contains("\n  " + std::string(option.key));
     EXPECT_EQ(in_help, option.flag.name.empty()) << option.key;
   }
-  EXPECT_TRUE(command.help.text.contains("\n  rpc_clients_max=128       RPC clients at a time"));
-  EXPECT_TRUE(page.contains("\\fBstart_join\\fR\nAs \\fB\\-join\\fR.\n"));
+  EXPECT_TRUE(command.help.text.contains("\n  rpc_clients_max=128       Maximum number of RPC"));
+  EXPECT_TRUE(page.contains("\\fBstart_join\\fR\nSame as \\fB\\-join\\fR.\n"));
 }
 
 }  // namespace

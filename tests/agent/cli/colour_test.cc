@@ -9,20 +9,20 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(Colour, PaintsBetweenEscapes) {
+TEST(Colour, PaintWrapsTextInEscapeSequences) {
   EXPECT_EQ(paint("alive", Colour::green), "\x1b[32malive\x1b[0m");
   EXPECT_EQ(paint("plain", Colour::none), "plain");
 }
 
-TEST(Colour, OnlyOnTerminals) {
+TEST(Colour, DisabledIfNotATerminal) {
   const int file = open("/dev/null", O_WRONLY | O_CLOEXEC);
   EXPECT_FALSE(wants_colour(file));
   close(file);
 }
 
-TEST(Colour, NoColorSwitchesItOff) {
+TEST(Colour, DisabledByNoColorOrDumbTerminal) {
   const int terminal = posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC);
-  if (terminal < 0) GTEST_SKIP() << "no pseudo terminals here";
+  if (terminal < 0) GTEST_SKIP() << "pseudo-terminals are not available";
   unsetenv("NO_COLOR");
   setenv("TERM", "xterm", 1);
   EXPECT_TRUE(wants_colour(terminal));
@@ -35,7 +35,7 @@ TEST(Colour, NoColorSwitchesItOff) {
   close(terminal);
 }
 
-TEST(Colour, StatesAndLevels) {
+TEST(Colour, MapsMemberStatusAndLogLevel) {
   EXPECT_EQ(colour_of_status("alive"), Colour::green);
   EXPECT_EQ(colour_of_status("failed"), Colour::red);
   EXPECT_EQ(colour_of_status("left"), Colour::grey);

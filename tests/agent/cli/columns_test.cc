@@ -15,7 +15,7 @@ std::string format_columns(const std::vector<Row>& rows, bool coloured) {
   return out.str();
 }
 
-TEST(Columns, PadsAllButTheLast) {
+TEST(Columns, PadsAllButTheLastColumn) {
   const std::vector<Row> rows{{{"a"}, {"127.66.0.1:7946"}, {"alive"}, {"role=web,x=1"}},
                               {{"long"}, {"127.66.0.2:7946"}, {"left"}, {""}},
                               {{"c"}, {"127.66.0.3:7946"}, {"alive"}, {""}}};
@@ -32,12 +32,12 @@ TEST(Columns, CountsCharactersNotBytes) {
   EXPECT_EQ(width_of("\xff\xfe"), 2U);
 }
 
-TEST(Columns, ColourDoesNotCount) {
+TEST(Columns, ColorCodesDoNotCountTowardWidth) {
   const std::vector<Row> rows{{{"ok", Colour::green}, {"x"}}, {{"failed", Colour::red}, {"y"}}};
   EXPECT_EQ(format_columns(rows, true), "\x1b[32mok\x1b[0m      x\n\x1b[31mfailed\x1b[0m  y");
 }
 
-TEST(Columns, WhiteSpaceIsCutAtBothEndsOnly) {
+TEST(Columns, TrimsWhitespaceOnlyAtBothEnds) {
   const std::vector<Row> rows{{{""}, {""}}, {{""}, {"b"}},  {{" c "}, {""}},
                               {{""}, {""}}, {{"d"}, {"e"}}, {{""}, {""}}};
   EXPECT_EQ(format_columns(rows, false), "b\nc  \n   \nd  e");
@@ -51,7 +51,7 @@ TEST(Columns, CellsCannotForgeRows) {
   EXPECT_EQ(out.str(), "a\\nb  alive\\x1b[A  x");
 }
 
-TEST(Columns, NothingIsEmpty) {
+TEST(Columns, NoRowsPrintNothing) {
   EXPECT_EQ(format_columns({}, false), "");
 }
 

@@ -8,7 +8,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(RpcFlags, EnvironmentGivesDefaults) {
+TEST(RpcFlags, DefaultsComeFromEnvironment) {
   unsetenv("SERF_RPC_ADDR");
   unsetenv("SERF_RPC_AUTH");
   EXPECT_EQ(RpcFlags().address, "127.0.0.1:7373");
@@ -21,7 +21,7 @@ TEST(RpcFlags, EnvironmentGivesDefaults) {
   unsetenv("SERF_RPC_AUTH");
 }
 
-TEST(ParseFlags, ComplaintToErrHelpToOut) {
+TEST(ParseFlags, PrintsErrorToStderrAndHelpToStdout) {
   std::ostringstream out;
   std::ostringstream err;
   Console console{.out = out, .err = err};
@@ -32,14 +32,14 @@ TEST(ParseFlags, ComplaintToErrHelpToOut) {
   EXPECT_EQ(out.str(), "the help\n");
 }
 
-TEST(Refuse, MessageThenHelp) {
+TEST(UsageError, PrintsMessageThenHelp) {
   std::ostringstream out;
   Console console{.out = out, .err = out};
   EXPECT_EQ(refuse("No name.", "the help", console), 1);
   EXPECT_EQ(out.str(), "No name.\n\nthe help\n");
 }
 
-TEST(PrintJson, EscapesWhatATerminalWouldObey) {
+TEST(PrintJson, EscapesTerminalControlCharacters) {
   std::ostringstream out;
   print_json(out, {{"a",
                     "\xc2\x9b"

@@ -22,18 +22,18 @@ Ran run_with(const std::vector<std::string>& arguments) {
   return {status, out.str(), err.str()};
 }
 
-TEST(Commands, NothingOrUnknownIsUsageAnd127) {
+TEST(Commands, MissingOrUnknownCommandPrintsUsageAndExits127) {
   for (const std::vector<std::string>& arguments :
        std::vector<std::vector<std::string>>{{}, {"nonsense"}}) {
     const Ran ran = run_with(arguments);
     EXPECT_EQ(ran.status, 127);
     EXPECT_EQ(ran.out, "");
     EXPECT_TRUE(ran.err.starts_with("Usage: starling [--version] [--help] <command> [<args>]\n"));
-    EXPECT_EQ(ran.err.ends_with("There is no command \"nonsense\".\n"), !arguments.empty());
+    EXPECT_EQ(ran.err.ends_with("Unknown command \"nonsense\".\n"), !arguments.empty());
   }
 }
 
-TEST(Commands, HelpGoesToErr) {
+TEST(Commands, HelpGoesToStderr) {
   const Ran top = run_with({"--help"});
   EXPECT_EQ(top.status, 0);
   EXPECT_NE(top.err.find("    members "), std::string::npos);
@@ -43,19 +43,19 @@ TEST(Commands, HelpGoesToErr) {
   EXPECT_TRUE(members.err.starts_with("Usage: starling members [options]\n"));
 }
 
-TEST(Commands, VersionAnywhere) {
+TEST(Commands, VersionFlagAppliesInAnyPosition) {
   EXPECT_EQ(run_with({"members", "--version"}).out, run_with({"version"}).out);
   EXPECT_EQ(run_with({"-v"}).status, 0);
 }
 
-TEST(Commands, FlagsBeforeTheCommandAreRefused) {
+TEST(Commands, RejectsFlagsBeforeCommandName) {
   const Ran ran = run_with({"-x", "members"});
   EXPECT_EQ(ran.status, 1);
   EXPECT_EQ(ran.out, "");
-  EXPECT_TRUE(ran.err.starts_with("Flags of a command come after its name"));
+  EXPECT_TRUE(ran.err.starts_with("Flags must follow the command name"));
 }
 
-TEST(Commands, SortedAndWithHelp) {
+TEST(Commands, AreSortedAndHaveHelp) {
   const std::vector<Command> commands = all_commands();
   EXPECT_TRUE(std::ranges::is_sorted(commands, {}, &Command::name));
   for (const Command& command : commands) {
@@ -65,7 +65,7 @@ TEST(Commands, SortedAndWithHelp) {
   }
 }
 
-TEST(Commands, AValueOfTheMapMayLookLikeAFlag) {
+TEST(Commands, KvValueMayLookLikeAFlag) {
   for (const char* const value : {"-v", "-h", "-1"}) {
     const Ran ran = run_with({"kv", "set", "options", value, "-rpc-addr=127.0.0.1:1"});
     EXPECT_TRUE(ran.out.contains("dial tcp 127.0.0.1:1:")) << ran.out;
@@ -73,13 +73,13 @@ TEST(Commands, AValueOfTheMapMayLookLikeAFlag) {
   EXPECT_EQ(run_with({"kv", "set", "-h"}).status, 0);
 }
 
-TEST(Commands, FlagsOfKvAreNotTakenForKeys) {
+TEST(Commands, KvFlagsAreNotParsedAsKeys) {
   const Ran ran = run_with({"kv", "-rpc-addr=127.0.0.1:1", "list", "-format=json"});
   EXPECT_TRUE(ran.out.starts_with("{")) << ran.out;
   EXPECT_TRUE(run_with({"kv", "set", "-rpc-addr=127.0.0.1:1", "a"}).out.starts_with("Too few"));
 }
 
-TEST(Commands, LeaveWithANameStopsNobody) {
+TEST(Commands, LeaveRejectsAName) {
   const Ran ran = run_with({"leave", "-rpc-addr=127.0.0.1:1", "web-1"});
   EXPECT_EQ(ran.status, 1);
   EXPECT_TRUE(ran.out.starts_with("leave takes no name")) << ran.out;

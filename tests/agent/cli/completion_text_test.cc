@@ -25,7 +25,7 @@ std::vector<Command> some_commands() {
   return commands;
 }
 
-TEST(CompletionText, OfBash) {
+TEST(CompletionText, BashScriptListsCommandsFlagsAndValues) {
   const std::string script = bash_completion(some_commands());
   EXPECT_NE(script.find("compgen -W 'one two'"), std::string::npos);
   EXPECT_NE(script.find("one) flags='-all -format -out -tag' ;;"), std::string::npos);
@@ -34,7 +34,7 @@ TEST(CompletionText, OfBash) {
   EXPECT_NE(script.find("'one -tag') return ;;"), std::string::npos);
 }
 
-TEST(CompletionText, OfZsh) {
+TEST(CompletionText, ZshScriptListsAndEscapesFlags) {
   const std::string script = zsh_completion(some_commands());
   EXPECT_TRUE(script.starts_with("#compdef starling\n"));
   EXPECT_NE(script.find(R"('one:The first'\''s')"), std::string::npos);
@@ -44,7 +44,7 @@ TEST(CompletionText, OfZsh) {
   EXPECT_NE(script.find("'*-tag=[A tag.]:key=value: '"), std::string::npos);
 }
 
-TEST(CompletionText, OfFish) {
+TEST(CompletionText, FishScriptListsAndEscapesFlags) {
   const std::string script = fish_completion(some_commands());
   EXPECT_NE(script.find(R"(-n __fish_use_subcommand -a one -d 'The first\'s')"), std::string::npos);
   EXPECT_NE(script.find("-n '__fish_seen_subcommand_from one' -o format -x -a 'text json'"),
@@ -53,7 +53,7 @@ TEST(CompletionText, OfFish) {
   EXPECT_NE(script.find(" -o all -d"), std::string::npos);
 }
 
-TEST(CompletionText, KnowsEveryCommandAndFlag) {
+TEST(CompletionText, CoversEveryCommandAndFlag) {
   const std::vector<Command> commands = all_commands();
   for (const std::string& script :
        {bash_completion(commands), zsh_completion(commands), fish_completion(commands)}) {
@@ -66,7 +66,7 @@ TEST(CompletionText, KnowsEveryCommandAndFlag) {
   }
 }
 
-// What bash proposes for a line of words, the last of which is being typed.
+// Returns bash's completions for the last of `words`.
 std::string proposed(std::string_view words) {
   const test::TemporaryDirectory directory;
   const std::string script = directory.path("completion");
@@ -83,7 +83,7 @@ std::string proposed(std::string_view words) {
   return line;
 }
 
-TEST(CompletionText, BashProposesWhatFits) {
+TEST(CompletionText, BashCompletesCommandsFlagsAndValues) {
   EXPECT_EQ(proposed("starling memb"), "members");
   EXPECT_EQ(proposed("starling members -wa"), "-watch");
   EXPECT_EQ(proposed("starling members -format j"), "json");

@@ -4,7 +4,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(ConfigCommand, SoundFiles) {
+TEST(ConfigCommand, AcceptsValidFiles) {
   const test::TemporaryDirectory directory;
   directory.write("a.json", R"({"node_name":"a","rejoin_after_leave":true})");
   const std::string file = directory.write("b.txt", R"({"tags":{"x":"y"}})");
@@ -14,7 +14,7 @@ TEST(ConfigCommand, SoundFiles) {
             "Warning: 'RejoinAfterLeave' enabled without snapshot file\nConfiguration is valid!\n");
 }
 
-TEST(ConfigCommand, FaultsOfEveryFile) {
+TEST(ConfigCommand, ReportsErrorsOfEveryFile) {
   const test::TemporaryDirectory directory;
   directory.write("a.json", "{\n\"nod\": 1}");
   directory.write("b.json", "{\n\n\"protocol\": \"x\"}");
@@ -25,7 +25,7 @@ TEST(ConfigCommand, FaultsOfEveryFile) {
       << outcome.out;
 }
 
-TEST(ConfigCommand, WhatCannotWorkTogether) {
+TEST(ConfigCommand, RejectsInvalidLogLevel) {
   const test::TemporaryDirectory directory;
   const std::string file = directory.write("a.json", R"({"log_level":"loud"})");
   const Outcome outcome = run_command(config_command(), {"check", file});
@@ -34,7 +34,7 @@ TEST(ConfigCommand, WhatCannotWorkTogether) {
             "Invalid log level: LOUD. Valid log levels are: [TRACE DEBUG INFO WARN ERR]\n");
 }
 
-TEST(ConfigCommand, AsJson) {
+TEST(ConfigCommand, PrintsResultAsJson) {
   const test::TemporaryDirectory directory;
   const std::string good = directory.write("a.json", R"({"rejoin_after_leave":true})");
   EXPECT_EQ(run_command(config_command(), {"check", "-format=json", good}).out,
@@ -46,15 +46,16 @@ TEST(ConfigCommand, AsJson) {
   EXPECT_EQ(nlohmann::json::parse(outcome.out)["valid"], false);
 }
 
-TEST(ConfigCommand, WantsCheckAndAPath) {
+TEST(ConfigCommand, RequiresCheckAndAPath) {
   for (const auto& arguments : {std::vector<std::string>{}, {"check"}, {"show", "x"}}) {
     const Outcome outcome = run_command(config_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
-    EXPECT_TRUE(outcome.out.starts_with("What to do must be said")) << outcome.out;
+    EXPECT_TRUE(outcome.out.starts_with("The subcommand 'check' and at least one path"))
+        << outcome.out;
   }
 }
 
-TEST(ConfigCommand, WhatNoAgentStartsWith) {
+TEST(ConfigCommand, ReportsErrorsThatWouldFailStartup) {
   const test::TemporaryDirectory directory;
   const std::string keyring = directory.write("keyring", R"(["KEY"])");
   const std::vector<std::pair<std::string, std::string>> cases{
@@ -64,7 +65,7 @@ TEST(ConfigCommand, WhatNoAgentStartsWith) {
       {R"("dns_addr": "8600")", "dns_addr: "},
       {R"("http_addr": "7380")", "http_addr: "},
       {R"("http_addr": ":7380", "http_auth_file": "/no/such")", "http_auth_file: "},
-      {R"("http_addr": ":7380", "http_tls_key": ")" + keyring + '"', "belong together"},
+      {R"("http_addr": ":7380", "http_tls_key": ")" + keyring + '"', "must be set together"},
       {R"("keyring_file": ")" + keyring + '"', "illegal base64"},
       {R"("encrypt_key": "YWJj")", "key size"},
       {R"("protocol": 9)", "too high"},

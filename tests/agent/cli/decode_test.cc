@@ -7,7 +7,7 @@ Outcome decode(const std::vector<std::string>& arguments) {
   return run_command(decode_command(), arguments);
 }
 
-TEST(DecodeCommand, ShowsADatagram) {
+TEST(DecodeCommand, PrintsDatagramAsJson) {
   const Outcome outcome = decode({"--udp", "0b81a55365714e6f07"});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out,
@@ -16,7 +16,7 @@ TEST(DecodeCommand, ShowsADatagram) {
   EXPECT_EQ(outcome.err, "");
 }
 
-TEST(DecodeCommand, SaysWhatIsBad) {
+TEST(DecodeCommand, ReportsLayerFieldAndOffsetOfError) {
   const Outcome outcome = decode({"-tcp=0a0000"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.err, "Bad stream: encryption: length: truncated at byte 1\n");
@@ -26,7 +26,7 @@ TEST(DecodeCommand, SaysWhatIsBad) {
   EXPECT_EQ(printed["error"]["offset"], 1);
 }
 
-TEST(DecodeCommand, ComplainsInJsonWhereThatIsWanted) {
+TEST(DecodeCommand, PrintsErrorsAsJsonWithJsonFormat) {
   const Outcome bad = decode({"-format=json", "-tcp=0a0000"});
   EXPECT_EQ(bad.err, "{\"error\":\"Bad stream: encryption: length: truncated at byte 1\"}\n");
   EXPECT_EQ(nlohmann::json::parse(bad.out)["error"]["layer"], "encryption");
@@ -36,7 +36,7 @@ TEST(DecodeCommand, ComplainsInJsonWhereThatIsWanted) {
   EXPECT_TRUE(file.err.starts_with("{\"error\":\"Error reading capture: ")) << file.err;
 }
 
-TEST(DecodeCommand, KeysAndLabel) {
+TEST(DecodeCommand, DecodesWithKeyAndLabel) {
   const auto vectors =
       nlohmann::json::parse(std::ifstream(STARLING_SOURCE_DIR "/tests/vectors/memberlist.json"));
   for (const auto& vector : vectors["vectors"]) {
@@ -53,7 +53,7 @@ TEST(DecodeCommand, KeysAndLabel) {
   FAIL() << "no such vector";
 }
 
-TEST(DecodeCommand, RefusesWrongUse) {
+TEST(DecodeCommand, RejectsInvalidArguments) {
   EXPECT_EQ(decode({}).status, 1);
   EXPECT_EQ(decode({"-udp", "00", "-tcp", "00"}).status, 1);
   EXPECT_EQ(decode({"-udp", "0x"}).err, "Error decoding: not hexadecimal\n");

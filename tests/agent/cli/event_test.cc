@@ -3,12 +3,12 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(EventCommand, AsRecorded) {
+TEST(EventCommand, MatchesRecordedSerfOutput) {
   expect_same("cli:event", event_command());
   expect_same("cli:event_nopayload_nocoalesce", event_command());
 }
 
-TEST(EventCommand, WrongArguments) {
+TEST(EventCommand, RejectsWrongArgumentCount) {
   EXPECT_TRUE(run_command(event_command(), {})
                   .out.starts_with("An event name must be specified.\n\nUsage: starling event"));
   const Outcome outcome = run_command(event_command(), {"a", "b", "c"});
@@ -17,12 +17,13 @@ TEST(EventCommand, WrongArguments) {
       "Too many command line arguments. Only a name and payload must be specified.\n\nUsage: "));
 }
 
-TEST(EventCommand, WarnsOfAnOptionThatBecomesThePayload) {
+TEST(EventCommand, WarnsIfPayloadLooksLikeAnOption) {
   const auto warns = [](const char* payload) {
     return run_command(event_command(), {"-rpc-addr=127.0.0.1:1", "deploy", payload})
         .err.contains("Options come before the name");
   };
-  for (const char* payload : {"-order=fifo", "--early"}) EXPECT_TRUE(warns(payload)) << payload;
+  for (const char* payload : {"-order=fifo", "--optimistic"})
+    EXPECT_TRUE(warns(payload)) << payload;
   for (const char* payload : {"", "-", "--", "-1", "-=", "order"})
     EXPECT_FALSE(warns(payload)) << payload;
 }
@@ -42,19 +43,18 @@ TEST(EventCommand, PublishesInOrder) {
   EXPECT_EQ(
       outcome({"-format=json", "deploy"}).out,
       "{\"event\":\"deploy\",\"order\":\"fifo\",\"topic\":\"web\",\"id\":1766000000123456}\n");
-  EXPECT_EQ(run_command(event_command(), {"-topic=web", "deploy"}).out,
-            "-topic is for ordered events: give their -order, too\n");
+  EXPECT_EQ(run_command(event_command(), {"-topic=web", "deploy"}).out, "-topic requires -order\n");
 }
 
-// Without an agent: one of Serf's would not complain.
-TEST(EventCommand, AGossipRuleThatIsNone) {
+// The client validates the rule itself, because a Serf agent would not.
+TEST(EventCommand, RejectsInvalidGossipRule) {
   const Outcome unknown = run_command(event_command(), {"-gossip=nonsense", "deploy"});
   EXPECT_EQ(unknown.status, 1);
   EXPECT_TRUE(unknown.out.starts_with("Unknown gossip rule: nonsense. It must be auto, count, "))
       << unknown.out;
   const Outcome number = run_command(event_command(), {"-gossip=decay:2", "deploy"});
   EXPECT_EQ(number.status, 1);
-  EXPECT_TRUE(number.out.starts_with("Wrong number in gossip rule decay:2: "));
+  EXPECT_TRUE(number.out.starts_with("Invalid number in gossip rule decay:2: "));
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 namespace starling::agent::cli {
 namespace {
 
-// Two events and a gap, then the agent is gone.
+// Runs the command against an agent that sends two events and a gap, then exits.
 Outcome followed(const std::string& topic, std::vector<std::string> more = {}) {
   std::string answers, requests;
   append(requests, RequestHeader{.command = "handshake", .sequence = 1});
@@ -34,7 +34,7 @@ Outcome followed(const std::string& topic, std::vector<std::string> more = {}) {
   return run_command(follow_command(), more);
 }
 
-TEST(FollowCommand, ShowsALineForEachEvent) {
+TEST(FollowCommand, PrintsOneLinePerEvent) {
   const Outcome outcome = followed("web");
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.out,
@@ -45,7 +45,7 @@ TEST(FollowCommand, ShowsALineForEachEvent) {
   EXPECT_TRUE(followed("").out.starts_with("web  16  a  deploy"));
 }
 
-TEST(FollowCommand, ShowsWhatBecomesOfEarlyEvents) {
+TEST(FollowCommand, OptimisticShowsTentativeVoidAndConfirmed) {
   std::string answers, requests;
   append(requests, RequestHeader{.command = "handshake", .sequence = 1});
   append(requests, HandshakeRequest{.version = 1});
@@ -71,8 +71,8 @@ TEST(FollowCommand, ShowsWhatBecomesOfEarlyEvents) {
                                      .name = "charge",
                                      .payload = "42"});
   OneShotServer server(answers, requests.size());
-  const std::vector<std::string> arguments{"-rpc-addr=" + server.address(), "-early", "-count=4",
-                                           "bill"};
+  const std::vector<std::string> arguments{"-rpc-addr=" + server.address(), "-optimistic",
+                                           "-count=4", "bill"};
   EXPECT_EQ(run_command(follow_command(), arguments).out,
             "tentative  5  a  charge  42\n"
             "tentative  6  a  charge  42\n"
@@ -80,22 +80,21 @@ TEST(FollowCommand, ShowsWhatBecomesOfEarlyEvents) {
             "confirmed  9  a  charge  42  (was 5)\n");
 }
 
-TEST(FollowCommand, AsJson) {
+TEST(FollowCommand, PrintsJson) {
   const std::string out = followed("web", {"-format=json"}).out;
   EXPECT_TRUE(out.starts_with("{\"event\":\"ordered\",\"id\":16,")) << out;
   EXPECT_NE(out.find("\n{\"after\":16,\"before\":19,\"event\":\"gap\","), std::string::npos) << out;
 }
 
-TEST(FollowCommand, EndsAfterSoManyLines) {
+TEST(FollowCommand, ExitsAfterCountLines) {
   const Outcome outcome = followed("web", {"-count=1"});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out, "16  a  deploy  v\\x1b[1m\n");
 }
 
-TEST(FollowCommand, WrongArguments) {
-  EXPECT_EQ(run_command(follow_command(), {"-after=x"}).out,
-            "-after wants the id of an event, a number\n");
-  EXPECT_TRUE(run_command(follow_command(), {"a", "b"}).out.starts_with("There is one topic at"));
+TEST(FollowCommand, RejectsInvalidArguments) {
+  EXPECT_EQ(run_command(follow_command(), {"-after=x"}).out, "-after must be a numeric event id\n");
+  EXPECT_TRUE(run_command(follow_command(), {"a", "b"}).out.starts_with("At most one topic can"));
 }
 
 }  // namespace

@@ -3,17 +3,18 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(ForceLeaveCommand, AsRecorded) {
+TEST(ForceLeaveCommand, MatchesSerfRecording) {
   expect_same("cli:forceleave_unknown", force_leave_command());
 }
 
-TEST(ForceLeaveCommand, WantsOneName) {
+TEST(ForceLeaveCommand, RequiresExactlyOneName) {
   const Outcome outcome = run_command(force_leave_command(), {"a", "b"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_TRUE(outcome.out.starts_with("A node name must be specified to force leave.\n\nUsage: "));
 }
 
-// Answers a handshake, then a list of members, then perhaps the force-leave.
+// Runs force-leave -strict against a server that responds to the handshake, the member list request
+// and the force-leave request.
 Outcome strictly(const std::string& name, const std::vector<std::string>& members) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
@@ -27,17 +28,17 @@ Outcome strictly(const std::string& name, const std::vector<std::string>& member
   return run_command(force_leave_command(), {"-rpc-addr=" + server.address(), "-strict", name});
 }
 
-TEST(ForceLeaveCommand, StrictlyWantsAKnownName) {
+TEST(ForceLeaveCommand, StrictRejectsUnknownMember) {
   const Outcome unknown = strictly("x", {});
   EXPECT_EQ(unknown.status, 1);
   EXPECT_EQ(unknown.out, "");
-  EXPECT_EQ(unknown.err, "Error force leaving: no member is known by the name \"x\"\n");
+  EXPECT_EQ(unknown.err, "Error force leaving: unknown member \"x\"\n");
   const Outcome known = strictly("x", {"x"});
   EXPECT_EQ(known.status, 0);
   EXPECT_EQ(known.err, "");
 }
 
-TEST(ForceLeaveCommand, StrictErrorsGoToTheStandardError) {
+TEST(ForceLeaveCommand, StrictErrorsGoToStderr) {
   const Outcome outcome =
       run_command(force_leave_command(), {"-rpc-addr=127.0.0.1:1", "-strict", "x"});
   EXPECT_EQ(outcome.status, 1);

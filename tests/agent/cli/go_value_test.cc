@@ -7,7 +7,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(GoValue, MemberEventAsSerfShowsIt) {
+TEST(GoValue, FormatsMemberEventLikeSerf) {
   std::string record;
   append(record, MemberEventRecord{.event = "member-update",
                                    .members = {{.name = "a",
@@ -25,7 +25,7 @@ TEST(GoValue, MemberEventAsSerfShowsIt) {
             "\"x\":\"1\"}}}\n");
 }
 
-TEST(GoValue, NilAndLargeNumbers) {
+TEST(GoValue, FormatsNilAndUnsignedNumbers) {
   std::string record;
   append(record, UserEventRecord{.time = 128, .name = "n", .payload = "", .coalesce = true});
   EXPECT_EQ(*format_event(as_bytes(record)),
@@ -33,7 +33,7 @@ TEST(GoValue, NilAndLargeNumbers) {
             "\tPayload: <nil>\n");
 }
 
-TEST(GoValue, WrongInputIsAnError) {
+TEST(GoValue, RejectsMalformedInput) {
   EXPECT_FALSE(format_event(as_bytes("\x81\xa1x\xc1")));
   EXPECT_FALSE(format_event(as_bytes("\x05")));
   std::string deep = "\x81\xa1x";

@@ -31,7 +31,7 @@ TEST(HostCommand, SendsNameTagsAndAddress) {
   }
 }
 
-TEST(HostCommand, SendsTheProcess) {
+TEST(HostCommand, SendsProcessId) {
   std::string answers = greeting(), expected;
   append(answers, ResponseHeader{.error = "", .sequence = 2});
   append(expected, RequestHeader{.command = "handshake", .sequence = 1});
@@ -45,20 +45,20 @@ TEST(HostCommand, SendsTheProcess) {
   EXPECT_EQ(server.received(), expected);
   for (const char* const pid : {"0", "-5"}) {
     EXPECT_EQ(run_command(host_command(), {"web", "-pid", pid}).out,
-              "Error: -pid must be the number of a process\n");
+              "Error: -pid must be a positive process ID\n");
   }
 }
 
-TEST(HostCommand, RefusalsReachTheUser) {
+TEST(HostCommand, PrintsAgentError) {
   std::string answers = greeting();
-  append(answers, ResponseHeader{.error = "this member is hosted already", .sequence = 2});
+  append(answers, ResponseHeader{.error = "member is already hosted", .sequence = 2});
   OneShotServer server(answers, 1);
   const Outcome outcome = run_command(host_command(), {"gw", "-rpc-addr=" + server.address()});
-  EXPECT_EQ(outcome.out, "Error hosting gw: this member is hosted already\n");
+  EXPECT_EQ(outcome.out, "Error hosting gw: member is already hosted\n");
   EXPECT_EQ(outcome.status, 1);
 }
 
-TEST(HostCommand, WrongUse) {
+TEST(HostCommand, RejectsInvalidArguments) {
   for (const std::vector<std::string>& arguments :
        std::vector<std::vector<std::string>>{{}, {"a", "b"}, {"a", "-tag", "x=y", "b"}}) {
     const Outcome outcome = run_command(host_command(), arguments);

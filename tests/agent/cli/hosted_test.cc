@@ -23,7 +23,7 @@ Outcome hosted(const std::string& error, const std::vector<std::string>& argumen
   return run_command(hosted_command(), all);
 }
 
-TEST(HostedCommand, TextAndJson) {
+TEST(HostedCommand, PrintsTextAndJson) {
   EXPECT_EQ(hosted("", {}).out, "gw  127.0.0.1:7946  alive  role=web\n");
   const Outcome json = hosted("", {"-format=json"});
   EXPECT_EQ(json.status, 0);
@@ -32,7 +32,7 @@ TEST(HostedCommand, TextAndJson) {
   EXPECT_EQ(members[0]["name"], "gw");
 }
 
-TEST(HostedCommand, Errors) {
+TEST(HostedCommand, PrintsAgentError) {
   const Outcome outcome = hosted("Unsupported command", {});
   EXPECT_EQ(outcome.out, "Error retrieving hosted members: Unsupported command\n");
   EXPECT_EQ(outcome.status, 1);

@@ -3,12 +3,12 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(InfoCommand, AsRecorded) {
+TEST(InfoCommand, MatchesSerfRecording) {
   expect_same("cli:info", info_command());
   expect_same("cli:info_enc", info_command());
 }
 
-TEST(InfoCommand, Json) {
+TEST(InfoCommand, PrintsJson) {
   nlohmann::json exchange = rpc_exchange("cli:info");
   exchange["command"].push_back("-format=json");
   const Outcome outcome = replay(exchange, info_command());
@@ -17,7 +17,7 @@ TEST(InfoCommand, Json) {
   EXPECT_EQ(shown, exchange["response"].back()["decoded"]);
 }
 
-TEST(InfoCommand, WrongFormat) {
+TEST(InfoCommand, RejectsUnknownFormat) {
   nlohmann::json exchange = rpc_exchange("cli:info");
   exchange["command"].push_back("-format=xml");
   const Outcome outcome = replay(exchange, info_command());

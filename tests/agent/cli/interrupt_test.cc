@@ -18,12 +18,12 @@ TEST(InterruptDescriptor, BecomesReadableAndSwallowsTheSignal) {
     raise(SIGINT);
     EXPECT_TRUE(readable(interrupt));
   }
-  // Answered above: it does not end the program now, nor does the next one see it.
+  // The signal was consumed above: it neither terminates the program nor reaches the next instance.
   const InterruptDescriptor next;
   EXPECT_FALSE(readable(next));
 }
 
-TEST(InterruptDescriptor, TheSecondInterruptEndsTheProgram) {
+TEST(InterruptDescriptor, SecondSignalTerminatesProgram) {
   EXPECT_EXIT(
       {
         const InterruptDescriptor interrupt;

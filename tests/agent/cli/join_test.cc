@@ -3,7 +3,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(JoinCommand, AsRecorded) {
+TEST(JoinCommand, MatchesSerfRecording) {
   expect_same("cli:join", join_command());
   expect_same("cli:join_replay", join_command());
   expect_same("cli:join_fail", join_command());
@@ -20,21 +20,21 @@ Outcome replayed_with(std::string_view name, const std::string& flag) {
   return run_command(join_command(), arguments);
 }
 
-TEST(JoinCommand, AsJson) {
+TEST(JoinCommand, PrintsJson) {
   EXPECT_EQ(replayed_with("cli:join", "-format=json").out, "{\"reached\":2}\n");
   const Outcome failed = replayed_with("cli:join_fail", "-format=json");
   EXPECT_EQ(failed.status, 1);
   EXPECT_TRUE(nlohmann::json::parse(failed.out).contains("error"));
 }
 
-TEST(JoinCommand, StrictErrorsGoToTheStandardError) {
+TEST(JoinCommand, StrictErrorsGoToStderr) {
   const Outcome failed = replayed_with("cli:join_fail", "-strict");
   EXPECT_EQ(failed.status, 1);
   EXPECT_EQ(failed.out, "");
   EXPECT_TRUE(failed.err.starts_with("Error joining the cluster: "));
 }
 
-TEST(JoinCommand, WantsAnAddress) {
+TEST(JoinCommand, RequiresAnAddress) {
   const Outcome outcome = run_command(join_command(), {});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_TRUE(

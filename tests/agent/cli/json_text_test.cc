@@ -15,11 +15,11 @@ std::string members_json(const std::vector<MemberInfo>& members) {
   return out.str();
 }
 
-TEST(JsonText, NoMembersIsNull) {
+TEST(JsonText, EmptyMemberListIsNull) {
   EXPECT_EQ(members_json({}), "{\n  \"members\": null\n}");
 }
 
-TEST(JsonText, EmptyTagsAndEscapes) {
+TEST(JsonText, PrintsEmptyTagsAndEscapesLikeGo) {
   const MemberInfo member{.name = "<a>",
                           .address = IpAddress::v4(127, 0, 0, 1),
                           .port = 1,

@@ -5,7 +5,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(KeygenCommand, ThirtyTwoBytesInBase64) {
+TEST(KeygenCommand, PrintsRandom32ByteKeyInBase64) {
   const Outcome first = run_command(keygen_command(), {});
   EXPECT_EQ(first.status, 0);
   EXPECT_EQ(first.out.size(), 45U);
@@ -13,14 +13,14 @@ TEST(KeygenCommand, ThirtyTwoBytesInBase64) {
   EXPECT_NE(first.out, run_command(keygen_command(), {}).out);
 }
 
-TEST(KeygenCommand, AsJson) {
+TEST(KeygenCommand, PrintsJson) {
   const Outcome outcome = run_command(keygen_command(), {"-format=json"});
   EXPECT_EQ(nlohmann::json::parse(outcome.out)["key"].get<std::string>().size(), 44u);
   EXPECT_EQ(run_command(keygen_command(), {"-format=xml"}).status, 1);
 }
 
-// The halves belong together.
-TEST(KeygenCommand, APairForSequencersThatSign) {
+// The public key must verify a signature made with the private key.
+TEST(KeygenCommand, SignGeneratesMatchingKeyPair) {
   EXPECT_TRUE(run_command(keygen_command(), {"-sign"}).out.starts_with("sequencer_key:    "));
   const Outcome outcome = run_command(keygen_command(), {"-sign", "-format=json"});
   const auto pair = nlohmann::json::parse(outcome.out);

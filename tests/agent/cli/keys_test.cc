@@ -11,8 +11,8 @@ std::vector<std::string> sorted_lines(const std::string& text) {
   return lines;
 }
 
-// Go prints members and keys in random order.
-TEST(KeysCommand, AsRecorded) {
+// Serf prints members and keys in random order, so the lines are compared sorted.
+TEST(KeysCommand, MatchesSerfRecording) {
   for (const char* name :
        {"cli:keys_list", "cli:keys_install_bad", "cli:keys_install", "cli:keys_list_ok",
         "cli:keys_install_ok", "cli:keys_use_ok", "cli:keys_use_missing", "cli:keys_remove_ok",
@@ -27,7 +27,7 @@ TEST(KeysCommand, AsRecorded) {
   }
 }
 
-TEST(KeysCommand, OneActionAtATime) {
+TEST(KeysCommand, RequiresExactlyOneAction) {
   const Outcome two = run_command(keys_command(), {"-list", "-use", "x"});
   EXPECT_EQ(two.status, 1);
   EXPECT_EQ(two.out, "Only one of -install, -use, -remove, or -list allowed\n");

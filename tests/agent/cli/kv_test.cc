@@ -9,7 +9,7 @@ const KvAnswer two{.entries = {{.key = "web/limit", .value = "20", .writer = "a"
                    .numbers = 1,
                    .others = 1};
 
-// What the command prints when the agent answers so.
+// Runs the command against an agent that sends this response.
 Outcome kv(const KvAnswer& answer, const std::string& error, std::vector<std::string> arguments) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
@@ -27,12 +27,12 @@ TEST(KvCommand, PrintsValues) {
   EXPECT_EQ(kv(two, "", {"sum", "web/"}).out, "20\n");
 }
 
-TEST(KvCommand, SaysWhatIsWritten) {
+TEST(KvCommand, ConfirmsWrites) {
   EXPECT_EQ(kv(two, "", {"set", "a", "1"}).out, "Key 'a' set\n");
   EXPECT_EQ(kv(two, "", {"delete", "a"}).out, "Key 'a' deleted\n");
 }
 
-TEST(KvCommand, AsJson) {
+TEST(KvCommand, PrintsJson) {
   EXPECT_EQ(kv({.entries = {two.entries[0]}}, "", {"-format=json", "get", "web/limit"}).out,
             "{\"key\":\"web/limit\",\"value\":\"20\",\"writer\":\"a\",\"id\":5}\n");
   const auto list = nlohmann::json::parse(kv(two, "", {"-format=json", "list"}).out);
@@ -41,16 +41,16 @@ TEST(KvCommand, AsJson) {
             "{\"total\":20,\"numbers\":1,\"others\":1}\n");
 }
 
-TEST(KvCommand, TellsWhatTheAgentRefuses) {
+TEST(KvCommand, ReportsAgentErrors) {
   const Outcome outcome = kv({}, "there is no key 'a'", {"get", "a"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out, "") << "a script would take it for the value";
+  EXPECT_EQ(outcome.out, "") << "a script would mistake the error for the value";
   EXPECT_EQ(outcome.err, "Error in get: there is no key 'a'\n");
   EXPECT_EQ(kv({}, "there is no key 'a'", {"delete", "a"}).out,
             "Error in delete: there is no key 'a'\n");
 }
 
-TEST(KvCommand, RefusesWhatItDoesNotUnderstand) {
+TEST(KvCommand, RejectsInvalidArguments) {
   for (const std::vector<std::string>& arguments : {std::vector<std::string>{},
                                                     {"double", "a"},
                                                     {"get"},
@@ -60,7 +60,7 @@ TEST(KvCommand, RefusesWhatItDoesNotUnderstand) {
   }
 }
 
-TEST(KvCommand, WatchesUntilTheAgentEnds) {
+TEST(KvCommand, WatchRunsUntilAgentExits) {
   std::string answers, requests;
   for (const std::uint64_t sequence : {1, 2, 2}) {
     append(answers, ResponseHeader{.error = "", .sequence = sequence});

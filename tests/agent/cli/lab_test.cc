@@ -7,23 +7,23 @@ Outcome lab(const std::vector<std::string>& arguments) {
   return run_command(lab_command(), arguments);
 }
 
-TEST(LabCommand, ComparesRules) {
+TEST(LabCommand, PrintsOneRowPerRule) {
   const Outcome outcome = lab({"-members=100", "-gossip=auto,count", "-runs=3"});
   EXPECT_EQ(outcome.status, 0) << outcome.out;
   EXPECT_NE(outcome.out.find("\nauto"), std::string::npos) << outcome.out;
   EXPECT_NE(outcome.out.find("\ncount"), std::string::npos) << outcome.out;
 }
 
-TEST(LabCommand, ComplainsAboutItsFlags) {
+TEST(LabCommand, RejectsInvalidFlagsAndArguments) {
   EXPECT_EQ(lab({"-churn=1k"}).out,
-            "Error: -churn: more than half of 1000 members would be away at a time\n");
+            "Error: -churn: more than half of 1000 members would be down at the same time\n");
   EXPECT_EQ(lab({"-gossip=x"}).status, 1);
   const Outcome extra = lab({"now"});
   EXPECT_EQ(extra.status, 1);
   EXPECT_TRUE(extra.out.starts_with("lab takes no arguments\n"));
 }
 
-TEST(LabCommand, PrintsNothingButJsonWhenAskedTo) {
+TEST(LabCommand, JsonFormatPrintsOnlyJson) {
   const Outcome outcome = lab({"-members=50", "-gossip=auto", "-runs=2", "-format=json"});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(nlohmann::json::parse(outcome.out)["results"][0]["members"], 50);

@@ -3,7 +3,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(LeaveCommand, AsRecorded) {
+TEST(LeaveCommand, MatchesSerfRecording) {
   expect_same("cli:leave_auth", leave_command());
   expect_same("cli:auth_none_leave", leave_command());
 }

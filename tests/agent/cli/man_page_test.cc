@@ -5,12 +5,12 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(ManPage, TextIsShownAsItIs) {
+TEST(ManPage, EscapesTroffSyntax) {
   EXPECT_EQ(troff_text("a-b\\c"), "a\\-b\\ec");
   EXPECT_EQ(troff_text(".TH x\n'y"), "\\&.TH x\n\\&'y");
 }
 
-TEST(ManPage, OfACommand) {
+TEST(ManPage, CommandPageHasNameSynopsisDescriptionAndOptions) {
   static std::string text;
   FlagSet flags;
   flags.text({"format", "text|json", "How to\nprint."}, text);
@@ -27,7 +27,7 @@ TEST(ManPage, OfACommand) {
             std::string::npos);
 }
 
-TEST(ManPage, EveryCommandAndFlagHasItsPlace) {
+TEST(ManPage, CoversEveryCommandAndFlag) {
   const std::vector<Command> commands = all_commands();
   const std::string overview = man_overview(commands);
   for (const Command& command : commands) {

@@ -7,19 +7,19 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(ManCommand, PrintsAPage) {
+TEST(ManCommand, PrintsOverviewOrCommandPage) {
   EXPECT_EQ(run_command(man_command(), {}).out, man_overview(all_commands()));
   EXPECT_EQ(run_command(man_command(), {"members"}).out, man_page(members_command()));
 }
 
-TEST(ManCommand, RefusesWhatThereIsNot) {
+TEST(ManCommand, FailsOnUnknownCommandOrUnwritableDirectory) {
   const Outcome outcome = run_command(man_command(), {"nonsense"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_TRUE(outcome.out.starts_with("There is no command \"nonsense\".\n"));
+  EXPECT_TRUE(outcome.out.starts_with("Unknown command \"nonsense\".\n"));
   EXPECT_EQ(run_command(man_command(), {"-dir=/proc/none"}).status, 1);
 }
 
-TEST(ManCommand, WritesThemAll) {
+TEST(ManCommand, DirWritesAllPages) {
   const test::TemporaryDirectory directory;
   const std::filesystem::path pages = directory.path("man1");
   EXPECT_EQ(run_command(man_command(), {"-dir=" + pages.string()}).status, 0);

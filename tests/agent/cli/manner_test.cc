@@ -1,4 +1,4 @@
-// How every command tells its errors: as Serf, with -strict, and in JSON.
+// Tests how every command reports errors: by default (as Serf does), with -strict, and in JSON.
 #include <map>
 #include <sstream>
 
@@ -26,7 +26,7 @@ Said said(const std::string& command, Words arguments) {
   return {status, out.str(), err.str()};
 }
 
-// What makes a command of those that talk to an agent ask it; nobody listens there.
+// The commands that connect to an agent, each with the positional arguments that it requires.
 const std::map<std::string, Words>& askers() {
   static const std::map<std::string, Words> all{
       {"event", {"deploy"}}, {"explain", {"x"}},    {"follow", {}},       {"force-leave", {"x"}},
@@ -38,7 +38,7 @@ const std::map<std::string, Words>& askers() {
   };
   return all;
 }
-// Flags without which they would not.
+// Additional flags that a command needs to reach the point of connecting.
 Words needed(const std::string& command) {
   if (command == "keys") return {"-list"};
   if (command == "tags") return {"-set=a=b"};
@@ -63,11 +63,11 @@ std::string error_in(const std::string& text) {
   return document["error"];
 }
 
-TEST(Manner, EveryCommandThatTakesStrictIsInTheTable) {
+TEST(ErrorOutput, TableListsEveryCommandWithStrictFlag) {
   for (const Command& command : all_commands()) {
     const bool strict = std::ranges::any_of(
         command.help.flags, [](const FlagDescription& flag) { return flag.text.name == "strict"; });
-    // What render makes is a file, not an answer in some format.
+    // render writes a file and has no -format flag.
     const bool answers = strict && command.name != "render";
     EXPECT_EQ(answers, askers().contains(std::string(command.name))) << command.name;
   }
@@ -75,21 +75,21 @@ TEST(Manner, EveryCommandThatTakesStrictIsInTheTable) {
 
 class Askers : public testing::TestWithParam<std::string> {};
 
-TEST_P(Askers, SayAsSerfThatNobodyAnswers) {
+TEST_P(Askers, PrintConnectionErrorToStdoutByDefault) {
   const Said plain = said(GetParam(), asking(GetParam(), {}));
   EXPECT_EQ(plain.status, 1);
   EXPECT_TRUE(plain.out.starts_with("Error connecting to starling agent: ")) << plain.out;
   EXPECT_EQ(plain.err, "");
 }
 
-TEST_P(Askers, SayItStrictlyOnTheStandardError) {
+TEST_P(Askers, PrintConnectionErrorToStderrWithStrict) {
   const Said strict = said(GetParam(), asking(GetParam(), {"-strict"}));
   EXPECT_EQ(strict.status, 1);
   EXPECT_EQ(strict.out, "");
   EXPECT_TRUE(strict.err.starts_with("Error connecting to starling agent: ")) << strict.err;
 }
 
-TEST_P(Askers, SayItInJson) {
+TEST_P(Askers, PrintConnectionErrorAsJson) {
   const Said json = said(GetParam(), asking(GetParam(), {"-format=json"}));
   EXPECT_EQ(json.status, 1);
   EXPECT_TRUE(error_in(json.out).starts_with("Error connecting")) << json.out;
@@ -100,7 +100,7 @@ TEST_P(Askers, SayItInJson) {
   EXPECT_TRUE(error_in(strict.err).starts_with("Error connecting")) << strict.err;
 }
 
-TEST_P(Askers, RefuseAnUnknownFlagInEveryManner) {
+TEST_P(Askers, RejectUnknownFlagInEveryMode) {
   const Said plain = said(GetParam(), {"-nonsense"});
   EXPECT_EQ(plain.status, 1);
   EXPECT_EQ(plain.err, "flag provided but not defined: -nonsense\n");
@@ -120,8 +120,8 @@ TEST_P(Askers, RefuseAnUnknownFlagInEveryManner) {
   }
 }
 
-TEST_P(Askers, RefuseAnUnknownFormat) {
-  // info, members, query and hosted ask the agent first, as Serf's do.
+TEST_P(Askers, RejectUnknownFormat) {
+  // As in Serf, these commands connect to the agent before they check the format.
   const Words late{"hosted", "info", "members", "query"};
   if (std::ranges::find(late, GetParam()) != late.end()) return;
   const Said plain = said(GetParam(), asking(GetParam(), {"-format=yaml"}));
@@ -132,9 +132,10 @@ TEST_P(Askers, RefuseAnUnknownFormat) {
   EXPECT_NE(strict.err.find("nvalid output format \"yaml\""), std::string::npos) << strict.err;
 }
 
-TEST_P(Askers, RefuseMissingArgumentsInEveryManner) {
-  if (askers().at(GetParam()).empty() && needed(GetParam()).empty()) return;  // they need none
-  if (GetParam() == "top") return;                                            // nor does this one
+TEST_P(Askers, RejectMissingArgumentsInEveryMode) {
+  // no required arguments
+  if (askers().at(GetParam()).empty() && needed(GetParam()).empty()) return;
+  if (GetParam() == "top") return;  // -count is optional
   const Said plain = said(GetParam(), {});
   EXPECT_EQ(plain.status, 1);
   EXPECT_NE(plain.out.find("Usage: starling " + GetParam()), std::string::npos) << plain.out;
@@ -161,7 +162,7 @@ std::vector<std::string> names() {
 INSTANTIATE_TEST_SUITE_P(All, Askers, testing::ValuesIn(names()),
                          [](const auto& name) { return camel(name.param); });
 
-TEST(Manner, APayloadThatLooksLikeAFlagIsOne) {
+TEST(ErrorOutput, FlagAfterEventNameIsThePayload) {
   const Said plain = said("event", {"-rpc-addr=127.0.0.1:1", "deploy", "-strict"});
   EXPECT_TRUE(plain.err.starts_with("Warning: \"-strict\" is the payload.")) << plain.err;
   EXPECT_TRUE(plain.out.starts_with("Error connecting")) << plain.out;

@@ -30,14 +30,14 @@ Printed print(const std::string& format, const std::vector<std::string>& names) 
   return {status, out.str()};
 }
 
-TEST(MemberPrinter, Columns) {
+TEST(MemberPrinter, AlignsColumns) {
   const std::string rest =
       "127.0.0.1:7946  alive  a=1,b=2  Protocol Version: 5  Available Protocol Range: [2, 5]\n";
   EXPECT_EQ(print("text", {"x", "long"}).out, "x     " + rest + "long  " + rest);
   EXPECT_EQ(print("text", {}).out, "\n");
 }
 
-TEST(MemberPrinter, JsonComesAtOnce) {
+TEST(MemberPrinter, WritesJsonImmediately) {
   std::ostringstream out;
   Console console{.out = out, .err = out};
   MemberPrinter printer(console, "json", false);
@@ -48,7 +48,7 @@ TEST(MemberPrinter, JsonComesAtOnce) {
   EXPECT_EQ(print("json", {}).out, "{\n  \"members\": null\n}\n");
 }
 
-TEST(MemberPrinter, JsonThatBreaksOffIsStillJson) {
+TEST(MemberPrinter, IncompleteJsonListIsValidJson) {
   for (const bool strict : {false, true}) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err, .strict = strict, .json = true};
@@ -62,14 +62,14 @@ TEST(MemberPrinter, JsonThatBreaksOffIsStillJson) {
   }
 }
 
-TEST(MemberPrinter, AListThatNeverBeganIsOnlyAnError) {
+TEST(MemberPrinter, FailureBeforeFirstMemberPrintsOnlyTheError) {
   std::ostringstream out, err;
   Console console{.out = out, .err = err, .json = true};
   EXPECT_EQ(MemberPrinter(console, "json", false).fail("it is gone"), 1);
   EXPECT_EQ(out.str(), "{\"error\":\"it is gone\"}\n");
 }
 
-TEST(MemberPrinter, ColumnsThatBreakOffAreNotShown) {
+TEST(MemberPrinter, IncompleteColumnsAreDiscarded) {
   std::ostringstream out, err;
   Console console{.out = out, .err = err};
   MemberPrinter printer(console, "text", false);
@@ -78,7 +78,7 @@ TEST(MemberPrinter, ColumnsThatBreakOffAreNotShown) {
   EXPECT_EQ(out.str(), "it is gone\n");
 }
 
-TEST(MemberPrinter, OtherFormatsAreRefused) {
+TEST(MemberPrinter, RejectsUnknownFormat) {
   const Printed printed = print("xml", {"x"});
   EXPECT_EQ(printed.status, 1);
   EXPECT_EQ(printed.out, "Encoding error: Invalid output format \"xml\"\n");

@@ -3,7 +3,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(MembersCommand, AsRecorded) {
+TEST(MembersCommand, MatchesSerfRecording) {
   expect_same("cli:members_role", members_command());
   expect_same("cli:members_badregex", members_command());
   expect_same("cli:members_none", members_command());
@@ -18,7 +18,7 @@ TEST(MembersCommand, TagsAreSorted) {
   EXPECT_EQ(outcome.sent, from_hex(exchange["request_stream_hex"]));
 }
 
-TEST(MembersCommand, DetailedAndJson) {
+TEST(MembersCommand, PrintsDetailedTextAndJson) {
   nlohmann::json exchange = rpc_exchange("cli:members_role");
   exchange["command"] = {"serf", "members", "-tag", "role=db", "-detailed"};
   EXPECT_EQ(replay(exchange, members_command()).out,
@@ -46,7 +46,7 @@ TEST(MembersCommand, DetailedAndJson) {
 )");
 }
 
-TEST(MembersCommand, Errors) {
+TEST(MembersCommand, ReportsConnectionAndFormatErrors) {
   const nlohmann::json wrong_token = rpc_exchange("cli:auth_wrong");
   EXPECT_EQ(replay(wrong_token, members_command()).out,
             "Error connecting to starling agent: Invalid authentication token\n");
@@ -62,7 +62,8 @@ TEST(MembersCommand, Errors) {
             "Encoding error: Invalid output format \"xml\"\n");
 }
 
-// A member is there, then failed and another has come, then the agent goes.
+// Runs members -watch. The first list has member a alive, the second has a failed and b alive, and
+// then the agent disconnects.
 Outcome watched(const std::vector<std::string>& flags) {
   const std::string no_tags(1, '\x80');
   std::string answers, requests;
@@ -87,7 +88,7 @@ Outcome watched(const std::vector<std::string>& flags) {
   return run_command(members_command(), arguments);
 }
 
-TEST(MembersCommand, AListThatBreaksOffIsNoSuccess) {
+TEST(MembersCommand, IncompleteListExitsWithError) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
@@ -102,7 +103,7 @@ TEST(MembersCommand, AListThatBreaksOffIsNoSuccess) {
   EXPECT_TRUE(shown["error"].get<std::string>().starts_with("Error retrieving members: "));
 }
 
-TEST(MembersCommand, WatchesWhatChanges) {
+TEST(MembersCommand, WatchPrintsChanges) {
   const Outcome json = watched({"-format=json", "-strict"});
   EXPECT_EQ(json.status, 1);
   EXPECT_TRUE(json.err.starts_with("{\"error\":\"Error retrieving members: ")) << json.err;

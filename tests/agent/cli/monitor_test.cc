@@ -3,13 +3,13 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(MonitorCommand, UnknownLevelAsRecorded) {
+TEST(MonitorCommand, UnknownLevelMatchesSerfRecording) {
   expect_same("cli:monitor_bad", monitor_command());
 }
 
-// A conversation put together from recorded pieces: both subscriptions accepted, one log line and
-// one event, then the agent is gone.
-TEST(MonitorCommand, ShowsLogsAndEventsUntilTheAgentEnds) {
+// The session is assembled from recorded pieces: the agent accepts both subscriptions, sends one
+// event and one log line, and disconnects.
+TEST(MonitorCommand, PrintsLogsAndEventsUntilAgentDisconnects) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
@@ -29,7 +29,7 @@ TEST(MonitorCommand, ShowsLogsAndEventsUntilTheAgentEnds) {
             "remote side has exited or crashed.\n");
 }
 
-TEST(MonitorCommand, AsJson) {
+TEST(MonitorCommand, PrintsJson) {
   std::string answers, requests;
   for (const std::uint64_t sequence : {1, 2, 3}) {
     append(answers, ResponseHeader{.error = "", .sequence = sequence});

@@ -3,14 +3,14 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(QueryCommand, AsRecorded) {
+TEST(QueryCommand, MatchesSerfRecording) {
   expect_same("cli:query", query_command());
   expect_same("cli:query_json", query_command());
   expect_same("cli:query_default", query_command());
   expect_same("cli:query_internal", query_command());
 }
 
-TEST(QueryCommand, WrongArguments) {
+TEST(QueryCommand, RejectsInvalidArguments) {
   const auto first_line = [](const std::vector<std::string>& arguments) {
     const Outcome outcome = run_command(query_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
@@ -26,7 +26,7 @@ TEST(QueryCommand, WrongArguments) {
             "invalid value \"soon\" for flag -timeout: parse error\n");
 }
 
-// An agent that answers the recorded query with these records instead.
+// Returns the bytes of an agent that accepts the query and sends these records.
 std::string query_answers(const std::vector<QueryRecord>& records) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
@@ -45,7 +45,7 @@ Outcome run_with_records(const std::vector<QueryRecord>& records,
   return run_command(query_command(), arguments);
 }
 
-TEST(QueryCommand, ShowsAnswersWithoutTheirLastNewline) {
+TEST(QueryCommand, TextStripsTrailingNewlineOfResponse) {
   const Outcome outcome = run_with_records(
       {{"a", "", "ack"}, {"a", "one\ntwo\n", "response"}, {"b", "", "response"}, {"", "", "done"}},
       {"load"});
@@ -57,7 +57,7 @@ TEST(QueryCommand, ShowsAnswersWithoutTheirLastNewline) {
             "Query 'load' dispatched\nResponse from 'b': x\nTotal Responses: 1\n");
 }
 
-TEST(QueryCommand, JsonKeepsTheNewline) {
+TEST(QueryCommand, JsonKeepsTrailingNewline) {
   EXPECT_EQ(run_with_records({{"b", "x\n", "response"}, {"a", "<1>", "response"}, {"", "", "done"}},
                              {"-format=json", "load"})
                 .out,
@@ -65,7 +65,7 @@ TEST(QueryCommand, JsonKeepsTheNewline) {
             "    \"b\": \"x\\n\"\n  }\n}\n");
 }
 
-TEST(QueryCommand, NobodysAcksAndAnswersAreNotShown) {
+TEST(QueryCommand, IgnoresRecordsWithoutSender) {
   const std::vector<QueryRecord> records{
       {"a", "", "ack"}, {"", "", "ack"}, {"", "", "response"}, {"", "", "ack"}, {"", "", "done"}};
   EXPECT_EQ(run_with_records(records, {"load"}).out,
@@ -74,12 +74,12 @@ TEST(QueryCommand, NobodysAcksAndAnswersAreNotShown) {
             "{\n  \"Acks\": [\n    \"a\"\n  ],\n  \"Responses\": {}\n}\n");
 }
 
-TEST(QueryCommand, AnAgentThatGoesAwayIsAFailure) {
+TEST(QueryCommand, FailsIfAgentDisconnects) {
   OneShotServer server(query_answers({{"a", "", "ack"}}), 1);
   EXPECT_EQ(run_command(query_command(), {"-rpc-addr=" + server.address(), "load"}).status, 1);
 }
 
-TEST(QueryCommand, StrictlyItSaysThatTheAgentHasGone) {
+TEST(QueryCommand, StrictAndJsonReportLostConnection) {
   const auto lost = [](const std::vector<std::string>& flags) {
     OneShotServer server(query_answers({{"a", "", "ack"}}), 1);
     std::vector<std::string> arguments{"-rpc-addr=" + server.address()};
@@ -87,15 +87,15 @@ TEST(QueryCommand, StrictlyItSaysThatTheAgentHasGone) {
     arguments.push_back("load");
     return run_command(query_command(), arguments);
   };
-  EXPECT_EQ(lost({}).out, "Query 'load' dispatched\nAck from 'a'\n");  // as Serf
+  EXPECT_EQ(lost({}).out, "Query 'load' dispatched\nAck from 'a'\n");  // as in Serf
   const Outcome strict = lost({"-strict"});
   EXPECT_EQ(strict.status, 1);
-  EXPECT_TRUE(strict.err.starts_with("The agent went away: ")) << strict.err;
+  EXPECT_TRUE(strict.err.starts_with("Lost connection to the agent: ")) << strict.err;
   const Outcome json = lost({"-format=json"});
-  EXPECT_TRUE(json.out.starts_with("{\"error\":\"The agent went away: ")) << json.out;
+  EXPECT_TRUE(json.out.starts_with("{\"error\":\"Lost connection to the agent: ")) << json.out;
 }
 
-TEST(QueryCommand, AWrongFormatIsNoticedBeforeTheQuery) {
+TEST(QueryCommand, RejectsUnknownFormatBeforeSendingQuery) {
   OneShotServer server(query_answers({}), SIZE_MAX);
   const Outcome outcome =
       run_command(query_command(), {"-rpc-addr=" + server.address(), "-format=z", "load"});

@@ -5,9 +5,9 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(ReachabilityCommand, AsRecorded) {
+TEST(ReachabilityCommand, MatchesSerfRecording) {
   expect_same("cli:reach", reachability_command());
-  // The recorded times of the verbose form differ.
+  // The verbose output contains timings, so it cannot be compared exactly.
   const nlohmann::json exchange = rpc_exchange("cli:reach_v");
   const auto start = std::chrono::steady_clock::now();
   const Outcome outcome = replay(exchange, reachability_command());
@@ -24,7 +24,7 @@ TEST(ReachabilityCommand, AsRecorded) {
   EXPECT_TRUE(outcome.out.ends_with(" sec\nSuccessfully contacted all live nodes\n"));
 }
 
-// Members a, b alive and c failed; acks come from these.
+// Runs the command with members a and b alive and c failed. `acks` names the members that ack.
 Outcome run_with_acks(const std::vector<std::string>& acks) {
   MembersMirror members;
   members.apply(joined("a"));
@@ -48,7 +48,7 @@ Outcome run_with_acks(const std::vector<std::string>& acks) {
   return run_command(reachability_command(), {"-rpc-addr=" + server.address()});
 }
 
-TEST(ReachabilityCommand, NamesWhoIsMissing) {
+TEST(ReachabilityCommand, ListsLiveMembersWithoutAck) {
   const Outcome outcome = run_with_acks({"a"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_TRUE(
@@ -57,7 +57,7 @@ TEST(ReachabilityCommand, NamesWhoIsMissing) {
   EXPECT_EQ(std::ranges::count(outcome.out, '*'), 5);
 }
 
-TEST(ReachabilityCommand, NamesWhoIsTooMany) {
+TEST(ReachabilityCommand, ListsAcksFromNonLiveMembers) {
   const Outcome outcome = run_with_acks({"a", "b", "c"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_NE(
@@ -65,7 +65,7 @@ TEST(ReachabilityCommand, NamesWhoIsTooMany) {
       std::string::npos);
 }
 
-TEST(ReachabilityCommand, NoticesWhoAnswersTwice) {
+TEST(ReachabilityCommand, ReportsDuplicateAcks) {
   const Outcome outcome = run_with_acks({"a", "a"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_NE(outcome.out.find("Duplicate response from 'a'\n"), std::string::npos);

@@ -6,7 +6,8 @@
 namespace starling::agent::cli {
 namespace {
 
-// What an agent answers: the first list is of who has the tag svc.web, the second of the role.
+// Runs `render` against a fake agent. The first list holds the members with the tag svc.web, the
+// second those with the role.
 Outcome render(const std::vector<std::vector<MemberView>>& lists,
                std::vector<std::string> arguments) {
   std::string answers;
@@ -21,7 +22,7 @@ Outcome render(const std::vector<std::vector<MemberView>>& lists,
   return run_command(render_command(), arguments);
 }
 
-TEST(RenderCommand, MakesAFileOfWhoIsUp) {
+TEST(RenderCommand, RendersInstancesThatAreUp) {
   const std::string directory = ::testing::TempDir() + "render-" + std::to_string(getpid());
   const std::string wanted = directory + ".mustache", made = directory + ".conf";
   std::ofstream(wanted)
@@ -43,7 +44,7 @@ TEST(RenderCommand, MakesAFileOfWhoIsUp) {
   EXPECT_EQ(outcome.status, 0) << outcome.out << outcome.err;
   EXPECT_EQ(read_text_file(made), "a 10.0.0.1:8080;b 10.0.0.1:8080;d 10.0.0.1;");
 
-  // Capitals are as good as small letters.
+  // Service names are case-insensitive.
   std::vector<std::string> capitals = arguments;
   capitals.front() = "-service=WEB";
   EXPECT_EQ(render({{member("b", up), member("c", down)}, {}}, capitals).status, 0);
@@ -55,18 +56,18 @@ TEST(RenderCommand, MakesAFileOfWhoIsUp) {
   // A partition must not take a site down.
   const Outcome empty = render({{}, {}}, arguments);
   EXPECT_EQ(empty.status, 1);
-  EXPECT_NE(empty.out.find("stays as it is"), std::string::npos) << empty.out;
+  EXPECT_NE(empty.out.find("unchanged (see -allow-empty)"), std::string::npos) << empty.out;
   EXPECT_EQ(read_text_file(made), "a 10.0.0.1:8080;d 10.0.0.1;");
   std::remove(wanted.c_str());
   std::remove(made.c_str());
 }
 
-TEST(RenderCommand, SaysWhatItNeeds) {
+TEST(RenderCommand, RejectsMissingOrInvalidFlags) {
   EXPECT_EQ(run_command(render_command(), {"-service=web"}).status, 1);
   const std::vector<std::string> enough{"-service=we b", "-template=t", "-out=o"};
-  EXPECT_TRUE(run_command(render_command(), enough).out.starts_with("A service has letters"));
+  EXPECT_TRUE(run_command(render_command(), enough).out.starts_with("Invalid service name"));
   EXPECT_TRUE(run_command(render_command(), {"-service=web", "-template=t", "-out=o", "-wait=1s"})
-                  .out.starts_with("-wait: It must be two times"));
+                  .out.starts_with("-wait: expected MIN:MAX"));
 }
 
 }  // namespace

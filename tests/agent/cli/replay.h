@@ -1,7 +1,8 @@
-// A recorded conversation with a real agent, played back to one of our commands.
+// Replays a recorded RPC session of a real Serf agent against a starling command.
 //
-// Loads an exchange of tests/vectors/serf-rpc.json, answers on a loopback socket with the recorded
-// bytes, keeps what the command sent, and runs the command with its arguments. One thread serves.
+// Loads an exchange from tests/vectors/serf-rpc.json, serves the recorded responses on a loopback
+// socket, runs the command with the recorded arguments, and captures the bytes that it sends. The
+// server runs on its own thread.
 #pragma once
 
 #include <cstdlib>
@@ -35,11 +36,12 @@ inline nlohmann::json rpc_exchange(std::string_view name) {
   for (const nlohmann::json& exchange : all["exchanges"]) {
     if (exchange["name"] == name) return exchange;
   }
-  ADD_FAILURE() << "no exchange " << name;
+  ADD_FAILURE() << "no recorded exchange named " << name;
   return {};
 }
 
-// Sends `answer` to the first client, reads `expect_bytes` or until the client is done.
+// Sends a fixed response to the first client, then reads until it has `expect_bytes` or the client
+// disconnects.
 class OneShotServer {
  public:
   OneShotServer(std::string answer, std::size_t expect_bytes)
@@ -73,7 +75,7 @@ class OneShotServer {
   OneShotServer& operator=(const OneShotServer&) = delete;
 
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  // What the client sent; call after the client has ended.
+  // Returns the bytes that the client sent. Call only after the client has finished.
   const std::string& received() {
     finish();
     return received_;
@@ -82,7 +84,7 @@ class OneShotServer {
  private:
   void finish() {
     if (thread_.joinable()) {
-      shutdown(listener_, SHUT_RDWR);  // in case nobody came
+      shutdown(listener_, SHUT_RDWR);  // unblocks accept() if no client connected
       thread_.join();
     }
   }
@@ -107,7 +109,7 @@ inline Outcome run_command(const Command& command, const std::vector<std::string
   return {status, out.str(), err.str(), {}};
 }
 
-// Runs `command` with the recorded arguments against the recorded answers.
+// Runs `command` with the recorded arguments against the recorded responses.
 inline Outcome replay(const nlohmann::json& exchange, const Command& command) {
   OneShotServer server(from_hex(exchange["response_stream_hex"]),
                        from_hex(exchange["request_stream_hex"]).size());
@@ -120,7 +122,7 @@ inline Outcome replay(const nlohmann::json& exchange, const Command& command) {
   return outcome;
 }
 
-// Status, output and request bytes are all as recorded.
+// Expects the exit status, the output and the request bytes to match the recording.
 inline void expect_same(std::string_view name, const Command& command) {
   const nlohmann::json exchange = rpc_exchange(name);
   const Outcome outcome = replay(exchange, command);

@@ -3,7 +3,7 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(RpcClient, RecordsBeforeAnAnswerAreKept) {
+TEST(RpcClient, QueuesRecordsThatArriveBeforeAResponse) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
@@ -26,7 +26,7 @@ TEST(RpcClient, RecordsBeforeAnAnswerAreKept) {
   }
 }
 
-TEST(RpcClient, AnswersWithoutABodyWhenAuthenticationIsMissing) {
+TEST(RpcClient, AuthenticationErrorHasNoBody) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "Authentication required", .sequence = 2});
@@ -36,12 +36,12 @@ TEST(RpcClient, AnswersWithoutABodyWhenAuthenticationIsMissing) {
   EXPECT_EQ(client->stats().error(), "Authentication required");
 }
 
-TEST(RpcClient, SaysWhyTheAgentHungUp) {
+TEST(RpcClient, ReturnsHeaderErrorIfAgentThenDisconnects) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "Unsupported command", .sequence = 2});
   const auto error_of = [&](auto&& ask) {
-    OneShotServer server(answers, 60);  // what comes after it is not read any more
+    OneShotServer server(answers, 60);  // the server closes after reading 60 bytes
     auto client = RpcClient::connect(server.address(), "");
     EXPECT_TRUE(client);
     return client ? ask(*client).error() : "";
@@ -59,7 +59,7 @@ TEST(RpcClient, SaysWhyTheAgentHungUp) {
 TEST(RpcClient, GarbageAndEndOfStreamAreErrors) {
   {
     OneShotServer server("\xc1", 1000);
-    EXPECT_EQ(RpcClient::connect(server.address(), "").error(), "bad answer from the agent");
+    EXPECT_EQ(RpcClient::connect(server.address(), "").error(), "invalid response from the agent");
   }
   OneShotServer server("\x82", 10);
   EXPECT_EQ(RpcClient::connect(server.address(), "").error(), "client closed");

@@ -3,13 +3,13 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(RttCommand, AsRecorded) {
+TEST(RttCommand, MatchesSerfRecording) {
   expect_same("cli:rtt", rtt_command());
   expect_same("cli:rtt2", rtt_command());
   expect_same("cli:rtt_unknown", rtt_command());
 }
 
-TEST(RttCommand, Json) {
+TEST(RttCommand, PrintsJson) {
   nlohmann::json exchange = rpc_exchange("cli:rtt2");
   exchange["command"].insert(exchange["command"].begin() + 2, "-format=json");
   const Outcome outcome = replay(exchange, rtt_command());
@@ -20,7 +20,7 @@ TEST(RttCommand, Json) {
   EXPECT_NEAR(shown["rtt_ns"].get<double>(), 584'000, 500);
 }
 
-TEST(RttCommand, WantsOneNodeOrTwo) {
+TEST(RttCommand, RequiresOneOrTwoNodes) {
   for (const std::vector<std::string>& arguments :
        {std::vector<std::string>{}, std::vector<std::string>{"a", "b", "c"}}) {
     const Outcome outcome = run_command(rtt_command(), arguments);

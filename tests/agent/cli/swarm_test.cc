@@ -7,21 +7,20 @@ Outcome swarm(const std::vector<std::string>& arguments) {
   return run_command(swarm_command(), arguments);
 }
 
-TEST(SwarmCommand, RunsASwarm) {
-  // It bounds how long things take, and others may have the processors for longer.
+TEST(SwarmCommand, RunsScenarioAndExitsWithZero) {
+  // Retry: a busy machine can make the swarm miss its time bounds.
   Outcome outcome;
   for (int tries = 0; tries < 3 && outcome.status != 0; ++tries) {
-    outcome =
-        swarm({"-members=20", "-engines=2", "-period=200ms", "-no-view", "-acts", "update 2"});
+    outcome = swarm({"-members=20", "-engines=2", "-probe-interval=200ms", "-no-view", "-scenario",
+                     "update 2"});
   }
   EXPECT_EQ(outcome.status, 0) << outcome.out;
-  EXPECT_NE(outcome.out.find("passed: 1 of 1 acts"), std::string::npos) << outcome.out;
+  EXPECT_NE(outcome.out.find("passed: 1 of 1 steps"), std::string::npos) << outcome.out;
 }
 
-TEST(SwarmCommand, ComplainsAboutItsFlags) {
-  EXPECT_EQ(swarm({"-engines=1"}).out,
-            "Error: engines is 1, it must be at least 2 and at most 4096\n");
-  EXPECT_EQ(swarm({"-acts=dance"}).out, "Error: act \"dance\": no such act\n");
+TEST(SwarmCommand, RejectsInvalidFlagsAndArguments) {
+  EXPECT_EQ(swarm({"-engines=1"}).out, "Error: engines must be between 2 and 4096, got 1\n");
+  EXPECT_EQ(swarm({"-scenario=dance"}).out, "Error: step \"dance\": unknown step\n");
   EXPECT_EQ(swarm({"-members=x"}).status, 1);
   const Outcome extra = swarm({"now"});
   EXPECT_EQ(extra.status, 1);

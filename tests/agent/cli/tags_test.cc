@@ -3,19 +3,19 @@
 namespace starling::agent::cli {
 namespace {
 
-TEST(TagsCommand, AsRecorded) {
+TEST(TagsCommand, MatchesSerfRecording) {
   const nlohmann::json exchange = rpc_exchange("cli:tags");
   const Outcome outcome = replay(exchange, tags_command());
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out, exchange["stdout"].get<std::string>());
-  // Go writes the tags in random order: compare the last request as a value.
+  // Serf encodes the tags in random order, so compare the decoded value of the last request.
   const std::string last = from_hex(exchange["request"].back()["hex"]);
   ASSERT_GE(outcome.sent.size(), last.size());
   const std::string ours = outcome.sent.substr(outcome.sent.size() - last.size());
   EXPECT_EQ(nlohmann::json::from_msgpack(ours), nlohmann::json::from_msgpack(last));
 }
 
-TEST(TagsCommand, OfAHostedMember) {
+TEST(TagsCommand, MemberFlagUpdatesHostedMember) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
@@ -31,7 +31,7 @@ TEST(TagsCommand, OfAHostedMember) {
   EXPECT_EQ(server.received(), expected);
 }
 
-TEST(TagsCommand, Errors) {
+TEST(TagsCommand, RejectsMissingOrInvalidTags) {
   EXPECT_TRUE(run_command(tags_command(), {}).out.starts_with("Usage: starling tags"));
   EXPECT_EQ(run_command(tags_command(), {"-set", "foo"}).out, "Error: Invalid tag: 'foo'\n");
 }

@@ -3,7 +3,7 @@
 namespace starling::agent::cli {
 namespace {
 
-// A handshake's answer and so many of stats.
+// Encodes a handshake response followed by `samples` stats responses.
 std::string answers(int looks) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
@@ -16,7 +16,7 @@ std::string answers(int looks) {
   return bytes;
 }
 
-TEST(TopCommand, PrintsALineForEachLook) {
+TEST(TopCommand, PrintsOneLinePerSample) {
   OneShotServer server(answers(2), SIZE_MAX);
   const Outcome outcome =
       run_command(top_command(), {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2"});
@@ -25,7 +25,7 @@ TEST(TopCommand, PrintsALineForEachLook) {
   EXPECT_TRUE(outcome.out.starts_with("a: 2 alive, 0 leaving, 1 failed, 0 left"));
 }
 
-TEST(TopCommand, PrintsAnObjectForEachLook) {
+TEST(TopCommand, PrintsOneJsonObjectPerSample) {
   OneShotServer server(answers(2), SIZE_MAX);
   const Outcome outcome =
       run_command(top_command(),
@@ -41,7 +41,7 @@ TEST(TopCommand, PrintsAnObjectForEachLook) {
   EXPECT_EQ(looks[1]["members"]["alive"], 2);
 }
 
-TEST(TopCommand, RefusesNonsense) {
+TEST(TopCommand, RejectsInvalidArguments) {
   EXPECT_EQ(run_command(top_command(), {"-interval=1ns"}).status, 1);
   EXPECT_EQ(run_command(top_command(), {"-count=0"}).out, "-count must be at least 1\n");
   EXPECT_EQ(run_command(top_command(), {"-format=xml"}).out, "Invalid output format \"xml\"\n");

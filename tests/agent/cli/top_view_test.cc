@@ -34,7 +34,7 @@ Stats answer(int pings, int bytes_out) {
           {"suspicions", {{"x", "2.000 s, by b, c"}}}};
 }
 
-TEST(TopView, AFrameFitsTheTerminal) {
+TEST(TopView, FrameFitsTerminalSize) {
   const TopStats figures = top_stats(answer(130, 9000), answer(100, 5000), 2s);
   const auto whole = top_frame(figures, {.columns = 100, .rows = 40}, false);
   std::string text;
@@ -44,7 +44,7 @@ TEST(TopView, AFrameFitsTheTerminal) {
             std::string::npos)
       << text;
   EXPECT_NE(text.find("2.000 s, by b, c"), std::string::npos) << text;
-  EXPECT_NE(text.find("4 came, 1.25 copies and 10.0 ids of each, 2 repaired, 0 lists"),
+  EXPECT_NE(text.find("4 delivered, 1.25 copies and 10.0 ids each, 2 repaired, 0 lists"),
             std::string::npos)
       << text;
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
@@ -55,26 +55,27 @@ TEST(TopView, AFrameFitsTheTerminal) {
   }
 }
 
-TEST(TopView, TheLongestSilences) {
+TEST(TopView, ShowsMissedHeartbeats) {
   Stats now = answer(130, 9000);
-  now["silences"] = {{"web-17", "480 ms, 12.000 s ago"}};
+  now["missed_heartbeats"] = {{"web-17", "480 ms, 12.000 s ago"}};
   std::string text;
   for (const std::string& line :
        top_frame(top_stats(now, Stats{}, 1s), {.columns = 100, .rows = 40}, false)) {
     text += line + "\n";
   }
   EXPECT_NE(text.find("480 ms, 12.000 s ago"), std::string::npos) << text;
-  EXPECT_EQ(top_json(top_stats(now, Stats{}, 1s))["silences"]["web-17"], "480 ms, 12.000 s ago");
+  EXPECT_EQ(top_json(top_stats(now, Stats{}, 1s))["missed_heartbeats"]["web-17"],
+            "480 ms, 12.000 s ago");
 }
 
-TEST(TopView, NothingIsNeededOfAnAnswer) {
+TEST(TopView, RendersEmptyStats) {
   const TopStats figures = top_stats({}, Stats{}, 1s);
   EXPECT_EQ(figures.members, 0u);
   EXPECT_FALSE(top_frame(figures, {}, false).empty());
   EXPECT_EQ(top_json(figures)["members"]["alive"], 0);
 }
 
-TEST(TopView, ALineAndAnObject) {
+TEST(TopView, FormatsSummaryLineAndJson) {
   const TopStats figures = top_stats(answer(130, 9000), answer(100, 5000), 2s);
   EXPECT_TRUE(top_line(figures).starts_with(
       "a: 6 alive, 1 leaving, 2 failed, 1 left, 1 suspected, health 1"));

@@ -32,7 +32,7 @@ const EventTrace deploy{.events = {{.name = "deploy",
                                     .time = 41,
                                     .payload_bytes = 57,
                                     .gossip = "auto",
-                                    .own = delivery_report("a", 12'398'000, "told")}},
+                                    .own = delivery_report("a", 12'398'000, "push")}},
                         .members = 1'000,
                         .asked = 5,
                         .reports = {delivery_report("web-3", 12'400'000, "sent"),
@@ -40,38 +40,38 @@ const EventTrace deploy{.events = {{.name = "deploy",
                                     delivery_report("c", 12'350'000, "asked"),
                                     {.member = "d", .has = false}}};
 
-TEST(TraceCommand, AddsUpWhatMembersTell) {
+TEST(TraceCommand, SummarizesDeliveryReports) {
   const Outcome outcome = shown(deploy, "", {"deploy"});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out,
             "event deploy, time 41, 57 bytes, auto, sent 12.4 s ago by web-3\n"
-            "asked 6 of 1 000 members: 4 have it, 1 do not know it, 1 did not answer\n"
-            "do not know it   d (joined later, or forgotten)\n"
+            "queried 6 of 1 000 members: 4 received it, 1 with no record, 1 did not respond\n"
+            "no record        d (joined later, or record expired)\n"
             "\n"
-            "it came after    50 %  3.0 ms   90 %  50 ms   99 %  50 ms   last  50 ms   "
-            "(within 0.4 ms)\n"
-            "it came by       asked 2, told 1\n"
-            "copies received  1.00, at most 1\n"
-            "ids received     10.0, at most 10\n"
-            "told unasked     5.00, at most 5\n"
-            "sent when asked  1.50, at most 3\n");
+            "latency          p50 3.0 ms   p90 50 ms   p99 50 ms   max 50 ms   "
+            "(uncertainty 0.4 ms)\n"
+            "received via     asked: 2, push: 1\n"
+            "copies received  mean 1.00, max 1\n"
+            "ids received     mean 10.0, max 10\n"
+            "pushed           mean 5.00, max 5\n"
+            "sent on request  mean 1.50, max 3\n");
 }
 
-TEST(TraceCommand, ListsEventsWithoutAName) {
+TEST(TraceCommand, ListsRecentEventsIfNoNameIsGiven) {
   EXPECT_EQ(shown(deploy, "", {}).out,
-            "deploy  time 41  57 bytes  auto  12.4 s ago  told  copies 1  ids 10\n");
+            "deploy  time 41  57 bytes  auto  12.4 s ago  push  copies 1  ids 10\n");
   EXPECT_EQ(shown({}, "", {}).out, "no recent events\n");
 }
 
-TEST(TraceCommand, AsJson) {
+TEST(TraceCommand, PrintsJson) {
   const auto json = nlohmann::json::parse(shown(deploy, "", {"-format=json", "deploy"}).out);
   EXPECT_EQ(json["events"][0]["name"], "deploy");
   EXPECT_EQ(json["asked"], 5);
-  EXPECT_EQ(json["tales"][1]["age_us"], 12'397'000);
-  EXPECT_EQ(json["tales"][3], (nlohmann::json{{"member", "d"}, {"has", false}}));
+  EXPECT_EQ(json["reports"][1]["age_us"], 12'397'000);
+  EXPECT_EQ(json["reports"][3], (nlohmann::json{{"member", "d"}, {"received", false}}));
 }
 
-TEST(TraceCommand, RefusesWhatItCannotDo) {
+TEST(TraceCommand, ReportsUnknownEventAndInvalidArguments) {
   EXPECT_EQ(shown({}, "no recent event has the name \"x\"", {"x"}).out,
             "Error tracing the event: no recent event has the name \"x\"\n");
   EXPECT_EQ(run_command(trace_command(), {"a", "b"}).status, 1);

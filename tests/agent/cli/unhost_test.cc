@@ -18,15 +18,15 @@ Outcome unhost(const std::string& error) {
   return outcome;
 }
 
-TEST(UnhostCommand, SaysThatTheMemberHasLeft) {
+TEST(UnhostCommand, ReportsThatMemberHasLeft) {
   const Outcome outcome = unhost("");
   EXPECT_EQ(outcome.out, "gw has left\n");
   EXPECT_EQ(outcome.status, 0);
 }
 
-TEST(UnhostCommand, Errors) {
+TEST(UnhostCommand, ReportsAgentErrorAndMissingName) {
   const Outcome outcome = unhost("no member \"gw\" is hosted here");
-  EXPECT_EQ(outcome.out, "Error letting gw go: no member \"gw\" is hosted here\n");
+  EXPECT_EQ(outcome.out, "Error unhosting gw: no member \"gw\" is hosted here\n");
   EXPECT_EQ(outcome.status, 1);
   EXPECT_TRUE(
       run_command(unhost_command(), {})

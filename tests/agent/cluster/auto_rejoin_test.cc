@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// An engine with a mirror of its members. Time is what the tests say it is.
+// An engine with a members mirror. The tests control the time that AutoRejoin sees.
 struct AutoRejoinFixture : EngineFixture {
   Log log{LogLevel::err, [](std::string_view) {}};
   Resolver resolver{loop};
@@ -34,55 +34,55 @@ struct AutoRejoinFixture : EngineFixture {
         {.configured = std::move(configured), .earlier = std::move(earlier), .seed = 3},
         [this] { ++found; });
   }
-  // One second later.
-  void look(AutoRejoin& auto_rejoin) {
+  // Advances the time by one second, ticks, and waits for the attempt to finish.
+  void tick(AutoRejoin& auto_rejoin) {
     now += 1s;
-    auto_rejoin.look(now, joined.size() - 1);
+    auto_rejoin.tick(now, joined.size() - 1);
     EXPECT_TRUE(run_until([&] { return !auto_rejoin.looking(); }));
   }
-  // How often somebody was looked for.
+  // Returns the number of completed dials.
   std::size_t looks() const {
     return static_cast<std::size_t>(std::ranges::count_if(log.ring(), [](const LogLine& line) {
-      return line.text.find("agent: Looked at") != std::string::npos;
+      return line.text.find("agent: Partition check of") != std::string::npos;
     }));
   }
 };
 
-TEST(AutoRejoin, FindsOthersAgain) {
+TEST(AutoRejoin, RejoinsThroughSnapshotMember) {
   AutoRejoinFixture other("b");
   AutoRejoinFixture f("a");
   AutoRejoin auto_rejoin = f.auto_rejoin({f.place(), "127.0.0.1:1"}, {other.place()});
-  for (int second = 0; second < 100 && f.joined.size() == 1; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 100 && f.joined.size() == 1; ++second) f.tick(auto_rejoin);
   EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
-  f.look(auto_rejoin);
+  f.tick(auto_rejoin);
   EXPECT_EQ(f.found, 1);
 }
 
-// The engine looks for failed members by itself, until it forgets them.
-TEST(AutoRejoin, FindsWhoWasForgotten) {
+// The engine reconnects to failed members only until it reaps them.
+TEST(AutoRejoin, RejoinsThroughReapedMember) {
   AutoRejoinFixture other("b");
   AutoRejoinFixture f("a");
   AutoRejoin auto_rejoin = f.auto_rejoin({});
-  for (int second = 0; second < 100; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 100; ++second) f.tick(auto_rejoin);
   EXPECT_EQ(f.looks(), 0U);
   auto_rejoin.remember(f.now, other.engine->transport().bound());
-  for (int second = 0; second < 100 && f.joined.size() == 1; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 100 && f.joined.size() == 1; ++second) f.tick(auto_rejoin);
   EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
 }
 
-TEST(AutoRejoin, DoesNotDialWhoIsThere) {
+TEST(AutoRejoin, DoesNotDialLiveMembers) {
   AutoRejoinFixture other("b");
   AutoRejoinFixture f("a");
   AutoRejoin auto_rejoin = f.auto_rejoin({f.place(), other.place()});
-  for (int second = 0; second < 100 && f.joined.size() < 2; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 100 && f.joined.size() < 2; ++second) f.tick(auto_rejoin);
   ASSERT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
   const std::size_t looks = f.looks();
-  for (int second = 0; second < 2000; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 2000; ++second) f.tick(auto_rejoin);
   EXPECT_EQ(f.looks(), looks);
 }
 
-// A name server that does not answer holds up neither the other names nor the next try.
-TEST(AutoRejoin, ANameThatHangsHoldsUpNothing) {
+// An unresponsive name server blocks neither the other names nor the next attempt.
+TEST(AutoRejoin, HungLookupDoesNotBlockOtherTargets) {
   AutoRejoinFixture other("b");
   AutoRejoinFixture f("a");
   const auto released = std::make_shared<std::atomic<bool>>(false);
@@ -98,7 +98,7 @@ TEST(AutoRejoin, ANameThatHangsHoldsUpNothing) {
        .seed = 3},
       [] {});
   EXPECT_TRUE(f.run_until([&] {
-    auto_rejoin.look(f.now += 1s, f.joined.size() - 1);
+    auto_rejoin.tick(f.now += 1s, f.joined.size() - 1);
     return f.joined.size() == 2;
   }));
   EXPECT_TRUE(auto_rejoin.looking());
@@ -106,37 +106,37 @@ TEST(AutoRejoin, ANameThatHangsHoldsUpNothing) {
   EXPECT_TRUE(f.run_until([&] { return !auto_rejoin.looking(); }));
 }
 
-TEST(AutoRejoin, JoinsIslands) {
+TEST(AutoRejoin, MergesPartitions) {
   AutoRejoinFixture b("b"), c("c");
   AutoRejoinFixture f("a");
   AutoRejoin first = f.auto_rejoin({b.place()});
-  for (int second = 0; second < 100 && f.joined.size() < 2; ++second) f.look(first);
+  for (int second = 0; second < 100 && f.joined.size() < 2; ++second) f.tick(first);
   ASSERT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
   AutoRejoin later = f.auto_rejoin({b.place(), c.place()});
-  for (int second = 0; second < 1000 && f.joined.size() < 3; ++second) f.look(later);
+  for (int second = 0; second < 1000 && f.joined.size() < 3; ++second) f.tick(later);
   EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 3; }));
 }
 
-// Nobody is there: the pauses grow to half a minute, and it goes on.
-TEST(AutoRejoin, GoesOnForEverButSlowly) {
+// With no reachable peer, the delay grows to 30 seconds and the attempts continue.
+TEST(AutoRejoin, BacksOffButRetriesUntilStopped) {
   AutoRejoinFixture f("a");
   AutoRejoin auto_rejoin = f.auto_rejoin({"127.0.0.1:1"});
-  for (int second = 0; second < 100; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 100; ++second) f.tick(auto_rejoin);
   const std::size_t early = f.looks();
   EXPECT_GE(early, 5U);
   EXPECT_LE(early, 12U);
-  for (int second = 0; second < 3000; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 3000; ++second) f.tick(auto_rejoin);
   const std::size_t later = f.looks() - early;
   EXPECT_GE(later, 100U);
   EXPECT_LE(later, 200U);
   auto_rejoin.stop();
-  for (int second = 0; second < 100; ++second) f.look(auto_rejoin);
+  for (int second = 0; second < 100; ++second) f.tick(auto_rejoin);
   EXPECT_EQ(f.looks(), early + later);
 }
 
-// All agents of a large cluster together: about once a second. An agent that misses more members
-// than there are is probably on the smaller island.
-TEST(AutoRejoin, IsRareWhereManyAre) {
+// A large cluster makes about one check per second in total. An agent with more missing members
+// than live peers is probably on the smaller side of a partition.
+TEST(AutoRejoin, MaximumDelayGrowsWithClusterSize) {
   AutoRejoinFixture f("a");
   const AutoRejoin auto_rejoin = f.auto_rejoin({"127.0.0.1:1"});
   EXPECT_EQ(auto_rejoin.pause_max(0, 0), 30s);

@@ -19,44 +19,45 @@ void answer_all(AwaitedAnswers& answers, std::string_view name) {
   answers.responses.answered(hash_name(name));
 }
 
-TEST(AwaitedAnswers, EverybodyHasToAnswerInEachWay) {
+TEST(AwaitedAnswers, CompleteAfterAllAcksAndResponses) {
   AwaitedAnswers answers = of_three();
   for (const char* name : {"a", "b", "b", "b"}) answer_all(answers, name);
   answers.acks.answered(hash_name("c"));
   EXPECT_FALSE(answers.complete());
   answers.responses.answered(hash_name("c"));
   EXPECT_TRUE(answers.complete());
-  EXPECT_FALSE(AwaitedAnswers().complete()) << "nothing is awaited: only the time-out ends it";
+  EXPECT_FALSE(AwaitedAnswers().complete())
+      << "with nothing awaited, only the timeout ends the query";
 }
 
-TEST(AwaitedAnswers, WhoGoesIsNotWaitedFor) {
+TEST(AwaitedAnswers, DepartedMemberIsNotAwaited) {
   AwaitedAnswers answers = of_three();
   answer_all(answers, "a");
-  answers.went("a");
+  answers.member_gone("a");
   answer_all(answers, "b");
-  EXPECT_FALSE(answers.complete()) << "a has answered before";
-  answers.went("c");
+  EXPECT_FALSE(answers.complete()) << "a had already responded";
+  answers.member_gone("c");
   EXPECT_TRUE(answers.complete());
 }
 
-TEST(AwaitedAnswers, WhoComesDoesNotStandForAnother) {
+TEST(AwaitedAnswers, NewMemberDoesNotCountForAnAwaitedOne) {
   AwaitedAnswers answers = of_three();
-  answers.came("new");
+  answers.member_joined("new");
   for (const char* name : {"a", "b", "new"}) answer_all(answers, name);
-  answers.went("new");
+  answers.member_gone("new");
   EXPECT_FALSE(answers.complete());
-  answers.went("c");
-  answers.came("c");
-  EXPECT_TRUE(answers.complete()) << "it may have missed the question";
+  answers.member_gone("c");
+  answers.member_joined("c");
+  EXPECT_TRUE(answers.complete()) << "c may have missed the query";
 }
 
-TEST(AwaitedAnswers, OfNamedMembersOnlyThoseCount) {
+TEST(AwaitedAnswers, OnlyTargetedMembersCount) {
   AwaitedAnswers answers;
   answers.acks = Kind(1);
-  answers.asked = {static_cast<std::uint64_t>(hash_name("a"))};
-  answers.went("b");
+  answers.targets = {static_cast<std::uint64_t>(hash_name("a"))};
+  answers.member_gone("b");
   EXPECT_FALSE(answers.complete());
-  answers.went("a");
+  answers.member_gone("a");
   EXPECT_TRUE(answers.complete());
 }
 

@@ -9,12 +9,12 @@ std::string error_of(CommandResult result, std::string_view text = "") {
   return command_error({.result = result, .text = text}, "too slow");
 }
 
-TEST(CommandError, NothingWhenItEndedWell) {
+TEST(CommandError, EmptyOnSuccess) {
   EXPECT_EQ(error_of(CommandResult::ok), "");
   EXPECT_EQ(error_of(CommandResult::already_left), "");
 }
 
-TEST(CommandError, EveryOtherResultSaysSomething) {
+TEST(CommandError, EveryFailureHasAMessage) {
   EXPECT_EQ(error_of(CommandResult::broadcast_timeout, "other"), "too slow");
   EXPECT_EQ(error_of(CommandResult::leave_in_progress), "Leave already in progress");
   EXPECT_EQ(error_of(CommandResult::name_taken, "in words"), "in words");

@@ -14,7 +14,7 @@ struct OrderingFixture : ServiceFixture {
       if (user != nullptr) ordered_broadcast.take(*user);
     };
   }
-  // The answer, or the error.
+  // Returns the response and the error.
   std::pair<Published, std::string> publish(const PublishRequest& request) {
     std::optional<std::pair<Published, std::string>> answer;
     service.publish(request, [&](const Published& published, const std::string& error) {
@@ -29,7 +29,7 @@ PublishRequest deploy_to(std::string topic, std::string order = "fifo") {
   return {.name = "deploy", .payload = "v1", .topic = std::move(topic), .order = std::move(order)};
 }
 
-TEST(Ordering, TellsItsOwnEventsInOrderAndRemembersThem) {
+TEST(Ordering, DeliversOwnEventsInOrderAndRetainsThem) {
   OrderingFixture f;
   std::vector<std::uint64_t> ids;
   for (const char* const topic : {"web", "db", "web"}) {
@@ -42,13 +42,13 @@ TEST(Ordering, TellsItsOwnEventsInOrderAndRemembersThem) {
   for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(f.ordered[i].place->id, ids[i]);
   EXPECT_EQ(f.ordered[0].payload, "v1");
   EXPECT_EQ(f.ordered[0].place->sender, "a");
-  EXPECT_GT(ids[0], 1'600'000'000'000'000u) << "an id is a time";
+  EXPECT_GT(ids[0], 1'600'000'000'000'000u) << "an id is a timestamp";
 
   EXPECT_EQ(f.service.published_lately({.topic = "web", .after = ids[0]}).size(), 1u);
   EXPECT_EQ(f.service.published_lately({.topic = "", .after = ids[0]}).size(), 2u);
   EXPECT_EQ(f.service.published_lately({.topic = "web", .after = ids[0] - 1}).size(), 2u);
   EXPECT_TRUE(f.service.published_lately({.topic = "web"}).empty());
-  // What was told before the agent started is not remembered, and nobody is left to guess that.
+  // Events from before the agent started are not retained, which is reported as a gap.
   const auto all = f.service.published_lately({.topic = "web", .after = ids[0] - 1'000'000'000});
   ASSERT_EQ(all.size(), 3u);
   EXPECT_EQ(all[0].kind_text(), "gap");
@@ -61,34 +61,34 @@ TEST(Ordering, TellsItsOwnEventsInOrderAndRemembersThem) {
   EXPECT_EQ(topics["web"]["last"], std::to_string(ids[2]));
 }
 
-TEST(Ordering, RefusesWithASentence) {
+TEST(Ordering, RejectsInvalidRequestsWithAnError) {
   OrderingFixture f;
   EXPECT_EQ(f.publish(deploy_to("web", "sorted")).second,
-            "unknown order \"sorted\": there are fifo, causal, time and total");
+            "unknown order \"sorted\": must be fifo, causal, time or total");
   PublishRequest large = deploy_to("web");
   large.payload = std::string(600, 'x');
   EXPECT_EQ(f.publish(large).second,
             "user event exceeds configured limit of 512 bytes before encoding");
-  // A sequencer would order it, and no engine gossip it.
+  // A sequencer would accept this event, but no engine would gossip it.
   large.order = "total";
   large.payload = std::string(490, 'x');
   EXPECT_EQ(f.publish(large).second,
             "encoded user event exceeds configured limit of 512 bytes after encoding");
   std::string error;
   f.service.topics({.skip = "web"}, [&](const Stats&, const std::string& why) { error = why; });
-  EXPECT_EQ(error, "nothing waits for a sequencer in topic \"web\"");
+  EXPECT_EQ(error, "no events are missing in total order topic \"web\"");
 }
 
-TEST(Ordering, ATopicThatWantsProofTakesNothingElse) {
+TEST(Ordering, VerifiedTopicRejectsUnsequencedEvents) {
   OrderingFixture f;
   f.config.order_verified = {"web"};
   EXPECT_TRUE(f.publish(deploy_to("web")).second.contains("send it in total order"));
   PublishRequest total = deploy_to("web", "total");
   total.fallback = true;
   total.timeout_ns = 1'000'000;
-  EXPECT_NE(f.publish(total).second, "") << "nobody would deliver it";
+  EXPECT_NE(f.publish(total).second, "") << "no member would deliver it";
   EXPECT_EQ(f.publish(deploy_to("db")).second, "");
-  // Nor does it believe others, with a stamp of theirs or without.
+  // Unsequenced events from other members are dropped too.
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
   encode_stamp({.topic = "web", .sender = "b", .mark = Hlc{9}, .first = Hlc{9}}, out);
@@ -97,8 +97,8 @@ TEST(Ordering, ATopicThatWantsProofTakesNothingElse) {
   EXPECT_EQ(f.ordered[0].place->topic, "db");
 }
 
-// The first event of a topic comes with a wrong token. Whether the agent asks the sequencer for it,
-// as it does for what was sent since it joined.
+// Receives a topic's first event with an invalid token. Returns whether the agent fetches it from
+// the sequencer, which it does for events sent since it joined.
 bool misses(OrderingFixture& f, Hlc mark) {
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
@@ -112,7 +112,7 @@ bool misses(OrderingFixture& f, Hlc mark) {
   return !ordering.missing().empty();
 }
 
-// A moment of the wall clock, with others before and after it.
+// Returns a wall clock time strictly between the preceding and following calls.
 Hlc a_moment_between() {
   std::this_thread::sleep_for(std::chrono::milliseconds(5));
   const Hlc moment = wall_clock();
@@ -120,7 +120,7 @@ Hlc a_moment_between() {
   return moment;
 }
 
-TEST(Ordering, WantsWhatWasSentSinceItFirstHadCompany) {
+TEST(Ordering, ExpectsEventsSentSinceFirstPeerJoined) {
   OrderingFixture f;
   f.ordered_broadcast.on_member({.status = MemberStatus::alive, .name = "b"});
   const Hlc sent = a_moment_between();
@@ -129,7 +129,7 @@ TEST(Ordering, WantsWhatWasSentSinceItFirstHadCompany) {
   EXPECT_TRUE(misses(f, sent));
 }
 
-TEST(Ordering, ItsOwnGuestsAreNoCompany) {
+TEST(Ordering, HostedMembersDoNotCountAsPeers) {
   OrderingFixture f;
   bool seen = false;
   f.on_event = [&](const Event& event) {
@@ -145,15 +145,14 @@ TEST(Ordering, ItsOwnGuestsAreNoCompany) {
   EXPECT_FALSE(misses(f, sent));
 }
 
-TEST(Ordering, TheTopicOfASender) {
+TEST(Ordering, AtSignTopicBecomesSenderName) {
   OrderingFixture f;
   EXPECT_EQ(f.publish(deploy_to("@")).second, "");
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
   EXPECT_EQ(f.ordered[0].place->topic, "a");
 }
 
-// An event that the engine refuses leaves no hole.
-TEST(Ordering, WhatWasNotSentIsNotMissed) {
+TEST(Ordering, EventRejectedByEngineLeavesNoGap) {
   OrderingFixture f;
   f.config.user_event_size_limit = 9'000;
   PublishRequest large = deploy_to("web");

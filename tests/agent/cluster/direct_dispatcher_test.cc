@@ -10,14 +10,14 @@ struct Heard {
   std::string note;
 };
 
-// An agent with its desk, which notes what comes.
+// An engine with a dispatcher that records the messages it receives.
 struct DispatcherFixture : EngineFixture {
   DirectDispatcher desk;
-  std::vector<Heard> heard;
+  std::vector<Heard> received;
 
   explicit DispatcherFixture(const std::string& name) : EngineFixture(name), desk(*engine) {
     desk.read({DirectMessageKind::heads}, [this](const order::ReplyTo& from, Bytes note) {
-      heard.push_back({from, std::string(as_text(note))});
+      received.push_back({from, std::string(as_text(note))});
     });
     on_event = [this](const Event& event) {
       if (const auto* note = event.as<events::DirectMessage>()) desk.take(*note);
@@ -27,7 +27,7 @@ struct DispatcherFixture : EngineFixture {
 
 const std::string hello = "\x07hello";  // 7: heads
 
-TEST(DirectDispatcher, CarriesNotesBetweenAgents) {
+TEST(DirectDispatcher, CarriesMessagesBetweenAgents) {
   DispatcherFixture a("a"), b("b");
   a.engine->send(commands::Join{.at = b.engine->transport().bound()}, [](const events::Done&) {});
   const auto both_until = [&](auto done) {
@@ -38,29 +38,29 @@ TEST(DirectDispatcher, CarriesNotesBetweenAgents) {
   };
   ASSERT_TRUE(both_until([&] { return a.joined.size() == 2 && b.joined.size() == 2; }));
   a.desk.send("b", as_bytes(hello));
-  ASSERT_TRUE(both_until([&] { return b.heard.size() == 1; }));
-  EXPECT_EQ(b.heard[0].note, hello);
-  EXPECT_EQ(b.heard[0].from.at, a.engine->transport().bound());
-  EXPECT_FALSE(b.heard[0].from.proven);
-  b.desk.answer(b.heard[0].from, as_bytes(hello));
-  ASSERT_TRUE(both_until([&] { return a.heard.size() == 1; }));
-  EXPECT_TRUE(a.heard[0].from.proven) << "it has shown our cookie";
+  ASSERT_TRUE(both_until([&] { return b.received.size() == 1; }));
+  EXPECT_EQ(b.received[0].note, hello);
+  EXPECT_EQ(b.received[0].from.at, a.engine->transport().bound());
+  EXPECT_FALSE(b.received[0].from.proven);
+  b.desk.answer(b.received[0].from, as_bytes(hello));
+  ASSERT_TRUE(both_until([&] { return a.received.size() == 1; }));
+  EXPECT_TRUE(a.received[0].from.proven) << "the response echoed the cookie";
   a.desk.send_to_anybody(as_bytes(hello));
-  ASSERT_TRUE(both_until([&] { return b.heard.size() == 2; }));
+  ASSERT_TRUE(both_until([&] { return b.received.size() == 2; }));
 }
 
-TEST(DirectDispatcher, LeavesWhatNobodyReads) {
+TEST(DirectDispatcher, DropsUnknownEmptyAndOversizedMessages) {
   DispatcherFixture a("a");
   a.desk.take({.content = as_bytes(hello)});
   a.desk.take({.content = as_bytes("\x63 of a newer member")});
   a.desk.take({.content = {}});
   std::string longest = hello + std::string(direct_message_bytes_max - hello.size(), 'x');
   a.desk.take({.content = as_bytes(longest)});
-  EXPECT_EQ(a.heard.size(), 2U);
+  EXPECT_EQ(a.received.size(), 2U);
   longest += 'x';
   a.desk.take({.content = as_bytes(longest)});
   a.desk.send("", as_bytes(hello));
-  EXPECT_EQ(a.heard.size(), 2U);
+  EXPECT_EQ(a.received.size(), 2U);
 }
 
 }  // namespace

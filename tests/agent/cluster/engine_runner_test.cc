@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(EngineRunner, ReportsItselfAndAnswers) {
+TEST(EngineRunner, ReportsLocalMemberAndStats) {
   EngineFixture f("a");
   EXPECT_TRUE(f.run_until([&] { return !f.joined.empty(); }));
   EXPECT_EQ(f.joined, std::vector<std::string>{"a"});
@@ -15,11 +15,11 @@ TEST(EngineRunner, ReportsItselfAndAnswers) {
   EXPECT_EQ(members, 1U);
 }
 
-TEST(EngineRunner, EveryCommandIsAnsweredEvenWhenTheRingIsFull) {
+TEST(EngineRunner, EveryCommandCompletesWhenRingIsFull) {
   EngineFixture f("a");
-  constexpr int count = 3000;  // of 600 bytes: more than the command ring holds
+  constexpr int count = 3000;  // 600 bytes each: more than the command ring holds
   int answered = 0;
-  const std::string payload(600, 'x');  // refused, but it takes its room
+  const std::string payload(600, 'x');  // rejected, but still takes ring space
   const commands::UserEvent event{.name = "e", .payload = as_bytes(payload)};
   for (int i = 0; i < count; ++i) {
     f.engine->send(event, [&](const events::Done& answer) {
@@ -30,13 +30,13 @@ TEST(EngineRunner, EveryCommandIsAnsweredEvenWhenTheRingIsFull) {
   EXPECT_TRUE(f.run_until([&] { return answered == count; })) << answered;
 }
 
-// A client may send a megabyte in one field, more than the ring takes in one piece.
-TEST(EngineRunner, ACommandThatIsLongerThanTheRingIsAnswered) {
+// A client can send a megabyte in one field, which exceeds the ring's maximum record size.
+TEST(EngineRunner, CommandLargerThanRingCompletes) {
   EngineFixture f("a");
   const std::string endless(1'000'000, 'x');
   const Bytes payload = as_bytes(endless);
   constexpr CommandResult too_large = CommandResult::too_large;
-  // Nobody is called that, so nobody's coordinate is known, and nothing to explain.
+  // Coordinate and Explain succeed with an empty result, because no member has that name.
   const std::vector<std::pair<commands::Any, CommandResult>> expected{
       {commands::ForceLeave{.name = endless}, too_large},
       {commands::Coordinate{.name = endless}, CommandResult::ok},
@@ -54,7 +54,7 @@ TEST(EngineRunner, ACommandThatIsLongerThanTheRingIsAnswered) {
   EXPECT_TRUE(f.run_until([&] { return answers == expected.size(); })) << answers;
 }
 
-TEST(EngineRunner, RefusesOptionsThatCannotRun) {
+TEST(EngineRunner, StartFailsWithInvalidOptions) {
   EventLoop loop;
   EngineOptions options;  // no name
   const auto host = EngineRunner::start(options, {}, loop, [](const Event&) {});

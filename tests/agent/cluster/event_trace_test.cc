@@ -24,7 +24,7 @@ Traced traced(EngineFixture& f, const TraceEventRequest& request) {
   return traced(f, request, members);
 }
 
-TEST(EventTrace, TellsWhatTheAgentKnows) {
+TEST(EventTrace, ReportsLocalDeliveryRecords) {
   EngineFixture f("a");
   int sent = 0;
   for (const char* const name : {"first", "second"}) {
@@ -48,15 +48,15 @@ TEST(EventTrace, TellsWhatTheAgentKnows) {
   EXPECT_EQ(one.trace.asked, 0U);
 }
 
-TEST(EventTrace, OfAnUnknownNameIsAnError) {
+TEST(EventTrace, UnknownNameIsAnError) {
   EngineFixture f("a");
   EXPECT_EQ(traced(f, {.name = "x", .sample = 5}).error, "no recent event has the name \"x\"");
   EXPECT_NE(traced(f, {.name = std::string(100'000, 'x'), .sample = 5}).error, "");
   EXPECT_EQ(traced(f, {}).error, "") << "a list may be empty";
 }
 
-// Also behind more members than are looked at in one go.
-TEST(EventTrace, NamesThoseWhoAnswer) {
+// The responder is beyond the first batch of members.
+TEST(EventTrace, ResolvesResponderNames) {
   EngineFixture a("a");
   EngineFixture b("b");
   std::optional<Endpoint> place;

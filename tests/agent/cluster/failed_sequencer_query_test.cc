@@ -7,19 +7,21 @@
 namespace starling::agent {
 namespace {
 
-// Two members whose notes a test carries.
+// Two members whose direct messages the test delivers by hand.
 class TwoWithFailedSequencerQuery : public testing::Test, public order::DirectSender {
  protected:
   TwoWithFailedSequencerQuery() {
     const std::string meta = *metadata_of({{"sequencer", "bi"}, {since_tag, "4"}}, 5);
     seen_.learn({.status = MemberStatus::failed, .name = "gone", .meta = as_bytes(meta)}, now_);
   }
-  void send(std::string_view, Bytes) override { FAIL() << "it knows nobody by name"; }
+  void send(std::string_view, Bytes) override {
+    FAIL() << "the query must not address a member by name";
+  }
   void send_to_anybody(Bytes note) override { asked_.emplace_back(note.begin(), note.end()); }
   void answer(const order::ReplyTo&, Bytes note) override {
     answers_.emplace_back(note.begin(), note.end());
   }
-  // What the other member answers to a question of `came` bytes.
+  // Lets the other member respond to a request of `request_bytes` bytes.
   void answer(std::string_view topics, std::size_t came, bool proven) {
     answers_.clear();
     other_.answer({.proven = proven}, {.topics = topics}, came, now_);
@@ -32,7 +34,7 @@ class TwoWithFailedSequencerQuery : public testing::Test, public order::DirectSe
   std::vector<std::vector<std::byte>> asked_, answers_;
 };
 
-TEST_F(TwoWithFailedSequencerQuery, ANewcomerIsToldWhoHasFailed) {
+TEST_F(TwoWithFailedSequencerQuery, NewMemberLearnsOfFailedSequencer) {
   newcomer_.ask(now_);
   ASSERT_EQ(asked_.size(), 5U);
   const auto question = order::decode_order_message(asked_[0]);
@@ -42,7 +44,8 @@ TEST_F(TwoWithFailedSequencerQuery, ANewcomerIsToldWhoHasFailed) {
   const auto told = order::decode_order_message(answers_[0]);
   ASSERT_TRUE(told);
   newcomer_.take(std::get<order::Failed>(*told), now_ + std::chrono::hours(1));
-  EXPECT_FALSE(heard_.competitor({.topics = {"bi"}, .name = "new"}, now_)) << "nobody had asked";
+  EXPECT_FALSE(heard_.competitor({.topics = {"bi"}, .name = "new"}, now_))
+      << "the response came too late";
   newcomer_.take(std::get<order::Failed>(*told), now_);
   const auto competitor = heard_.competitor({.topics = {"bi"}, .name = "new"}, now_);
   ASSERT_TRUE(competitor);
@@ -50,9 +53,9 @@ TEST_F(TwoWithFailedSequencerQuery, ANewcomerIsToldWhoHasFailed) {
   EXPECT_EQ(competitor->since, 4U);
 }
 
-TEST_F(TwoWithFailedSequencerQuery, AStrangerGetsNoMoreThanItSent) {
+TEST_F(TwoWithFailedSequencerQuery, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   answer("web", direct_message_bytes_max, false);
-  EXPECT_TRUE(answers_.empty()) << "nobody has failed who had it";
+  EXPECT_TRUE(answers_.empty()) << "no sequencer of this topic has failed";
   answer("bi", 10, false);
   ASSERT_EQ(answers_.size(), 1U);
   EXPECT_LE(answers_[0].size(), 10U);

@@ -8,7 +8,7 @@
 namespace starling::agent {
 namespace {
 
-// An engine that hosts two members besides its own, of three places in all and one more.
+// An engine with the local member, two hosted members, and capacity for one more.
 struct HostingFixture : EngineFixture {
   Log log{LogLevel::err, [](std::string_view) {}};
   MembersMirror mirror;
@@ -25,13 +25,13 @@ struct HostingFixture : EngineFixture {
         std::vector<HostedSpec>{{"one"}, {"two", {{"k", "v"}}}});
     EXPECT_TRUE(run_until([&] { return mirror.size() == 3; }));
   }
-  // Runs the loop until the command is answered.
+  // Runs the loop until the request completes. Returns its error.
   template <class Request>
   std::string answer(void (Hosting::*ask)(const Request&, Hosting::Done), const Request& request) {
     std::optional<std::string> answered;
     (hosting.get()->*ask)(request, [&](const std::string& error) { answered = error; });
     EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
-    return answered.value_or("no answer");
+    return answered.value_or("no response");
   }
   std::string host(const HostMemberRequest& request) { return answer(&Hosting::host, request); }
   std::string unhost(const std::string& name) {
@@ -43,7 +43,7 @@ struct HostingFixture : EngineFixture {
   Tags tags_of(std::string_view name) { return decode_tags(mirror.find(name)->tags); }
 };
 
-TEST(Hosting, MembersComeAndGo) {
+TEST(Hosting, MemberCanBeAddedRemovedAndAddedAgain) {
   HostingFixture f;
   EXPECT_EQ(f.hosting->size(), 2U);
   EXPECT_EQ(f.tags_of("two"), (Tags{{"k", "v"}}));
@@ -60,7 +60,7 @@ TEST(Hosting, MembersComeAndGo) {
   EXPECT_EQ(f.mirror.find("late")->status, MemberStatus::alive);
 }
 
-TEST(Hosting, TagsAreChangedOneByOne) {
+TEST(Hosting, ChangeTagsUpdatesOnlyTheGivenKeys) {
   HostingFixture f;
   EXPECT_EQ(f.change_tags({.member = "two", .tags = {{"a", "1"}}, .delete_tags = {}}), "");
   EXPECT_EQ(f.change_tags({.member = "two", .tags = {{"b", "2"}}, .delete_tags = {"k"}}), "");
@@ -71,15 +71,14 @@ TEST(Hosting, TagsAreChangedOneByOne) {
       "Encoded length of tags exceeds limit of 512 bytes");
   EXPECT_EQ(f.change_tags({.member = "two", .tags = {}, .delete_tags = {"a"}}), "");
   EXPECT_EQ(f.tags_of("two"), (Tags{{"b", "2"}}));
-  EXPECT_EQ(f.change_tags({.member = "nobody", .tags = {}, .delete_tags = {}}),
-            "no member \"nobody\" is hosted here");
+  EXPECT_EQ(f.change_tags({.member = "unknown", .tags = {}, .delete_tags = {}}),
+            "no member \"unknown\" is hosted here");
 }
 
-TEST(Hosting, RefusalsAreSentences) {
+TEST(Hosting, InvalidRequestsReturnDescriptiveErrors) {
   HostingFixture f;
-  EXPECT_EQ(f.host({.name = "one", .tags = {}, .advertise = ""}), "this member is hosted already");
-  EXPECT_EQ(f.host({.name = "own", .tags = {}, .advertise = ""}),
-            "\"own\" is the agent's own member");
+  EXPECT_EQ(f.host({.name = "one", .tags = {}, .advertise = ""}), "member is already hosted");
+  EXPECT_EQ(f.host({.name = "own", .tags = {}, .advertise = ""}), "\"own\" is the local member");
   EXPECT_EQ(f.host({.name = "", .tags = {}, .advertise = ""}), "name is empty");
   EXPECT_EQ(f.host({.name = std::string(1 << 19, 'x'), .tags = {}, .advertise = ""}),
             "name is too long");
@@ -89,13 +88,13 @@ TEST(Hosting, RefusalsAreSentences) {
             "Encoded length of tags exceeds limit of 512 bytes");
   EXPECT_EQ(f.host({.name = "fourth", .tags = {}, .advertise = ""}), "");
   EXPECT_EQ(f.host({.name = "fifth", .tags = {}, .advertise = ""}),
-            "no room for another hosted member; -hosted-max sets how many there are");
-  EXPECT_EQ(f.unhost("own"), "\"own\" is the agent's own member; it leaves with `leave`");
-  EXPECT_EQ(f.unhost("nobody"), "no member \"nobody\" is hosted here");
+            "hosted member limit reached; raise -hosted-max");
+  EXPECT_EQ(f.unhost("own"), "\"own\" is the local member; use `leave` instead");
+  EXPECT_EQ(f.unhost("unknown"), "no member \"unknown\" is hosted here");
   EXPECT_EQ(f.hosting->size(), 3U);
 }
 
-TEST(Hosting, AMemberThatLeavesIsLeftAlone) {
+TEST(Hosting, LeavingMemberRejectsFurtherRequests) {
   HostingFixture f;
   std::optional<std::string> left;
   f.hosting->unhost({.name = "one"}, [&](const std::string& error) { left = error; });
@@ -108,26 +107,25 @@ TEST(Hosting, AMemberThatLeavesIsLeftAlone) {
   EXPECT_FALSE(f.hosting->hosts("one"));
 }
 
-TEST(Hosting, AMemberFailsWithItsProcess) {
+TEST(Hosting, MemberFailsWhenItsProcessExits) {
   HostingFixture f;
   ChildProcess web, lamp;
   const auto host = [&](const std::string& name, const ChildProcess& process) {
     return f.host({.name = name, .tags = {}, .advertise = "", .pid = process.pid()});
   };
   EXPECT_EQ(host("web", web), "");
-  EXPECT_EQ(host("web", lamp), "this member is hosted already");
+  EXPECT_EQ(host("web", lamp), "member is already hosted");
   lamp.end();
-  EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::alive)
-      << "the other process is not its own";
+  EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::alive) << "an unrelated process exited";
   const std::uint64_t pid = web.pid();
   web.end();
   EXPECT_TRUE(f.run_until([&] { return f.mirror.find("web")->status == MemberStatus::failed; }));
   EXPECT_TRUE(f.run_until([&] { return !f.hosting->hosts("web"); }));
   EXPECT_EQ(f.host({.name = "web", .tags = {}, .advertise = "", .pid = pid}),
-            "there is no process " + std::to_string(pid));
+            "no such process: " + std::to_string(pid));
   EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::failed);
 
-  // Who leaves does not care any more.
+  // After the member has left, the exit of its process has no effect.
   ChildProcess next;
   EXPECT_EQ(host("web", next), "");
   EXPECT_EQ(f.unhost("web"), "");
@@ -137,7 +135,7 @@ TEST(Hosting, AMemberFailsWithItsProcess) {
   EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::left);
 }
 
-TEST(Hosting, AMemberComesBackWithItsPidFile) {
+TEST(Hosting, MemberWithPidFileRejoinsWithNextProcess) {
   const test::TemporaryDirectory directory;
   HostingFixture f;
   ChildProcess first, second;
@@ -156,7 +154,7 @@ TEST(Hosting, AMemberComesBackWithItsPidFile) {
   };
   EXPECT_EQ(f.hosting->size(), 0U);
   EXPECT_EQ(f.host({.name = "web", .tags = {}, .advertise = ""}),
-            "this member comes with the process of " + web.pid_file);
+            "this member is managed through the pid file " + web.pid_file);
   directory.write("pid", std::to_string(first.pid()));
   EXPECT_TRUE(becomes(MemberStatus::alive));
   EXPECT_EQ(f.change_tags({.member = "web", .tags = {{"b", "2"}}, .delete_tags = {}}), "");
@@ -167,23 +165,23 @@ TEST(Hosting, AMemberComesBackWithItsPidFile) {
   EXPECT_EQ(f.tags_of("web"), (Tags{{"a", "1"}, {"b", "2"}}));
   second.end();
   EXPECT_TRUE(becomes(MemberStatus::failed));
-  EXPECT_EQ(f.unhost("web"), "") << "it does not run, and is not waited for any more";
+  EXPECT_EQ(f.unhost("web"), "") << "unhost must succeed while no process is running";
   EXPECT_TRUE(becomes(MemberStatus::left));
   EXPECT_EQ(f.unhost("web"), "no member \"web\" is hosted here");
 }
 
-TEST(HostedOptions, NameTheMemberAtFault) {
+TEST(HostedOptions, ErrorNamesTheInvalidMember) {
   const Hosting::Options options{.own_name = "own",
                                  .own_advertise = {IpAddress::v4(127, 0, 0, 1), 7946}};
   const auto error_of = [&](const HostedSpec& spec) {
     return hosted_options({{"fine"}, spec}, options).error();
   };
-  EXPECT_EQ(error_of({"own"}), "hosted member \"own\": this is the name of the agent itself");
+  EXPECT_EQ(error_of({"own"}), "hosted member \"own\": name is already used by the agent");
   EXPECT_EQ(error_of({"a", {{"k", std::string(600, 'x')}}}),
             "hosted member \"a\": Encoded length of tags exceeds limit of 512 bytes");
   const auto fine = hosted_options({{"a", {}, "10.0.0.1"}, {"b", {}, "", "/run/b.pid"}}, options);
   ASSERT_TRUE(fine);
-  EXPECT_EQ(fine->size(), 1U) << "the other comes with its process";
+  EXPECT_EQ(fine->size(), 1U) << "the member with a pid file must be skipped";
   EXPECT_EQ(fine->front().advertise, (Endpoint{IpAddress::v4(10, 0, 0, 1), 7946}));
 }
 

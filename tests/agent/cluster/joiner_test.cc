@@ -20,18 +20,18 @@ struct JoinerFixture : EngineFixture {
   explicit JoinerFixture(std::string name) : EngineFixture(std::move(name)) {}
 };
 
-TEST(Joiner, ErrorsAsGoPrintsThem) {
+TEST(Joiner, FormatsErrorsLikeGoMultierror) {
   EXPECT_EQ(join_errors({}), "");
   EXPECT_EQ(join_errors({"x"}), "1 error occurred:\n\t* x\n\n");
   EXPECT_EQ(join_errors({"x", "y"}), "2 errors occurred:\n\t* x\n\t* y\n\n");
 }
 
-TEST(Joiner, OneSuccessIsASuccess) {
+TEST(Joiner, SucceedsIfAnyTargetIsReached) {
   EngineFixture other("b");
   JoinerFixture f("a");
   std::optional<std::size_t> count;
   std::string problem = "not called";
-  // Port 1 refuses; a name needs a lookup; the other engine runs on a thread of its own.
+  // The first target uses the default port 1, which refuses. The other engine has its own thread.
   f.joiner.join({"127.0.0.1", format_endpoint(other.engine->transport().bound())}, false,
                 [&](std::size_t reached, const std::string& error) {
                   count = reached;
@@ -60,8 +60,8 @@ std::string join_error(const Keyring& own, const Keyring& theirs) {
   return problem.value_or("");
 }
 
-// The sentences of memberlist that clients look for.
-TEST(Joiner, SaysWhichSideIsEncrypted) {
+// Clients match on these memberlist messages.
+TEST(Joiner, EncryptionMismatchReturnsMemberlistErrors) {
   Keyring one, other;
   ASSERT_TRUE(one.add(key_of(1)));
   ASSERT_TRUE(other.add(key_of(2)));
@@ -75,8 +75,8 @@ TEST(Joiner, SaysWhichSideIsEncrypted) {
   EXPECT_EQ(join_error(one, other), failed("No installed keys could decrypt the message"));
 }
 
-// Whoever closes without a word, as a member with another label does, and one that is no member.
-TEST(Joiner, SaysEofAsGoDoes) {
+// A member with a different label closes the stream without a response, as may an unrelated server.
+TEST(Joiner, ClosedStreamIsReportedAsEof) {
   JoinerFixture f("a");
   const io::File listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
@@ -88,7 +88,7 @@ TEST(Joiner, SaysEofAsGoDoes) {
   ::getsockname(listener.descriptor(), reinterpret_cast<sockaddr*>(&address), &bytes);
   std::thread peer([&] {
     const io::File stream(::accept(listener.descriptor(), nullptr, nullptr));
-    // All is read first: what is left unread would become a reset.
+    // Read everything first: closing with unread data would send a reset.
     std::array<char, 4096> buffer{};
     while (::recv(stream.descriptor(), buffer.data(), buffer.size(), 0) == std::ssize(buffer)) {
     }
@@ -100,11 +100,11 @@ TEST(Joiner, SaysEofAsGoDoes) {
   peer.join();
   EXPECT_EQ(problem, "1 error occurred:\n\t* Failed to join 127.0.0.1: EOF\n\n");
   EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
-    return line.text.find("it has another cluster label") != std::string::npos;
+    return line.text.find("has a different cluster label") != std::string::npos;
   }));
 }
 
-TEST(Joiner, FailuresAreListedAndJoinsQueue) {
+TEST(Joiner, ListsAllFailuresAndSerializesJoins) {
   JoinerFixture f("a");
   std::vector<std::string> ends;
   const auto note = [&](std::size_t count, const std::string& error) {
@@ -121,8 +121,8 @@ TEST(Joiner, FailuresAreListedAndJoinsQueue) {
   EXPECT_EQ(ends[1], "0 ");
 }
 
-// An RPC client that has sent two joins begins the second when the first is answered.
-TEST(Joiner, WhoIsToldOfTheEndMayJoinAgain) {
+// An RPC client that pipelines two joins starts the second from the first one's callback.
+TEST(Joiner, CallbackCanStartAnotherJoin) {
   JoinerFixture f("a");
   std::size_t ends = 0;
   const std::vector<std::string> nowhere{"127.0.0.1"};

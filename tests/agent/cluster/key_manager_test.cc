@@ -1,4 +1,4 @@
-// One real engine that asks itself over loopback sockets; whole clusters are in tests/interop.
+// Uses one real engine that queries itself over loopback. Multi-node tests are in tests/interop.
 #include "agent/cluster/key_manager.h"
 
 #include <gtest/gtest.h>
@@ -20,20 +20,20 @@ struct Cluster {
   EngineFixture fixture;
   Log log{LogLevel::err, [](std::string_view) {}};
   MembersMirror members;
-  std::unique_ptr<QueryManager> desk;
+  std::unique_ptr<QueryManager> query_manager;
   std::unique_ptr<KeyManager> manager;
 
-  // Queries end when the only member has answered, however long it takes for that.
+  // The query timeout is long, so queries end when the only member has responded.
   explicit Cluster(Keyring keyring, std::string file = "")
       : fixture("me", HostedByFixture{.keyring = keyring, .query_timeout_mult = 600}) {
-    desk = std::make_unique<QueryManager>(
+    query_manager = std::make_unique<QueryManager>(
         *fixture.engine, members, log, QueryManager::Options{.own_name = "me"}, [](SeenQuery) {});
     fixture.on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) members.apply(*member);
-      hand_to(*desk, event);
+      hand_to(*query_manager, event);
     };
     manager = std::make_unique<KeyManager>(
-        *desk, members, log,
+        *query_manager, members, log,
         [this](KeyChange change, const AesKey& key, KeyManager::Applied done) {
           using Change = commands::ChangeKeys::Change;
           const Change what = change == KeyChange::install ? Change::install
@@ -50,7 +50,7 @@ struct Cluster {
   }
   struct Answer {
     KeyOutcome outcome;
-    std::string error = "no answer";
+    std::string error = "no response";
   };
   Answer wait(const std::function<void(KeyManager::Done)>& ask) {
     Answer answer;
@@ -76,7 +76,7 @@ Keyring ring_of(std::initializer_list<std::string> keys) {
   return ring;
 }
 
-TEST(KeyManager, RotatesAndWritesTheFile) {
+TEST(KeyManager, RotationUpdatesKeyringFile) {
   const test::TemporaryDirectory directory;
   const std::string file = directory.path("ring"), old = base64_key('a'),
                     fresh = base64_key('b', 32);
@@ -101,7 +101,7 @@ TEST(KeyManager, RotatesAndWritesTheFile) {
   EXPECT_EQ(*listed.outcome.keys, (std::map<std::string, std::uint64_t>{{fresh, 1}}));
 }
 
-TEST(KeyManager, ErrorsAreSerfs) {
+TEST(KeyManager, ErrorsMatchSerf) {
   Cluster cluster(ring_of({base64_key('a')}));
   EXPECT_EQ(cluster.change(KeyChange::install, "zzz").error, "illegal base64 data at input byte 0");
   const auto text = [&](KeyChange change, const std::string& key) {
@@ -112,8 +112,8 @@ TEST(KeyManager, ErrorsAreSerfs) {
   EXPECT_EQ(cluster.change(KeyChange::remove, base64_key('x')).error, "");
 }
 
-// Go ends with a panic on the first of these.
-TEST(KeyManager, HostileRequestsChangeNothing) {
+// Serf panics on the first of these payloads.
+TEST(KeyManager, MalformedRequestsLeaveKeyringUnchanged) {
   const std::string key = base64_key('a');
   Cluster cluster(ring_of({key}));
   std::uint64_t number = 1000;
@@ -128,24 +128,24 @@ TEST(KeyManager, HostileRequestsChangeNothing) {
           std::string(1000, '\x91')}) {
       events::Query event;
       event.name = name;
-      event.from = "stranger";
+      event.from = "attacker";
       event.payload = as_bytes(payload);
       event.number = ++number;
       event.deadline = EventLoop::now() + std::chrono::seconds(5);
-      cluster.desk->on_event(event);
+      cluster.query_manager->on_event(event);
     }
   }
   const auto refused = std::ranges::count_if(cluster.log.ring(), [](const LogLine& line) {
     return line.text.find("Failed to decode key request") != std::string::npos;
   });
-  EXPECT_GE(refused, 15) << "three kinds of changes, most payloads without sense";
+  EXPECT_GE(refused, 15) << "most payloads must be rejected for each of the three operations";
   const auto listed = cluster.list();
   EXPECT_EQ(listed.error, "");
   ASSERT_TRUE(listed.outcome.keys);
   EXPECT_EQ(*listed.outcome.keys, (std::map<std::string, std::uint64_t>{{key, 1}}));
 }
 
-TEST(KeyManager, WithoutEncryption) {
+TEST(KeyManager, OperationsFailWithoutEncryption) {
   Cluster cluster{Keyring()};
   EXPECT_EQ(cluster.list().outcome.messages,
             (Tags{{"me", "Keyring is empty (encryption not enabled)"}}));
@@ -153,7 +153,7 @@ TEST(KeyManager, WithoutEncryption) {
             (Tags{{"me", "No keyring to modify (encryption not enabled)"}}));
 }
 
-TEST(KeyManager, ALongListIsCut) {
+TEST(KeyManager, LongKeyListIsTruncated) {
   Keyring ring;
   for (char fill = 'A'; fill < 'A' + 30; ++fill) {
     ASSERT_TRUE(ring.add(*decode_key(base64_key(fill, 32))).has_value());
@@ -166,7 +166,7 @@ TEST(KeyManager, ALongListIsCut) {
             (Tags{{"me", "truncated key list response, showing first 17 of 30 keys"}}));
 }
 
-TEST(KeyManager, AFileThatCannotBeWrittenIsTold) {
+TEST(KeyManager, UnwritableKeyringFileIsReported) {
   Cluster cluster(ring_of({base64_key('a')}), "/nonexistent/ring");
   EXPECT_EQ(cluster.change(KeyChange::install, base64_key('b')).outcome.messages,
             (Tags{{"me",
@@ -174,7 +174,7 @@ TEST(KeyManager, AFileThatCannotBeWrittenIsTold) {
                    "directory"}}));
 }
 
-TEST(KeyManager, QuestionsWaitForEachOther) {
+TEST(KeyManager, ConcurrentRequestsRunInOrder) {
   Cluster cluster(ring_of({base64_key('a')}));
   std::vector<std::string> done;
   const auto note = [&](std::string what) {

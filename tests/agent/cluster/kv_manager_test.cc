@@ -7,7 +7,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// A map without an engine: what it sends is only counted.
+// A KvManager without an engine. Outgoing messages are only counted.
 struct MapFixture : order::DirectSender {
   test::TemporaryDirectory directory;
   EventLoop loop;
@@ -38,7 +38,7 @@ struct MapFixture : order::DirectSender {
   void send_to_anybody(Bytes) override { ++notes; }
   void answer(const order::ReplyTo&, Bytes) override { ++notes; }
 
-  // What the client gets, in short.
+  // Executes a request and returns a short form of the response.
   std::string ask(const std::string& operation, const std::string& key,
                   const std::string& value = {}) {
     const auto answer = map->answer({.operation = operation, .key = key, .value = value});
@@ -57,8 +57,7 @@ struct MapFixture : order::DirectSender {
     const Instant end = EventLoop::now() + duration;
     while (EventLoop::now() < end) loop.turn(milliseconds(20));
   }
-  // Within a few turns of the loop, however long one takes: after ten seconds the map goes on
-  // without others.
+  // Bounded by loop iterations, not by time: after ten seconds the manager stops waiting for peers.
   template <class Done>
   bool run_until(Done done) {
     for (int i = 0; i < 200 && !done(); ++i) loop.turn(milliseconds(20));
@@ -72,7 +71,7 @@ std::optional<order::MapFile> file_written_at(Hlc mark) {
   return *order::MapFile::read(write_map_file(map, mark));
 }
 
-TEST(KvManager, DoesWhatClientsAsk) {
+TEST(KvManager, ExecutesClientRequests) {
   MapFixture f;
   EXPECT_EQ(f.ask("set", "web/a", "1"), "web/a=1 ");
   EXPECT_EQ(f.ask("set", "web/b", "2"), "web/b=2 ");
@@ -90,17 +89,18 @@ TEST(KvManager, DoesWhatClientsAsk) {
   EXPECT_EQ(numbers["kv_keys_deleted"], "1");
 }
 
-TEST(KvManager, TellsOthersOnceThereAreSome) {
+TEST(KvManager, SendsMessagesOnlyWhenPeersExist) {
   MapFixture f;
   f.ask("set", "a", "1");
   f.run(milliseconds(50));
   EXPECT_EQ(f.notes, 0U);
   f.map->set_members(5);
   f.ask("set", "b", "1");
-  EXPECT_TRUE(f.run_until([&] { return f.notes >= 6; })) << "a question, and the news five times";
+  EXPECT_TRUE(f.run_until([&] { return f.notes >= 6; }))
+      << "one request and five copies of the update";
 }
 
-TEST(KvManager, IsThereAgainAfterARestart) {
+TEST(KvManager, RestoresEntriesAfterRestart) {
   MapFixture f;
   f.ask("set", "a", "1");
   f.map->stop();
@@ -110,16 +110,16 @@ TEST(KvManager, IsThereAgainAfterARestart) {
   EXPECT_EQ(f.ask("get", "a"), "a=1 ");
 }
 
-TEST(KvManager, UsesAnOldFileWhereNobodyHasAMap) {
+TEST(KvManager, MergesStaleFileIfPeersAreEmpty) {
   MapFixture f(file_written_at(Hlc{5}));
   f.map->set_members(2);
   EXPECT_EQ(f.ask("list", ""), "");
   f.others_say(0, order::KvReplica::answers_wanted);
   EXPECT_TRUE(f.run_until([&] { return f.ask("list", "") == "old=1 "; }));
-  EXPECT_EQ(f.changes, (std::vector<std::string>{"old=1"})) << "who watches it is told";
+  EXPECT_EQ(f.changes, (std::vector<std::string>{"old=1"})) << "watchers are notified";
 }
 
-TEST(KvManager, LeavesAnOldFileWhereOthersHaveAMap) {
+TEST(KvManager, IgnoresStaleFileIfPeersHaveEntries) {
   MapFixture f(file_written_at(Hlc{5}));
   f.map->set_members(2);
   f.others_say(7, 1);
@@ -132,11 +132,11 @@ TEST(KvManager, LeavesAnOldFileWhereOthersHaveAMap) {
   EXPECT_EQ(f.ask("list", ""), "");
 }
 
-TEST(KvManager, SaysThatItCannotWriteItsFile) {
+TEST(KvManager, LogsErrorIfFileIsNotWritable) {
   MapFixture f;
   f.config.kv_file = f.directory.path("no/directory");
   f.start({});
-  f.map->stop();  // though nothing was written yet
+  f.map->stop();  // no key has been written yet
   EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
     return line.text.find("agent: kv: open ") != std::string::npos;
   }));

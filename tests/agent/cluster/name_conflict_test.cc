@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 const Endpoint own{IpAddress::v4(127, 0, 0, 1), 7946};
 
-// An answer that knows the member at this address.
+// Encodes a response that lists the member at `endpoint`.
 std::string answer_at(const Endpoint& endpoint) {
   std::array<std::byte, 512> buffer;
   Writer out(buffer);
@@ -28,7 +28,7 @@ std::string answer_at(const Endpoint& endpoint) {
 }
 const std::string unknown = "\x06\xc0";
 
-TEST(VoteCount, NeedsTheMajorityOfAllAnswers) {
+TEST(VoteCount, WinsOnlyWithMajorityOfResponses) {
   const Endpoint other{IpAddress::v4(127, 0, 0, 2), 7946};
   struct Case {
     std::size_t ours, theirs, nil;
@@ -47,13 +47,13 @@ TEST(VoteCount, NeedsTheMajorityOfAllAnswers) {
   }
 }
 
-TEST(VoteCount, PortAndAddressMustBoth) {
+TEST(VoteCount, DifferentPortDoesNotMatch) {
   VoteCount votes(own);
   EXPECT_TRUE(votes.add(answer_at({own.address, 7947})));
   EXPECT_EQ(votes.matching(), 0u);
 }
 
-TEST(VoteCount, WhatIsNoAnswerDoesNotCount) {
+TEST(VoteCount, MalformedResponsesAreNotCounted) {
   VoteCount votes(own);
   EXPECT_EQ(votes.add("").error(), "Invalid conflict query response type: 0");
   EXPECT_EQ(votes.add("\x08x").error(), "Invalid conflict query response type: 8");
@@ -62,13 +62,13 @@ TEST(VoteCount, WhatIsNoAnswerDoesNotCount) {
   EXPECT_EQ(votes.responses(), 0u);
 }
 
-TEST(VoteCount, MappedAddressesAreTheSame) {
+TEST(VoteCount, Ipv4MappedAddressMatches) {
   VoteCount votes(own);
   EXPECT_TRUE(votes.add(answer_at({test::mapped_into_16(own.address), own.port})));
   EXPECT_EQ(votes.matching(), 1u);
 }
 
-TEST(ConflictAnswer, HasTheMemberOrNothing) {
+TEST(ConflictResponse, EncodesKnownMemberOrNil) {
   MembersMirror members;
   EXPECT_EQ(conflict_answer(members, "a"), unknown);
   members.apply(joined("a"));
@@ -87,18 +87,20 @@ TEST(ConflictAnswer, HasTheMemberOrNothing) {
   EXPECT_TRUE(votes.won());
 }
 
-// A vote on a real engine that is alone: nobody answers, since we keep silent about our own name.
+// A resolver on a single engine. A vote on the local member's name gets no responses, because a
+// member does not vote on its own name.
 struct NameVoteFixture : EngineFixture {
   Log log{LogLevel::debug, [](std::string_view) {}};
   MembersMirror mirror;
-  QueryManager desk;
+  QueryManager query_manager;
   std::vector<std::string> lost;
   std::unique_ptr<NameConflictResolver> vote;
 
   explicit NameVoteFixture(bool enabled = true)
-      : EngineFixture("own"), desk(*engine, mirror, log, {.own_name = "own"}, [](SeenQuery) {}) {
+      : EngineFixture("own"),
+        query_manager(*engine, mirror, log, {.own_name = "own"}, [](SeenQuery) {}) {
     vote = std::make_unique<NameConflictResolver>(
-        desk, mirror, log,
+        query_manager, mirror, log,
         NameConflictResolver::Options{
             .own_name = "own",
             .own = engine->transport().bound(),
@@ -107,7 +109,7 @@ struct NameVoteFixture : EngineFixture {
         [this](const std::string& name) { lost.push_back(name); });
     on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
-      hand_to(desk, event);
+      hand_to(query_manager, event);
     };
     EXPECT_TRUE(run_until([&] { return mirror.size() == 1; }));
   }
@@ -115,11 +117,11 @@ struct NameVoteFixture : EngineFixture {
   static events::Conflict conflict(std::string_view name) { return {.endpoint = {}, .name = name}; }
 };
 
-TEST(NameConflictResolver, WithoutAnyAnswerIsLost) {
+TEST(NameConflictResolver, LosesWithoutResponses) {
   NameVoteFixture f;
   f.vote->on_conflict(NameVoteFixture::conflict("own"));
-  f.vote->on_conflict(NameVoteFixture::conflict("own"));  // one at a time
-  EXPECT_EQ(f.desk.open(), 1u);
+  f.vote->on_conflict(NameVoteFixture::conflict("own"));  // ignored: one vote per name
+  EXPECT_EQ(f.query_manager.open(), 1u);
   ASSERT_TRUE(f.run_until([&] { return !f.lost.empty(); }));
   EXPECT_EQ(f.lost, std::vector<std::string>{"own"});
   EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
@@ -128,10 +130,10 @@ TEST(NameConflictResolver, WithoutAnyAnswerIsLost) {
   }));
 }
 
-TEST(NameConflictResolver, IsHeldOnEachHostedMember) {
+TEST(NameConflictResolver, VotesOnEachHostedMember) {
   NameVoteFixture f;
   f.vote->on_conflict(NameVoteFixture::conflict("hosted1"));
-  EXPECT_EQ(f.desk.open(), 0u) << "it is not among the members any more";
+  EXPECT_EQ(f.query_manager.open(), 0u) << "the member is not in the mirror";
   f.mirror.apply(joined("hosted1"));
   f.mirror.apply(joined("hosted2"));
   const auto majorities = [&] {
@@ -140,8 +142,8 @@ TEST(NameConflictResolver, IsHeldOnEachHostedMember) {
              std::string::npos;
     });
   };
-  // The agent's own member is another one and has a vote. It has 1.6 seconds for it: if something
-  // held it up for longer, they vote again.
+  // The local member votes on the hosted members' names and has 1.6 seconds to do so. Retry if it
+  // was delayed for longer.
   std::ptrdiff_t before = 0;
   for (int tries = 0; tries == 0 || (tries < 5 && !f.lost.empty()); ++tries) {
     f.lost.clear();
@@ -149,41 +151,42 @@ TEST(NameConflictResolver, IsHeldOnEachHostedMember) {
     f.vote->on_conflict(NameVoteFixture::conflict("hosted1"));
     f.vote->on_conflict(NameVoteFixture::conflict("hosted2"));
     f.vote->on_conflict(NameVoteFixture::conflict("hosted1"));
-    EXPECT_EQ(f.desk.open(), 2u);
-    ASSERT_TRUE(f.run_until([&] { return f.desk.open() == 0; }));
+    EXPECT_EQ(f.query_manager.open(), 2u);
+    ASSERT_TRUE(f.run_until([&] { return f.query_manager.open() == 0; }));
   }
   EXPECT_EQ(majorities() - before, 2);
   EXPECT_TRUE(f.lost.empty());
 }
 
-TEST(NameConflictResolver, AreBoundedInNumber) {
+TEST(NameConflictResolver, ConcurrentVotesAreBounded) {
   NameVoteFixture f;
   for (std::size_t i = 0; i < 2 * NameConflictResolver::votes_max; ++i) {
     const std::string name = "hosted" + std::to_string(i);
     f.mirror.apply(joined(name));
     f.vote->on_conflict(NameVoteFixture::conflict(name));
   }
-  EXPECT_EQ(f.desk.open(), NameConflictResolver::votes_max);
+  EXPECT_EQ(f.query_manager.open(), NameConflictResolver::votes_max);
 }
 
-TEST(NameConflictResolver, IsNotHeldAboutOthersOrWhenSwitchedOff) {
+TEST(NameConflictResolver, NoVoteForRemoteMembersOrWhenDisabled) {
   NameVoteFixture f;
   f.vote->on_conflict(NameVoteFixture::conflict("other"));
-  EXPECT_EQ(f.desk.open(), 0u);
+  EXPECT_EQ(f.query_manager.open(), 0u);
   NameVoteFixture off(false);
   off.vote->on_conflict(NameVoteFixture::conflict("own"));
-  EXPECT_EQ(off.desk.open(), 0u);
+  EXPECT_EQ(off.query_manager.open(), 0u);
 }
 
-TEST(NameConflictResolver, AboutOthersIsAnswered) {
+TEST(NameConflictResolver, RespondsToVotesOnOtherMembers) {
   NameVoteFixture f;
   f.mirror.apply(joined("a"));
   std::vector<std::string> answers;
-  f.desk.ask({.name = "_serf_conflict", .payload = "a", .timeout = 1h},
-             {.on_ack = {},
-              .on_response = [&](std::string_view,
-                                 std::string_view payload) { answers.emplace_back(payload); },
-              .on_done = {}});
+  f.query_manager.ask(
+      {.name = "_serf_conflict", .payload = "a", .timeout = 1h},
+      {.on_ack = {},
+       .on_response = [&](std::string_view,
+                          std::string_view payload) { answers.emplace_back(payload); },
+       .on_done = {}});
   ASSERT_TRUE(f.run_until([&] { return !answers.empty(); }));
   EXPECT_FALSE(f.run_until([&] { return answers.size() > 1; }, 100ms));
   EXPECT_EQ(answers, std::vector<std::string>{conflict_answer(f.mirror, "a")});

@@ -22,13 +22,13 @@ struct ProcessWatchFixture {
       1ms};
   const test::TemporaryDirectory directory;
 
-  // The changes, once there are so many.
+  // Waits for `count` changes and returns them.
   std::vector<std::string> wait_for(std::size_t count) {
     const Instant until = EventLoop::now() + 60s;
     while (changes.size() < count && EventLoop::now() < until) loop.turn(1s);
     return std::exchange(changes, {});
   }
-  // None comes.
+  // Returns true if no change is reported within 50 ms.
   bool calm() {
     for (const Instant until = EventLoop::now() + 50ms; EventLoop::now() < until;) loop.turn(5ms);
     return changes.empty();
@@ -40,7 +40,7 @@ struct ProcessWatchFixture {
 
 using Changes = std::vector<std::string>;
 
-TEST(ProcessWatch, TellsOnceWhenAProcessEnds) {
+TEST(ProcessWatch, ReportsExitOnce) {
   ProcessWatchFixture f;
   ChildProcess web, db, other;
   for (const auto& [name, process] : {std::pair("web", &web), {"db", &db}, {"other", &other}}) {
@@ -56,7 +56,7 @@ TEST(ProcessWatch, TellsOnceWhenAProcessEnds) {
   EXPECT_TRUE(f.calm());
 }
 
-TEST(ProcessWatch, FindsOnlyWhatRuns) {
+TEST(ProcessWatch, FindRejectsExitedAndInvalidPids) {
   ProcessWatchFixture f;
   const ChildProcess zombie;
   zombie.become_zombie();
@@ -64,12 +64,12 @@ TEST(ProcessWatch, FindsOnlyWhatRuns) {
   const std::uint64_t gone_pid = gone.pid();
   gone.end();
   for (const std::uint64_t pid : {zombie.pid(), gone_pid, std::uint64_t{1} << 40}) {
-    EXPECT_EQ(f.watch.find(pid).error(), "there is no process " + std::to_string(pid));
+    EXPECT_EQ(f.watch.find(pid).error(), "no such process: " + std::to_string(pid));
   }
-  EXPECT_TRUE(f.watch.find(1)) << "whoever it belongs to";
+  EXPECT_TRUE(f.watch.find(1)) << "another user's process can be watched";
 }
 
-TEST(ProcessWatch, FollowsAPidFile) {
+TEST(ProcessWatch, FollowsPidFileAcrossRestarts) {
   ProcessWatchFixture f;
   ChildProcess first, second, third;
   f.watch.follow("web", f.directory.path("pid"));
@@ -81,7 +81,7 @@ TEST(ProcessWatch, FollowsAPidFile) {
   EXPECT_TRUE(f.calm());
   f.write_pid(second);
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
-  // It has started its successor before it ends.
+  // The process starts its successor before it exits.
   f.write_pid(third);
   second.end();
   EXPECT_TRUE(f.calm());
@@ -89,7 +89,7 @@ TEST(ProcessWatch, FollowsAPidFile) {
   EXPECT_EQ(f.wait_for(1), Changes{"-web"});
 }
 
-TEST(ProcessWatch, AStartThatWasNotUsedIsToldAgain) {
+TEST(ProcessWatch, StartAgainRepeatsOnStart) {
   ProcessWatchFixture f;
   ChildProcess process;
   f.write_pid(process);
@@ -99,7 +99,7 @@ TEST(ProcessWatch, AStartThatWasNotUsedIsToldAgain) {
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
 }
 
-TEST(ProcessWatch, OddPidFilesNameNobodyAndHoldNothingUp) {
+TEST(ProcessWatch, InvalidPidFilesAreIgnoredWithoutBlocking) {
   ProcessWatchFixture f;
   const ChildProcess process;
   f.directory.write("empty", "");

@@ -9,16 +9,17 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A desk on a real engine that hosts one further member; queries for handlers are kept.
+// A QueryManager on a real engine with one hosted member. Queries for handlers are stored in
+// `seen`.
 struct QueryManagerFixture : EngineFixture {
   Log log{LogLevel::debug, [](std::string_view) {}};
   MembersMirror mirror;
   std::vector<SeenQuery> seen;
-  std::unique_ptr<QueryManager> desk;
+  std::unique_ptr<QueryManager> query_manager;
 
   explicit QueryManagerFixture(int protocol = 5)
       : EngineFixture("own", {.hosted = {{"two", {{"role", "db"}}}}, .hosted_max = 4}) {
-    desk = std::make_unique<QueryManager>(
+    query_manager = std::make_unique<QueryManager>(
         *engine, mirror, log,
         QueryManager::Options{.own_name = "own",
                               .protocol = protocol,
@@ -26,7 +27,7 @@ struct QueryManagerFixture : EngineFixture {
         [this](SeenQuery query) { seen.push_back(std::move(query)); });
     on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
-      hand_to(*desk, event);
+      hand_to(*query_manager, event);
     };
     EXPECT_TRUE(run_until([&] { return mirror.size() == 2; }));
   }
@@ -37,7 +38,7 @@ struct QueryManagerFixture : EngineFixture {
     std::vector<std::string> acks, responses;
     bool done = false;
   };
-  // Lasts for an hour if it is not said how long: answers may be held up.
+  // The timeout defaults to an hour, because responses can be delayed on a loaded machine.
   std::shared_ptr<Outcome> ask(QueryParams params) {
     auto outcome = std::make_shared<Outcome>();
     if (params.timeout == Duration::zero()) params.timeout = 1h;
@@ -48,11 +49,11 @@ struct QueryManagerFixture : EngineFixture {
               outcome->responses.push_back(std::string(from) + "=" + std::string(payload));
             },
         .on_done = [outcome] { outcome->done = true; }};
-    desk->ask(std::move(params), std::move(callbacks),
-              [outcome](const std::string& error) { outcome->error = error; });
+    query_manager->ask(std::move(params), std::move(callbacks),
+                       [outcome](const std::string& error) { outcome->error = error; });
     return outcome;
   }
-  // What the engine would say of a member.
+  // Simulates a member event from the engine.
   void see(std::string_view name, MemberStatus status) {
     const std::optional<MemberView> before = mirror.find(name);
     const bool lived = before && lives(before->status);
@@ -61,17 +62,18 @@ struct QueryManagerFixture : EngineFixture {
     event.status = status;
     event.name = name;
     mirror.apply(event);
-    desk->on_member(name, lived);
+    query_manager->on_member(name, lived);
   }
   std::string respond(std::uint64_t number, std::string payload) {
     std::optional<std::string> answered;
-    desk->respond(number, std::move(payload), [&](const std::string& error) { answered = error; });
+    query_manager->respond(number, std::move(payload),
+                           [&](const std::string& error) { answered = error; });
     EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
-    return answered.value_or("no answer");
+    return answered.value_or("no response");
   }
 };
 
-TEST(QueryManager, BringsAcksAnswersAndTheEnd) {
+TEST(QueryManager, DeliversAcksResponsesAndCompletion) {
   QueryManagerFixture f;
   const auto outcome = f.ask({.name = "load", .payload = "now", .want_acks = true});
   ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
@@ -85,12 +87,12 @@ TEST(QueryManager, BringsAcksAnswersAndTheEnd) {
   std::ranges::sort(outcome->acks);
   EXPECT_EQ(outcome->acks, (std::vector<std::string>{"own", "two"}));
   EXPECT_EQ(outcome->responses, std::vector<std::string>{"own=0.3"});
-  EXPECT_EQ(f.desk->open(), 0u);
+  EXPECT_EQ(f.query_manager->open(), 0u);
   EXPECT_EQ(f.respond(f.seen[0].number + 1, ""),
             "failed to respond to key query: response is past the deadline");
 }
 
-TEST(QueryManager, AQueryEndsWhenEverybodyWhoCanAnswerHas) {
+TEST(QueryManager, QueryEndsEarlyWhenAllMembersResponded) {
   QueryManagerFixture f;
   const auto ping = f.ask({.name = "_serf_ping", .want_acks = true});
   EXPECT_TRUE(f.run_until([&] { return ping->done; }));
@@ -100,7 +102,7 @@ TEST(QueryManager, AQueryEndsWhenEverybodyWhoCanAnswerHas) {
     const auto load = f.ask({.name = "load", .nodes = nodes, .want_acks = true});
     f.seen.clear();
     ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
-    EXPECT_FALSE(load->done) << "a handler may answer yet";
+    EXPECT_FALSE(load->done) << "a handler can still respond";
     EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
     EXPECT_TRUE(f.run_until([&] { return load->done; }));
     EXPECT_EQ(load->acks.size(), nodes.empty() ? 2u : 1u);
@@ -108,21 +110,21 @@ TEST(QueryManager, AQueryEndsWhenEverybodyWhoCanAnswerHas) {
   }
 }
 
-TEST(QueryManager, AQueryThatSomebodyElseMayAnswerHasItsTime) {
+TEST(QueryManager, QueryWithUnknownRespondersRunsUntilTimeout) {
   QueryManagerFixture f;
-  f.desk->on_internal("_serf_x", [](const SeenQuery&, const QueryManager::Responder& respond) {
-    respond.for_everybody("x");
-  });
+  f.query_manager->on_internal(
+      "_serf_x",
+      [](const SeenQuery&, const QueryManager::Responder& respond) { respond.for_everybody("x"); });
   const Instant start = EventLoop::now();
   const auto by_tags =
       f.ask({.name = "_serf_x", .tags = {{"role", ""}}, .timeout = 300ms, .want_acks = true});
   const auto unknown =
-      f.ask({.name = "_serf_x", .nodes = {"own", "who"}, .timeout = 300ms, .want_acks = true});
+      f.ask({.name = "_serf_x", .nodes = {"own", "unknown"}, .timeout = 300ms, .want_acks = true});
   ASSERT_TRUE(f.run_until([&] { return by_tags->done && unknown->done; }));
   EXPECT_GE(EventLoop::now() - start, 300ms);
 }
 
-TEST(QueryManager, WhoFailsMeanwhileIsNotWaitedFor) {
+TEST(QueryManager, MemberThatFailsDuringQueryIsNotAwaited) {
   QueryManagerFixture f;
   f.see("silent", MemberStatus::alive);
   EXPECT_EQ(f.mirror.living(), 3u);
@@ -134,38 +136,39 @@ TEST(QueryManager, WhoFailsMeanwhileIsNotWaitedFor) {
   EXPECT_TRUE(f.run_until([&] { return ping->done; }));
 }
 
-// A hosted member that leaves is hosted until everybody has heard of it.
-TEST(QueryManager, WhoHasLeftTakesNobodysPlaceAmongTheAwaited) {
+// A leaving member stays hosted until its leave has propagated.
+TEST(QueryManager, LeftHostedMemberDoesNotReduceAwaitedCount) {
   QueryManagerFixture f;
   f.see("slow", MemberStatus::alive);
   f.see("two", MemberStatus::left);
   const auto load = f.ask({.name = "load"});
   ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
   EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
-  EXPECT_FALSE(f.run_until([&] { return load->done; }, 1s)) << "slow could have answered yet";
+  EXPECT_FALSE(f.run_until([&] { return load->done; }, 1s)) << "slow can still respond";
   f.see("slow", MemberStatus::failed);
   EXPECT_TRUE(f.run_until([&] { return load->done; }));
 }
 
-TEST(QueryManager, JudgesTagsForEachHostedMember) {
+TEST(QueryManager, EvaluatesTagFiltersForEachHostedMember) {
   QueryManagerFixture f;
   const auto db = f.ask({.name = "one", .tags = {{"role", "d"}}, .want_acks = true});
   const auto none = f.ask({.name = "two", .tags = {{"role", "web"}}, .want_acks = true});
   const auto all = f.ask({.name = "three", .tags = {{"role", ""}}, .want_acks = true});
   const auto broken = f.ask({.name = "four", .tags = {{"role", "("}}, .want_acks = true});
   const auto last = f.ask({.name = "five", .tags = {{"role", ""}}, .want_acks = true});
-  ASSERT_TRUE(f.run_until([&] { return last->acks.size() == 2; })) << "one after the other";
+  ASSERT_TRUE(f.run_until([&] { return last->acks.size() == 2; }))
+      << "queries are evaluated in order";
   EXPECT_EQ(db->acks, std::vector<std::string>{"two"});
   EXPECT_TRUE(none->acks.empty());
   EXPECT_EQ(all->acks.size(), 2u);
   EXPECT_TRUE(broken->acks.empty());
-  // Handlers see only what the agent's own member may answer.
+  // Handlers receive only the queries that match the local member.
   ASSERT_EQ(f.seen.size(), 2u);
   EXPECT_EQ(f.seen[0].name, "three");
   EXPECT_EQ(f.seen[1].name, "five");
 }
 
-TEST(QueryManager, RefusesWithSerfsWords) {
+TEST(QueryManager, RejectionErrorsMatchSerf) {
   QueryManagerFixture f;
   const auto large = f.ask({.name = "load", .payload = std::string(1000, 'x')});
   ASSERT_TRUE(f.run_until([&] { return !large->error.empty(); }));
@@ -174,21 +177,21 @@ TEST(QueryManager, RefusesWithSerfsWords) {
             "query exceeds limit of 1024 bytes");
   EXPECT_EQ(f.ask({.name = "load", .nodes = {std::string(100'000, 'x')}})->error,
             "query exceeds limit of 1024 bytes");
-  EXPECT_EQ(f.desk->open(), 0u);
+  EXPECT_EQ(f.query_manager->open(), 0u);
   EXPECT_FALSE(large->done);
   EXPECT_EQ(f.respond(1, std::string(5000, 'x')),
             "failed to respond to key query: response exceeds limit of 1024 bytes");
   EXPECT_EQ(QueryManagerFixture(3).ask({.name = "load"})->error, "Feature not supported");
 }
 
-TEST(QueryManager, GivesInternalQueriesToTheirResponder) {
+TEST(QueryManager, InternalQueriesGoToRegisteredResponder) {
   QueryManagerFixture f;
   std::vector<std::string> internal;
-  f.desk->on_internal("_serf_list-keys",
-                      [&](const SeenQuery& query, const QueryManager::Responder& respond) {
-                        internal.push_back(query.name);
-                        respond("keys");
-                      });
+  f.query_manager->on_internal("_serf_list-keys",
+                               [&](const SeenQuery& query, const QueryManager::Responder& respond) {
+                                 internal.push_back(query.name);
+                                 respond("keys");
+                               });
   const auto keys = f.ask({.name = "_serf_list-keys"});
   const auto ping = f.ask({.name = "_serf_ping", .want_acks = true});
   const auto unknown = f.ask({.name = "_serf_what", .timeout = 300ms});
@@ -202,35 +205,36 @@ TEST(QueryManager, GivesInternalQueriesToTheirResponder) {
   }));
 }
 
-TEST(QueryManager, AnswersForEveryHostedMember) {
+TEST(QueryManager, RespondsForEveryHostedMember) {
   QueryManagerFixture f;
-  f.desk->on_internal("_serf_list-keys",
-                      [&](const SeenQuery&, const QueryManager::Responder& respond) {
-                        respond.for_everybody("keys");
-                      });
+  f.query_manager->on_internal("_serf_list-keys",
+                               [&](const SeenQuery&, const QueryManager::Responder& respond) {
+                                 respond.for_everybody("keys");
+                               });
   const auto keys = f.ask({.name = "_serf_list-keys"});
   ASSERT_TRUE(f.run_until([&] { return keys->done; }));
   std::ranges::sort(keys->responses);
   EXPECT_EQ(keys->responses, (std::vector<std::string>{"own=keys", "two=keys"}));
 }
 
-TEST(QueryManager, AForgottenQueryCallsNobody) {
+TEST(QueryManager, ForgottenQueryInvokesNoCallbacks) {
   QueryManagerFixture f;
   bool called = false;
-  const QueryTicket ticket = f.desk->ask({.name = "load", .timeout = 50ms, .want_acks = true},
-                                         {.on_ack = [&](std::string_view) { called = true; },
-                                          .on_response = {},
-                                          .on_done = [&] { called = true; }});
-  f.desk->forget(ticket);
+  const QueryTicket ticket =
+      f.query_manager->ask({.name = "load", .timeout = 50ms, .want_acks = true},
+                           {.on_ack = [&](std::string_view) { called = true; },
+                            .on_response = {},
+                            .on_done = [&] { called = true; }});
+  f.query_manager->forget(ticket);
   const auto later = f.ask({.name = "later", .timeout = 300ms});
   ASSERT_TRUE(f.run_until([&] { return later->done; }));
   EXPECT_FALSE(called);
 }
 
-TEST(QueryManager, AResponderKnowsWhatFits) {
+TEST(QueryManager, ResponderFitsMatchesEngineSizeLimit) {
   QueryManagerFixture f;
   std::optional<QueryManager::Responder> kept;
-  f.desk->on_internal(
+  f.query_manager->on_internal(
       "_serf_x", [&](const SeenQuery&, const QueryManager::Responder& respond) { kept = respond; });
   const auto asked = f.ask({.name = "_serf_x"});
   ASSERT_TRUE(f.run_until([&] { return kept.has_value(); }));
@@ -249,7 +253,7 @@ TEST(QueryManager, AResponderKnowsWhatFits) {
   EXPECT_EQ(*answered, "");
 }
 
-TEST(QueryNames, InternalOnesAreNotForClients) {
+TEST(QueryNames, InternalNamesAreRejectedForClients) {
   const std::string refused = "Queries cannot contain the '_serf_' prefix";
   EXPECT_EQ(problem_with_name({.name = "load"}), "");
   EXPECT_EQ(problem_with_name({.name = "_serf_ping"}), "");

@@ -11,7 +11,7 @@ struct RetryJoinFixture {
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
   int tries = 0;
-  int works_at = 0;  // 0: never
+  int works_at = 0;  // the attempt that succeeds; 0: none
   bool exhausted = false;
   RetryJoin retry(int tries_max) {
     return RetryJoin(
@@ -29,8 +29,8 @@ struct RetryJoinFixture {
   }
 };
 
-// A maximum of N allows N + 1 tries.
-TEST(RetryJoin, GivesUp) {
+// A maximum of N allows N + 1 attempts.
+TEST(RetryJoin, GivesUpAfterMaximumAttempts) {
   RetryJoinFixture f;
   RetryJoin retry = f.retry(1);
   retry.start();
@@ -39,7 +39,7 @@ TEST(RetryJoin, GivesUp) {
   EXPECT_TRUE(f.exhausted);
 }
 
-TEST(RetryJoin, StopsWhenItWorks) {
+TEST(RetryJoin, StopsAfterFirstSuccess) {
   RetryJoinFixture f;
   f.works_at = 3;
   RetryJoin retry = f.retry(0);

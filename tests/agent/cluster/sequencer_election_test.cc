@@ -24,7 +24,7 @@ class KnownSequencers : public testing::Test {
   Instant now{1h};
 };
 
-TEST_F(KnownSequencers, ATagSaysWhichTopicsTheyHave) {
+TEST_F(KnownSequencers, TagIsParsedIntoTopicPrefixes) {
   EXPECT_TRUE(topics_of_sequencer("all").empty());
   EXPECT_EQ(topics_of_sequencer("b,a/,b"), (std::vector<std::string>{"a/", "b"}));
   EXPECT_EQ(named_part({}, "bill"), 0u);
@@ -32,7 +32,7 @@ TEST_F(KnownSequencers, ATagSaysWhichTopicsTheyHave) {
   EXPECT_EQ(named_part({"db"}, "bill"), std::nullopt);
 }
 
-TEST_F(KnownSequencers, TheOneThatNamesMoreHasTheTopic) {
+TEST_F(KnownSequencers, LongestPrefixOwnsTheTopic) {
   EXPECT_EQ(find("bill"), "");
   EXPECT_TRUE(learn("a", {{"sequencer", "all"}}).came);
   EXPECT_FALSE(learn("a", {{"sequencer", "all"}}).came);
@@ -46,12 +46,12 @@ TEST_F(KnownSequencers, TheOneThatNamesMoreHasTheTopic) {
   EXPECT_FALSE(all.has("a", "bill", now));
 }
 
-// Each list has an order of its own.
-TEST_F(KnownSequencers, OnlyThoseWithTheSameListReplaceEachOther) {
+// Each list has its own order.
+TEST_F(KnownSequencers, OnlyIdenticalListsReplaceEachOther) {
   const std::vector<std::string> bills{"bi"}, both{"bi", "db"};
   learn("a", {{"sequencer", "bi,db"}});
   EXPECT_FALSE(all.overlaps("a", both));
-  EXPECT_FALSE(all.overlaps("a", {})) << "less is named by all";
+  EXPECT_FALSE(all.overlaps("a", {})) << "'all' is a shorter match";
   EXPECT_TRUE(all.overlaps("a", bills));
   learn("b", {{"sequencer", "bi"}});
   for (const std::uint32_t attempt : {0, 1}) {
@@ -67,7 +67,7 @@ TEST_F(KnownSequencers, OnlyThoseWithTheSameListReplaceEachOther) {
   EXPECT_EQ(find("bill"), "a");
 }
 
-TEST_F(KnownSequencers, EachListHasAGroupOfItsOwn) {
+TEST_F(KnownSequencers, EachListHasItsOwnJournalGroup) {
   const auto group = [](std::string_view list) { return journal_group(topics_of_sequencer(list)); };
   EXPECT_EQ(group("all"), "all");
   EXPECT_EQ(group("b/,a"), "a,b.");
@@ -76,26 +76,26 @@ TEST_F(KnownSequencers, EachListHasAGroupOfItsOwn) {
   EXPECT_NE(group("b%2E"), group("b."));
 }
 
-TEST_F(KnownSequencers, NobodyTakesThePlaceOfOneThatIsAway) {
+TEST_F(KnownSequencers, FailedSequencerKeepsItsTopics) {
   learn("a", {{"sequencer", "all"}});
   learn("b", {{"sequencer", "bi"}});
   EXPECT_TRUE(learn("b", {{"sequencer", "bi"}}, MemberStatus::failed).went);
   EXPECT_EQ(find("bill"), "");
-  // It starts again, and its journal is not open yet.
+  // The sequencer restarts, and its journal is not open yet.
   learn("b", {});
   EXPECT_EQ(find("bill"), "");
   now += Sequencers::tag_time;
-  EXPECT_EQ(find("bill"), "a") << "it is no sequencer any more";
+  EXPECT_EQ(find("bill"), "a") << "b is no longer a sequencer";
   learn("b", {{"sequencer", "bi"}});
   EXPECT_EQ(find("bill"), "b");
   learn("b", {{"sequencer", "bi"}}, MemberStatus::left);
   EXPECT_EQ(find("bill"), "a");
-  // Others have seen it, we have not.
+  // A sequencer that is first seen as failed.
   learn("z", {{"sequencer", "web"}}, MemberStatus::failed);
   EXPECT_EQ(find("web"), "");
 }
 
-TEST_F(KnownSequencers, TheFirstRivalIsTheOneThatCounts) {
+TEST_F(KnownSequencers, OldestCompetitorWins) {
   const auto competitor = [&](const std::vector<std::string>& topics, std::string_view self) {
     return all.competitor({.topics = topics, .name = self}, now);
   };
@@ -110,22 +110,22 @@ TEST_F(KnownSequencers, TheFirstRivalIsTheOneThatCounts) {
   EXPECT_FALSE(competitor({"y"}, "a"));
   learn("b", {{"sequencer", "all"}, {since_tag, "4"}}, MemberStatus::failed);
   EXPECT_EQ(competitor({}, "a")->name, "c");
-  // Who orders events itself gives way to those before it, and to nobody else.
+  // An active sequencer steps down only for one that started earlier.
   const auto ahead = [&](std::uint64_t since) {
     const auto found = all.competitor({.name = "new", .since = since}, now);
     return found ? std::string(found->name) : "";
   };
   EXPECT_EQ(ahead(3), "");
-  EXPECT_EQ(ahead(4), "b") << "it has failed, and keeps its topics";
+  EXPECT_EQ(ahead(4), "b") << "a failed sequencer keeps its topics";
   EXPECT_EQ(ahead(6), "a");
-  // It is back, and has not said that it goes on.
+  // b restarts and has not set its tag yet.
   learn("b", {});
   EXPECT_EQ(competitor({}, "new")->name, "a");
   EXPECT_EQ(ahead(4), "");
 }
 
-// Newcomers know of nobody who is gone.
-TEST_F(KnownSequencers, OthersTellOfThoseThatHaveFailed) {
+// New members do not learn of failed members through gossip.
+TEST_F(KnownSequencers, PeersReportFailedSequencers) {
   learn("a", {{"sequencer", "bi,db"}, {since_tag, "4"}}, MemberStatus::failed);
   learn("b", {{"sequencer", "all"}}, MemberStatus::failed);
   learn("c", {{"sequencer", "bi"}});
@@ -139,15 +139,15 @@ TEST_F(KnownSequencers, OthersTellOfThoseThatHaveFailed) {
   Sequencers newcomer;
   const auto competitor = [&] {
     const auto found = newcomer.competitor({.topics = {"bi"}, .name = "new", .since = 9}, now);
-    return found && found->told ? std::string(found->name) : "";
+    return found && found->reported ? std::string(found->name) : "";
   };
   newcomer.hear_of(failed[0], now);
   EXPECT_EQ(competitor(), "a");
-  EXPECT_TRUE(newcomer.failed({"bi"}, now).empty()) << "it has not seen it";
+  EXPECT_TRUE(newcomer.failed({"bi"}, now).empty()) << "reports are not passed on";
   EXPECT_EQ(newcomer.find("bill", 0, now), "");
   now += Sequencers::told_time;
-  EXPECT_EQ(competitor(), "") << "nobody speaks of it any more";
-  // What it sees itself counts more.
+  EXPECT_EQ(competitor(), "") << "the report has expired";
+  // First-hand knowledge takes precedence.
   newcomer.hear_of(failed[0], now);
   newcomer.learn({.status = MemberStatus::left, .name = "a"}, now);
   EXPECT_EQ(competitor(), "");
@@ -158,10 +158,10 @@ TEST_F(KnownSequencers, OthersTellOfThoseThatHaveFailed) {
   newcomer.learn({.status = MemberStatus::alive, .name = "a"}, now);
   now += Sequencers::tag_time;
   newcomer.hear_of(failed[0], now);
-  EXPECT_EQ(competitor(), "") << "it lives, and has given its topics up";
+  EXPECT_EQ(competitor(), "") << "a is alive and has given up its topics";
 }
 
-TEST_F(KnownSequencers, OneThatHasFailedIsARivalButForItsHeir) {
+TEST_F(KnownSequencers, FailedSequencerCompetesExceptWithItsJournalSuccessor) {
   const auto competitor = [&](std::string_view predecessor) {
     const auto found = all.competitor(
         {.name = "new", .predecessors = {"gone long ago", std::string(predecessor), "new"}}, now);
@@ -171,11 +171,11 @@ TEST_F(KnownSequencers, OneThatHasFailedIsARivalButForItsHeir) {
   learn("b", {{"sequencer", "all"}, {since_tag, "5"}}, MemberStatus::failed);
   EXPECT_EQ(competitor(""), "a");
   EXPECT_EQ(competitor("a"), "b");
-  EXPECT_EQ(competitor("b"), "") << "it had taken the place of the other";
+  EXPECT_EQ(competitor("b"), "") << "b had replaced a";
   learn("b", {{"sequencer", "all"}, {since_tag, "5"}});
-  EXPECT_EQ(competitor("b"), "b") << "it lives";
+  EXPECT_EQ(competitor("b"), "b") << "b is alive";
   learn("b", {});
-  EXPECT_EQ(competitor("b"), "a") << "it is none any more";
+  EXPECT_EQ(competitor("b"), "a") << "b is no longer a sequencer";
   EXPECT_TRUE(learn("a", {}, MemberStatus::left).went);
   now += Sequencers::tag_time;
   EXPECT_EQ(competitor(""), "");

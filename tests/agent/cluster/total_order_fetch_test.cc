@@ -5,8 +5,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Others have ordered events there, and the next one may come tomorrow.
-TEST(TotalOrder, ASequencerThatComesBackIsAskedWhicheverWorks) {
+// The sequencer may have ordered events meanwhile, and no later event may reveal them soon.
+TEST(TotalOrder, ReturningSequencerTriggersRecheck) {
   TotalOrderFixture f;
   const std::string all = *metadata_of({{"sequencer", "all"}}, 5);
   f.ordered_broadcast.on_member(sequencer_called("b", all));
@@ -22,7 +22,7 @@ TEST(TotalOrder, ASequencerThatComesBackIsAskedWhicheverWorks) {
   EXPECT_TRUE(f.run_until([&] { return !ordering.missing().empty(); }, 10s));
 }
 
-// A member that asks for what follows the mark 5.
+// A member that fetches the events after id 5.
 struct LackingFixture : TotalOrderFixture {
   LackingFixture() {
     ordered_broadcast.on_member(sequencer_called("b", *metadata_of({{"sequencer", "all"}}, 5)));
@@ -35,8 +35,8 @@ struct LackingFixture : TotalOrderFixture {
   Writer out{buffer};
 };
 
-// The key of its token was removed while the answer was on its way.
-TEST(TotalOrder, AnEventOfAnAnswerThatIsRefusedIsNotLost) {
+// The token's key was removed while the response was in flight.
+TEST(TotalOrder, FetchedEventWithInvalidTokenIsNotReportedLost) {
   LackingFixture f;
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer stamp(buffer);

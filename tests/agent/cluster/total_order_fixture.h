@@ -1,4 +1,4 @@
-// An agent that takes part in total order, for tests.
+// Test fixture: an agent that takes part in total order.
 #pragma once
 
 #include "agent/cluster/total_order.h"
@@ -18,7 +18,7 @@ struct TotalOrderFixture : ServiceFixture {
       if (const auto* const user = event.as<events::User>()) ordered_broadcast.take(*user);
       if (const auto* const note = event.as<events::DirectMessage>()) ordered_broadcast.take(*note);
     };
-    // Its tag, as the engine would tell of it.
+    // Report the agent's own tag, as the engine would.
     if (journal.empty()) return;
     const auto meta = metadata_of({{"sequencer", "all"}}, 5);
     ordered_broadcast.on_member(

@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(TotalOrder, WithoutASequencerItFailsOrFallsBack) {
+TEST(TotalOrder, WithoutSequencerPublishFailsOrFallsBack) {
   TotalOrderFixture f;
   EXPECT_NE(f.publish(false, 50ms).second, "");
   const auto [published, error] = f.publish(true, 50ms);
@@ -19,7 +19,7 @@ TEST(TotalOrder, WithoutASequencerItFailsOrFallsBack) {
   EXPECT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
 }
 
-TEST(TotalOrder, AnAgentMayBeItsOwnSequencer) {
+TEST(TotalOrder, AgentCanBeItsOwnSequencer) {
   const test::TemporaryDirectory directory;
   TotalOrderFixture f(directory.path("journal"));
   std::uint64_t last = 0;
@@ -39,8 +39,8 @@ TEST(TotalOrder, AnAgentMayBeItsOwnSequencer) {
   EXPECT_EQ(numbers["sequencer"], "serving");
 }
 
-// With a directory each has an order of its own.
-TEST(TotalOrder, ThereIsOneSequencerWithADirectory) {
+// Each journal directory has its own order.
+TEST(TotalOrder, OnlyOneSequencerIsActiveWithLocalJournals) {
   const test::TemporaryDirectory directory;
   const std::string all = *metadata_of({{"sequencer", "all"}}, 5);
   const auto state = [](TotalOrderFixture& f) {
@@ -48,11 +48,11 @@ TEST(TotalOrder, ThereIsOneSequencerWithADirectory) {
     f.ordered_broadcast.add_numbers(numbers);
     return numbers["sequencer"];
   };
-  // Somebody else was there before.
+  // Another sequencer is already active.
   TotalOrderFixture late(directory.path("late"));
   late.ordered_broadcast.on_member(sequencer_called("z", all));
   EXPECT_FALSE(late.run_until([&] { return state(late) != ""; }, 1s));
-  // There are two: the one that has begun later goes.
+  // Of two active sequencers, the younger one steps down.
   TotalOrderFixture first(directory.path("first"));
   ASSERT_TRUE(first.run_until([&] { return state(first) == "serving"; }));
   const auto since = [&](std::string topics, std::uint64_t time) {
@@ -61,18 +61,18 @@ TEST(TotalOrder, ThereIsOneSequencerWithADirectory) {
   first.ordered_broadcast.on_member(sequencer_called("0", since("all", to_number(wall_clock()))));
   EXPECT_EQ(state(first), "serving");
   first.ordered_broadcast.on_member(sequencer_called("0", since("db/", 5)));
-  EXPECT_EQ(state(first), "serving") << "it has other topics";
+  EXPECT_EQ(state(first), "serving") << "the other sequencer has different topics";
   const std::string older = since("all", 5);
   first.ordered_broadcast.on_member(sequencer_called("b", older));
   EXPECT_EQ(state(first), "");
-  // It may only be cut off.
+  // The failed sequencer may only be partitioned.
   events::Member gone = sequencer_called("b", older);
   gone.status = MemberStatus::failed;
   first.ordered_broadcast.on_member(gone);
   EXPECT_FALSE(first.run_until([&] { return state(first) != ""; }, 1s));
 }
 
-TEST(TotalOrder, OnlyWhoHasTheJournalTakesThePlaceOfASequencerThatHasFailed) {
+TEST(TotalOrder, OnlyJournalHolderReplacesFailedSequencer) {
   const test::TemporaryDirectory directory;
   directory.write("lock", "b");
   const std::string since_5 = *metadata_of({{"sequencer", "all"}, {since_tag, "5"}}, 5);
@@ -95,8 +95,8 @@ TEST(TotalOrder, OnlyWhoHasTheJournalTakesThePlaceOfASequencerThatHasFailed) {
   EXPECT_EQ(state_at(directory.path(), 60s), "serving");
 }
 
-// It has begun alone, and others know better.
-TEST(TotalOrder, ASequencerGivesWayToOneThatItIsToldOf) {
+// The sequencer started alone, and a peer knows of an older one.
+TEST(TotalOrder, SequencerStepsDownForReportedFailedSequencer) {
   const test::TemporaryDirectory directory;
   TotalOrderFixture f(directory.path("journal"));
   const auto state = [&] {
@@ -107,7 +107,7 @@ TEST(TotalOrder, ASequencerGivesWayToOneThatItIsToldOf) {
   ASSERT_TRUE(f.run_until([&] { return state() == "serving"; }));
   EXPECT_EQ(state(), "serving");
   f.ordered_broadcast.on_member({.status = MemberStatus::alive, .name = "c"});
-  f.run_until([] { return false; }, 1s);  // it asks
+  f.run_until([] { return false; }, 1s);  // the query is sent
   const auto tell = [&](std::uint64_t since, bool proven) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
@@ -116,13 +116,13 @@ TEST(TotalOrder, ASequencerGivesWayToOneThatItIsToldOf) {
     f.ordered_broadcast.take(events::DirectMessage{.proven = proven, .content = out.written()});
     return state();
   };
-  EXPECT_EQ(tell(to_number(wall_clock()), true), "serving") << "it has begun later";
-  EXPECT_EQ(tell(5, false), "serving") << "anybody can say that";
+  EXPECT_EQ(tell(to_number(wall_clock()), true), "serving") << "the reported sequencer is younger";
+  EXPECT_EQ(tell(5, false), "serving") << "the report is from an unverified address";
   EXPECT_EQ(tell(5, true), "");
 }
 
-// The order of one list would go on where the other has stopped.
-TEST(TotalOrder, ListsThatOverlapAreWarnedOf) {
+// One list's order would otherwise continue where the other's stopped.
+TEST(TotalOrder, WarnsOfOverlappingTopicLists) {
   TotalOrderFixture f;
   f.config.journal = "etcd:http://127.0.0.1:1";
   f.config.sequencer = "bi,db";
@@ -137,8 +137,8 @@ TEST(TotalOrder, ListsThatOverlapAreWarnedOf) {
   EXPECT_TRUE(warned());
 }
 
-// A second order would begin where the first one has only stopped.
-TEST(TotalOrder, NobodyTakesTheTopicsOfASequencerThatHasFailed) {
+// A takeover would start a second order while the first is only paused.
+TEST(TotalOrder, TopicsOfFailedSequencerAreNotTakenOver) {
   const test::TemporaryDirectory directory;
   TotalOrderFixture f(directory.path("journal"));
   const std::string bills = *metadata_of({{"sequencer", "bi"}}, 5);
@@ -160,7 +160,7 @@ TEST(TotalOrder, NobodyTakesTheTopicsOfASequencerThatHasFailed) {
   EXPECT_EQ(f.publish().second, "");
 }
 
-TEST(TotalOrder, AnEarlyEventIsTentativeThenConfirmed) {
+TEST(TotalOrder, OptimisticEventIsTentativeThenConfirmed) {
   const test::TemporaryDirectory directory;
   TotalOrderFixture f(directory.path("journal"));
   ASSERT_EQ(f.publish(false, 30s, true).second, "");
@@ -171,28 +171,28 @@ TEST(TotalOrder, AnEarlyEventIsTentativeThenConfirmed) {
   EXPECT_EQ(f.ordered[1].place->early, f.ordered[0].place->id);
 }
 
-TEST(TotalOrder, AnEarlyEventThatNoSequencerTakesIsVoid) {
+TEST(TotalOrder, OptimisticEventWithoutSequencerBecomesVoid) {
   TotalOrderFixture f;
   EXPECT_NE(f.publish(false, 50ms, true).second, "");
   ASSERT_EQ(f.ordered.size(), 2u);
   EXPECT_EQ(f.ordered[0].kind_text(), "tentative");
   EXPECT_EQ(f.ordered[1].kind_text(), "void");
-  // In another order it comes after all.
+  // With fallback, the event is delivered in FIFO order.
   EXPECT_EQ(f.publish(true, 50ms, true).second, "");
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 4; }));
   EXPECT_EQ(f.ordered[3].place->order, "fifo");
   EXPECT_EQ(f.ordered[3].place->early, f.ordered[2].place->id);
 }
 
-TEST(TotalOrder, NothingIsToldEarlyWhereProofIsWanted) {
+TEST(TotalOrder, VerifiedTopicRejectsOptimisticEvents) {
   TotalOrderFixture f;
   f.config.order_verified = {"bill"};
   EXPECT_TRUE(f.publish(false, 50ms, true).second.contains("order_verified"));
   EXPECT_TRUE(f.ordered.empty());
 }
 
-// Nobody without the key can make an event of a sequencer.
-TEST(TotalOrder, AWrongTokenIsDropped) {
+// A sequenced event cannot be forged without the key.
+TEST(TotalOrder, DropsEventWithInvalidToken) {
   TotalOrderFixture f;
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);

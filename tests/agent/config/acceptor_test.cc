@@ -34,8 +34,8 @@ class AcceptorTest : public ::testing::Test {
                     }};
 };
 
-TEST_F(AcceptorTest, RestsWithoutDescriptorsAndLetsInWhoStillWaits) {
-  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe to look at a type";
+TEST_F(AcceptorTest, BacksOffWithoutDescriptorsThenAccepts) {
+  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe for its type checks";
   log.open_gate();
   io::File client;
   {
@@ -55,7 +55,7 @@ TEST_F(AcceptorTest, RestsWithoutDescriptorsAndLetsInWhoStillWaits) {
       << lines.front();
 }
 
-TEST_F(AcceptorTest, LeavesOthersOutsideWhileItIsFull) {
+TEST_F(AcceptorTest, DoesNotAcceptWhileFull) {
   acceptor.set_full(true);
   const io::File client = web_dial(acceptor.bound());
   for (int i = 0; i < 10; ++i) loop.turn(5ms);

@@ -13,11 +13,11 @@ std::vector<std::string> texts(const Config& before, const Config& after) {
   return texts;
 }
 
-TEST(ConfigChanges, NoneOfTheSame) {
+TEST(ConfigChanges, EmptyForEqualConfigs) {
   EXPECT_TRUE(config_changes({}, {}).empty());
 }
 
-TEST(ConfigChanges, WhatReloadsAndWhatDoesNot) {
+TEST(ConfigChanges, FlagsChangesThatNeedRestart) {
   Config before, after;
   after.log_level = "debug";
   after.tags = {{"a", "1"}, {"b", "2"}};
@@ -34,7 +34,7 @@ TEST(ConfigChanges, WhatReloadsAndWhatDoesNot) {
                                 "tags: [] -> [a=1, b=2]"}));
 }
 
-TEST(Reloaded, TakesWhatTakesEffectNow) {
+TEST(Reloaded, AppliesOnlyReloadableOptions) {
   Config running, fresh;
   running.bind = "10.0.0.1";
   running.leave_on_terminate = true;
@@ -49,7 +49,7 @@ TEST(Reloaded, TakesWhatTakesEffectNow) {
                                     "bind: 10.0.0.1 -> 10.0.0.2 (takes effect at the next start)"});
 }
 
-TEST(ReloadedTags, KeepWhatWasSetAtRunTime) {
+TEST(ReloadedTags, KeepsTagsSetAtRunTime) {
   const Tags before{{"role", "web"}, {"dc", "east"}, {"old", "1"}};
   const Tags now{{"role", "db"}, {"dc", "east"}, {"old", "1"}, {"version", "42"}};
   EXPECT_EQ(reloaded_tags(now, before, before), now);
@@ -57,10 +57,10 @@ TEST(ReloadedTags, KeepWhatWasSetAtRunTime) {
             (Tags{{"role", "db"}, {"dc", "west"}, {"new", "2"}, {"version", "42"}}));
   EXPECT_EQ(reloaded_tags({}, before, before), Tags{}) << "deleted at run time";
   EXPECT_EQ(reloaded_tags(now, before, {{"role", "proxy"}}).at("role"), "proxy")
-      << "the configuration says something new";
+      << "a changed configuration overrides the run-time value";
 }
 
-TEST(ReloadedTags, HowSoonFailuresAreToBeKnown) {
+TEST(ReloadedTags, UpdatesDetectTag) {
   Config before, fresh;
   before.detect = "1s";
   fresh.detect = "500ms";
@@ -70,7 +70,7 @@ TEST(ReloadedTags, HowSoonFailuresAreToBeKnown) {
   EXPECT_EQ(reloaded_tags(now, own_tags(before), own_tags({})), (Tags{{"version", "42"}}));
 }
 
-TEST(ConfigChanges, WhatIsOnlyReadAtStart) {
+TEST(ConfigChanges, SnapshotAndCoordinatesNeedRestart) {
   Config before, after;
   after.snapshot_path = "/var/lib/starling";
   after.disable_coordinates = true;
@@ -82,7 +82,7 @@ TEST(ConfigChanges, WhatIsOnlyReadAtStart) {
                 "snapshot_path: '' -> /var/lib/starling (takes effect at the next start)"}));
 }
 
-TEST(ConfigChanges, EveryOptionIsSeen) {
+TEST(ConfigChanges, DetectsChangeOfEveryOption) {
   for (const Option& option : all_options) {
     Config after;
     std::visit(
@@ -110,7 +110,7 @@ TEST(ConfigChanges, EveryOptionIsSeen) {
   }
 }
 
-TEST(ConfigChanges, SecretsStaySecret) {
+TEST(ConfigChanges, HidesSecretValues) {
   Config before, after;
   before.rpc_auth = "old";
   after.rpc_auth = "new";

@@ -31,7 +31,7 @@ TEST(Config, Defaults) {
   EXPECT_FALSE(loaded->config.disable_compression);
 }
 
-// Defaults <- files in order <- flags; tags merge, lists append, booleans only turn on.
+// Flags override files, which override defaults. Tags merge, lists append, booleans only turn on.
 TEST(Config, MergeOrder) {
   const test::TemporaryDirectory directory;
   const std::string first = directory.write("1.json", R"({"node_name":"one","bind":"127.0.0.1",
@@ -61,17 +61,17 @@ TEST(Config, HostingFromFilesAndFlags) {
   EXPECT_EQ(of_flags->config.host_members, "b:4");
   EXPECT_EQ(of_flags->config.hosted_max, 10);
   EXPECT_EQ(refusal_of({"-hosted-max", "-1"}),
-            "hosted_max must be 1 to 1048576, or 0 to be chosen, not -1");
+            "hosted_max must be 1 to 1048576, or 0 for automatic, not -1");
 }
 
-TEST(Config, CompressionIsTheFlagsAlone) {
+TEST(Config, OnlyFlagDisablesCompression) {
   const test::TemporaryDirectory directory;
   const std::string file = directory.write("1.json", R"({"enable_compression":false})");
   EXPECT_FALSE(load({"-config-file", file})->config.disable_compression);
   EXPECT_TRUE(load({"-disable-compression"})->config.disable_compression);
 }
 
-TEST(Config, ErrorsAreSerfs) {
+TEST(Config, ErrorsMatchSerf) {
   EXPECT_EQ(refusal_of({"-tag", "foo"}), "Error: Invalid tag: 'foo'");
   EXPECT_EQ(refusal_of({"-retry-interval", "1"}), "Error: time: missing unit in duration \"1\"");
   EXPECT_EQ(refusal_of({"-encrypt", "abc"}),
@@ -89,13 +89,13 @@ TEST(Config, ErrorsAreSerfs) {
             "Invalid event script: Event 'foo' invoking 'bar'");
   EXPECT_EQ(refusal_of({"-io", "xdp"}),
             "Unknown -io: xdp. It must be one of auto, uring, sockets, dpdk");
-  EXPECT_EQ(refusal_of({"-dpdk-args", "-m 32"}), "-dpdk-args goes with -io=dpdk only");
+  EXPECT_EQ(refusal_of({"-dpdk-args", "-m 32"}), "-dpdk-args requires -io=dpdk");
   EXPECT_EQ(refusal_of({"-io", "dpdk", "-dpdk-args", "-m 32"}), "");
   EXPECT_EQ(refusal_of({"-syslog=false"}), "");
 }
 
-// The command line is parsed to its end first, and the last value of a flag counts.
-TEST(Config, WrongTagsAndDurationsAreToldLate) {
+// The whole command line is parsed first, and the last value of a flag wins.
+TEST(Config, ReportsTagAndDurationErrorsAfterParsing) {
   EXPECT_EQ(refusal_of({"-tag=a", "-retry-interval=1x", "-nonsense"}),
             "flag provided but not defined: -nonsense");
   EXPECT_EQ(refusal_of({"-broadcast-timeout=1x", "-retry-interval=5x", "-tag=a", "-tag=b"}),
@@ -109,7 +109,7 @@ TEST(Config, WrongTagsAndDurationsAreToldLate) {
   EXPECT_TRUE(load({"-retry-interval=0s", "-broadcast-timeout=0s"})->warnings.empty());
 }
 
-TEST(Config, FlagErrorsWantTheHelp) {
+TEST(Config, FlagErrorsRequestHelp) {
   const auto wrong = load({"-x"});
   ASSERT_FALSE(wrong);
   EXPECT_EQ(wrong.error().kind, ConfigError::Kind::flags);
@@ -119,7 +119,7 @@ TEST(Config, FlagErrorsWantTheHelp) {
             "invalid value \"x\" for flag -retry-max: parse error");
 }
 
-TEST(Config, WhatSerfDoesNotKnowHasBoundsToo) {
+TEST(Config, ValidatesBoundsOfStarlingOptions) {
   const auto loaded = load({"-event-handler-timeout", "0s", "-members-max", "100"});
   ASSERT_TRUE(loaded);
   EXPECT_EQ(loaded->config.event_handler_timeout, 0s);
@@ -129,7 +129,7 @@ TEST(Config, WhatSerfDoesNotKnowHasBoundsToo) {
             "event_handler_timeout must not be negative");
 }
 
-TEST(Config, Labels) {
+TEST(Config, ReadsLabelOptions) {
   const test::TemporaryDirectory directory;
   const std::string file = directory.write(
       "1.json", R"({"label":"red","skip_inbound_label_check":true,"disable_auto_rejoin":true})");
@@ -143,7 +143,7 @@ TEST(Config, Labels) {
             "label must have at most 255 bytes, not 256");
 }
 
-TEST(Config, WhatRpcClientsMayTake) {
+TEST(Config, ReadsAndValidatesRpcLimits) {
   const test::TemporaryDirectory directory;
   const auto with = [&](const std::string& json) {
     return load({"-config-file", directory.write("1.json", json)});
@@ -173,14 +173,14 @@ TEST(Config, WhatRpcClientsMayTake) {
   }
 }
 
-TEST(Config, WarningsAndCorrections) {
+TEST(Config, WarnsAndRaisesShortIntervals) {
   const auto loaded =
       load({"-retry-interval", "100ms", "-broadcast-timeout", "1ms", "-rejoin", "-role", "web"});
   ASSERT_TRUE(loaded);
   EXPECT_EQ(loaded->config.retry_interval, 1s);
   EXPECT_EQ(loaded->config.broadcast_timeout, 1s);
   EXPECT_EQ(loaded->config.tags, (Tags{{"role", "web"}}));
-  // In the order of the real agent, and before an error.
+  // Warnings have Serf's order and are also returned with an error.
   const std::vector<std::string> warnings{
       "Deprecation warning: 'Role' has been replaced with 'Tags'",
       "Warning: 'RetryInterval' is too low. Setting to 1s",
@@ -193,28 +193,30 @@ TEST(Config, WarningsAndCorrections) {
   EXPECT_EQ(refused.error().warnings, warnings);
 }
 
-TEST(Config, HowSoonFailuresAreToBeKnown) {
+TEST(Config, DetectSetsTagAndIsValidated) {
   const auto tags_of = [](std::vector<std::string> arguments) {
     const auto loaded = load(std::move(arguments));
     return loaded ? own_tags(loaded->config) : Tags{{"error", loaded.error().text}};
   };
   EXPECT_EQ(tags_of({"-detect", "1s", "-tag", "a=b"}), (Tags{{"a", "b"}, {"detect", "1s"}}));
-  EXPECT_EQ(tags_of({"-detect", "500ms,trial"}), (Tags{{"detect", "500ms,trial"}}));
+  EXPECT_EQ(tags_of({"-detect", "500ms,dry-run"}), (Tags{{"detect", "500ms,dry-run"}}));
   EXPECT_EQ(tags_of({"-detect", "1s", "-tag", "detect=2s"}), (Tags{{"detect", "2s"}}));
   EXPECT_EQ(tags_of({"-detect", "1s", "-tag", "detect="}), (Tags{{"detect", ""}}));
   EXPECT_EQ(tags_of({"-detect", "1s", "-tags-file", "x"}), (Tags{{"detect", "1s"}}));
   EXPECT_EQ(tags_of({"-detect-others", "1m"}), Tags{});
   for (const char* const wrong :
-       {"soon", "1", "10ms", "61s", "1s,later", "1s,trial,trial", "-1s"}) {
+       {"soon", "1", "10ms", "61s", "1s,later", "1s,dry-run,dry-run", "-1s"}) {
     for (const std::string flag : {"-detect", "-detect-others"}) {
       EXPECT_EQ(
           refusal_of({flag, wrong}),
-          flag + " must be off or a time from 20ms to 1m, as 500ms, 1s or 1s,trial; not " + wrong);
+          flag +
+              " must be off or a duration from 20ms to 1m, such as 500ms, 1s or 1s,dry-run; not " +
+              wrong);
     }
   }
 }
 
-TEST(Config, ASnapshotMakesRejoinMeaningful) {
+TEST(Config, RejoinWithSnapshotDoesNotWarn) {
   const auto loaded = load({"-snapshot", "file", "-rejoin"});
   ASSERT_TRUE(loaded);
   EXPECT_EQ(loaded->config.snapshot_path, "file");
@@ -222,7 +224,7 @@ TEST(Config, ASnapshotMakesRejoinMeaningful) {
   EXPECT_TRUE(loaded->warnings.empty());
 }
 
-TEST(Config, ALaterFileSwitchesDetectionOff) {
+TEST(Config, LaterFileTurnsDetectionOff) {
   const test::TemporaryDirectory directory;
   directory.write("agent.json", R"({"detect": "1s", "detect_others": "1s"})");
   directory.write("local.json", R"({"detect": "off", "detect_others": "off"})");
@@ -232,17 +234,18 @@ TEST(Config, ALaterFileSwitchesDetectionOff) {
   EXPECT_EQ(loaded->config.detect_others, "");
 }
 
-TEST(Config, WarnsOfWhatHasNoEffect) {
+TEST(Config, WarnsAboutIneffectiveArguments) {
   const auto warning_of = [](std::vector<std::string> arguments) {
     const auto loaded = load(std::move(arguments));
     return loaded && loaded->warnings.size() == 1 ? loaded->warnings.front() : "";
   };
-  EXPECT_TRUE(warning_of({"-replay", "true", "-label", "x"}).contains("argument 2 is no flag"));
+  EXPECT_TRUE(warning_of({"-replay", "true", "-label", "x"}).contains("argument 2 is not a flag"));
   EXPECT_TRUE(warning_of({"-journal", "x"}).contains("without -sequencer"));
-  EXPECT_TRUE(warning_of({"-journal", "x", "-sequencer", "web/*"}).contains("no wildcard"));
+  EXPECT_TRUE(
+      warning_of({"-journal", "x", "-sequencer", "web/*"}).contains("does not support wildcards"));
 }
 
-TEST(Config, AServerIsNotTakenForTheDirectoryOfAJournal) {
+TEST(Config, RejectsJournalUrlWithoutEtcdPrefix) {
   for (const std::string place : {"http://a:2379", "etcd://a:2379"}) {
     EXPECT_TRUE(refusal_of({"-sequencer", "all", "-journal", place}).ends_with("; not " + place));
   }

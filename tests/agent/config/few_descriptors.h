@@ -1,4 +1,4 @@
-// Leaves this process so many descriptors as a test says, until it goes.
+// Limits the process to a given number of additional file descriptors, until destroyed.
 #pragma once
 
 #include <fcntl.h>

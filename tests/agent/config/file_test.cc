@@ -14,7 +14,7 @@ std::string file_error_of(std::string_view json) {
   return config ? "" : config.error();
 }
 
-TEST(ConfigFile, KeysInAnyCase) {
+TEST(ConfigFile, KeysAreCaseInsensitive) {
   const auto config = decode_config(R"({"NODE_NAME": "zz", "Tags": {"a": "b"}, "protocol": 4,
     "retry_interval": "5s", "start_join": ["x", "y"], "leave_on_terminate": true,
     "rpc_auth": null} trailing)");
@@ -28,8 +28,8 @@ TEST(ConfigFile, KeysInAnyCase) {
   EXPECT_TRUE(config->values.rpc_auth.empty());
 }
 
-// The texts of the real decoder.
-TEST(ConfigFile, ErrorsAreSerfs) {
+// The expected texts come from Serf's decoder.
+TEST(ConfigFile, ErrorsMatchSerf) {
   EXPECT_EQ(file_error_of(R"({"foo":1,"bar":2})"),
             "1 error(s) decoding:\n\n* '' has invalid keys: bar, foo");
   EXPECT_EQ(file_error_of(R"({"node_name":5})"),
@@ -66,15 +66,15 @@ TEST(ConfigFile, ErrorsAreSerfs) {
   EXPECT_FALSE(file_error_of(std::string(100'000, '[')).empty());
 }
 
-// As the real decoder: the second is a stranger, whatever it says.
-TEST(ConfigFile, OneKeyAnOption) {
+// As in Serf, a second spelling of a key is an unknown key, whatever its value.
+TEST(ConfigFile, RejectsKeysThatDifferOnlyInCase) {
   EXPECT_EQ(file_error_of(R"({"BIND":"a","bind":""})"),
             "1 error(s) decoding:\n\n* '' has invalid keys: BIND");
   EXPECT_EQ(file_error_of(R"({"start_join":null,"Start_Join":["x"]})"),
             "1 error(s) decoding:\n\n* '' has invalid keys: Start_Join");
 }
 
-TEST(ConfigFile, OfSeveralWrongDurationsSerfTellsOne) {
+TEST(ConfigFile, ReportsSameInvalidDurationAsSerf) {
   EXPECT_TRUE(file_error_of(R"({"retry_interval":"1x","broadcast_timeout":"2x",
       "reconnect_interval":"3x","reconnect_timeout":"4x","tombstone_timeout":"5x"})")
                   .ends_with("\"3x\""));
@@ -85,7 +85,7 @@ TEST(ConfigFile, OfSeveralWrongDurationsSerfTellsOne) {
       file_error_of(R"({"broadcast_timeout":"2x","retry_interval":"1x"})").ends_with("\"1x\""));
 }
 
-TEST(ConfigFile, DirectoriesByNameOneLevelDeep) {
+TEST(ConfigFile, ReadsDirectoryByNameWithoutRecursion) {
   const test::TemporaryDirectory directory;
   directory.write("b.json", R"({"node_name":"b"})");
   directory.write("a.json", R"({"node_name":"a"})");
@@ -111,7 +111,7 @@ TEST(ConfigFile, ErrorsNameTheFile) {
                 ":1: \"foo\" is not a key of the configuration");
 }
 
-TEST(ConfigFile, FaultsWithTheirLines) {
+TEST(ConfigFile, ErrorsIncludeLineNumbers) {
   const auto config = decode_config(R"({
   "node_name": 5,
   "Fooo": true,
@@ -139,7 +139,7 @@ TEST(ConfigFile, FaultsWithTheirLines) {
             "'bool', value: 'true'\n\nf:1: protocol must be a number, not true or false");
 }
 
-TEST(ConfigFile, EveryFileOfADirectoryIsLookedAt) {
+TEST(ConfigFile, ValidatesEveryFileOfDirectory) {
   const test::TemporaryDirectory directory;
   directory.write("a.json", R"({"x":1})");
   directory.write("b.json", R"({"node_name":"b"})");
@@ -149,14 +149,14 @@ TEST(ConfigFile, EveryFileOfADirectoryIsLookedAt) {
   EXPECT_NE(faults[0].find("a.json:1: \"x\""), std::string::npos) << faults[0];
   EXPECT_NE(faults[1].find("c.json:1: \"y\""), std::string::npos) << faults[1];
   EXPECT_EQ(config_faults({"/nonexistent", true}).size(), 1U);
-  // Nothing was read, so nothing is known to be right.
+  // An empty directory is an error, because nothing was validated.
   const test::TemporaryDirectory empty;
   const auto nothing = config_faults({empty.path(""), true});
   ASSERT_EQ(nothing.size(), 1U);
   EXPECT_TRUE(nothing[0].ends_with("': no *.json file in it")) << nothing[0];
 }
 
-TEST(ConfigFile, DiscoveryAndTelemetry) {
+TEST(ConfigFile, ReadsDiscoveryAndTelemetryKeys) {
   const auto config = decode_config(R"({"discover":"prod","enable_syslog":true,
     "syslog_facility":"DAEMON","statsd_addr":"a:1","statsite_addr":"b:2",
     "disable_name_resolution":true,"validate_node_names":true,

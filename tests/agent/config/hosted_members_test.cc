@@ -12,7 +12,7 @@ std::string list_error_of(const std::string& text) {
   return members ? "" : members.error();
 }
 
-TEST(HostedMembers, PrefixAndCount) {
+TEST(HostedMembers, ExpandsPrefixAndCount) {
   const auto few = read_hosted_members("gw:12");
   ASSERT_TRUE(few) << few.error();
   ASSERT_EQ(few->size(), 12U);
@@ -31,7 +31,7 @@ TEST(HostedMembers, PrefixAndCount) {
   EXPECT_EQ(list_error_of("./gw:5"), "open ./gw:5: no such file or directory");
 }
 
-TEST(HostedMembers, File) {
+TEST(HostedMembers, ReadsJsonFile) {
   const test::TemporaryDirectory directory;
   const auto members = read_hosted_members(directory.write("h", R"([
     {"name": "one"},
@@ -57,7 +57,7 @@ TEST(HostedMembers, ErrorsNameFileElementAndField) {
   };
   EXPECT_EQ(error_in("["), "not JSON");
   EXPECT_EQ(error_in("{}"), "expected an array of members");
-  EXPECT_EQ(error_in(R"([{"name":"a"}, "b"])"), "element 2, which must be an object, is a string");
+  EXPECT_EQ(error_in(R"([{"name":"a"}, "b"])"), "element 2, expected an object, got string");
   EXPECT_EQ(error_in(R"([{"tags":{}}])"), "element 1, field \"name\": missing or empty");
   EXPECT_EQ(error_in(R"([{"name":""}])"), "element 1, field \"name\": missing or empty");
   EXPECT_EQ(error_in(R"([{"name":5}])"),
@@ -73,18 +73,17 @@ TEST(HostedMembers, ErrorsNameFileElementAndField) {
     many += (i == 0 ? "" : ",") + (R"({"pid_file":"x","name":")" + std::to_string(i)) + "\"}";
   }
   EXPECT_EQ(error_in(many + "]"),
-            "element 257, field \"pid_file\": no more than 256 members can have one");
-  EXPECT_EQ(error_in(R"([{"name":"a","addr":"x"}])"),
-            "element 1, field \"addr\": there is no such field");
+            "element 257, field \"pid_file\": at most 256 members can have a pid file");
+  EXPECT_EQ(error_in(R"([{"name":"a","addr":"x"}])"), "element 1, field \"addr\": unknown field");
   EXPECT_EQ(error_in(R"([{"name":"a"},{"name":"b","advertise":"host"}])"),
             "element 2, field \"advertise\": \"host\" is not an IP address");
   EXPECT_EQ(error_in(R"([{"name":"a","advertise":"10.0.0.1:0"}])"),
             "element 1, field \"advertise\": port 0 cannot be advertised");
   EXPECT_EQ(error_in(R"([{"name":"a"},{"name":"b"},{"name":"a"}])"),
-            "element 3, field \"name\": \"a\" is the name of element 1, too");
+            "element 3, field \"name\": \"a\" is already used by element 1");
 }
 
-TEST(HostedMembers, EndpointTakesWhatIsLeftOutFromTheOwn) {
+TEST(HostedMembers, EndpointDefaultsToAgentAddressAndPort) {
   const Endpoint own{IpAddress::v4(10, 0, 0, 1), 7946};
   EXPECT_EQ(hosted_endpoint("", own), own);
   EXPECT_EQ(hosted_endpoint("10.0.0.2", own), (Endpoint{IpAddress::v4(10, 0, 0, 2), 7946}));

@@ -8,7 +8,7 @@ namespace {
 constexpr std::string_view key_a = "MDEyMzQ1Njc4OWFiY2RlZg==";  // 16 bytes
 constexpr std::string_view key_b = "ZmVkY2JhOTg3NjU0MzIxMA==";
 
-TEST(DecodeKey, LengthAndAlphabet) {
+TEST(DecodeKey, ValidatesLengthAndAlphabet) {
   EXPECT_EQ(as_text(decode_key(key_a)->bytes()), "0123456789abcdef");
   EXPECT_EQ(decode_key("MTIz").error(), "key size must be 16, 24 or 32 bytes");
   EXPECT_EQ(decode_key("zzz").error(), "illegal base64 data at input byte 0");
@@ -24,7 +24,7 @@ TEST(KeyringFile, FirstIsPrimary) {
   EXPECT_EQ(as_text(keyring->primary().bytes()), "0123456789abcdef");
 }
 
-TEST(KeyringFile, Errors) {
+TEST(KeyringFile, ReportsMissingAndInvalidFiles) {
   const test::TemporaryDirectory directory;
   EXPECT_EQ(read_keyring_file("/nope").error(), "stat /nope: no such file or directory");
   const std::string path = directory.write("k", "[]");
@@ -40,7 +40,7 @@ TEST(KeyringFile, Errors) {
   EXPECT_EQ(wrong("[\"MTIz\"]"), start + "key 1: key size must be 16, 24 or 32 bytes");
 }
 
-TEST(KeyringFile, WrittenAsSerfDoes) {
+TEST(KeyringFile, WritesSerfFormat) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.write("k", "[]");
   std::filesystem::permissions(path, std::filesystem::perms(0644));

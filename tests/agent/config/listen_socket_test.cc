@@ -16,7 +16,7 @@ mode_t mode_of(const std::string& path) {
   return lstat(path.c_str(), &found) == 0 ? found.st_mode : 0;
 }
 
-// What an agent leaves behind that has no time to tidy up.
+// Creates a stale socket file, as a crashed agent would.
 void leave_socket(const std::string& path) {
   const io::File left(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_un address{};
@@ -25,14 +25,14 @@ void leave_socket(const std::string& path) {
   ASSERT_EQ(bind(left.descriptor(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
 }
 
-TEST(RpcListenSocket, TellsPathsFromAddresses) {
+TEST(RpcListenSocket, DistinguishesPathsFromTcpAddresses) {
   EXPECT_EQ(unix_path_of("/run/x.sock"), "/run/x.sock");
   EXPECT_EQ(unix_path_of("unix:x.sock"), "x.sock");
   EXPECT_EQ(unix_path_of("127.0.0.1:7373"), "");
   EXPECT_EQ(unix_path_of("unix"), "");
 }
 
-TEST(RpcListenSocket, ModesAreAsChmodWritesThem) {
+TEST(RpcListenSocket, ParsesOctalModes) {
   EXPECT_EQ(socket_mode_from("0660"), mode_t{0660});
   EXPECT_EQ(socket_mode_from("600"), mode_t{0600});
   for (const char* const wrong : {"", "0x1ff", "0888", "1777", "rw", "-1", "0660 "}) {
@@ -40,7 +40,7 @@ TEST(RpcListenSocket, ModesAreAsChmodWritesThem) {
   }
 }
 
-TEST(RpcListenSocket, LetsInAndTidiesUp) {
+TEST(RpcListenSocket, AcceptsAndRemovesSocketFileOnClose) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
   {
@@ -60,7 +60,7 @@ TEST(RpcListenSocket, LetsInAndTidiesUp) {
   EXPECT_EQ(dial_unix(path).error(), "dial unix " + path + ": connect: no such file or directory");
 }
 
-TEST(RpcListenSocket, UsersAreSourcesOfTheirOwn) {
+TEST(RpcListenSocket, ThrottlesEachUserSeparately) {
   AuthThrottle guesses;
   const Instant now = EventLoop::now();
   for (int i = 0; i < 3; ++i) guesses.came(address_of_user(1000), now);
@@ -68,7 +68,7 @@ TEST(RpcListenSocket, UsersAreSourcesOfTheirOwn) {
   EXPECT_EQ(guesses.came(address_of_user(0), now), Duration::zero());
 }
 
-TEST(RpcListenSocket, ReplacesWhatACrashLeft) {
+TEST(RpcListenSocket, ReplacesStaleSocketFile) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
   leave_socket(path);
@@ -78,7 +78,7 @@ TEST(RpcListenSocket, ReplacesWhatACrashLeft) {
   EXPECT_TRUE(dial_unix(path));
 }
 
-TEST(RpcListenSocket, TakesNothingFromOthers) {
+TEST(RpcListenSocket, DoesNotRemoveForeignFiles) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
   auto first = RpcListenSocket::open(path);
@@ -86,19 +86,19 @@ TEST(RpcListenSocket, TakesNothingFromOthers) {
   const std::string in_use = "listen unix " + path + ": bind: address already in use";
   EXPECT_EQ(RpcListenSocket::open(path).error(), in_use);
   EXPECT_TRUE(dial_unix(path));
-  // Another has come in between; it is not ours to remove.
+  // close() must not remove a socket file that another process has put in its place.
   unlink(path.c_str());
   leave_socket(path);
   first->close();
   EXPECT_EQ(mode_of(path) & S_IFMT, mode_t{S_IFSOCK});
-  // Nor is what is no socket at all.
+  // open() must not remove a regular file.
   const std::string file = directory.write("file", "precious");
   EXPECT_EQ(RpcListenSocket::open(file).error(),
             "listen unix " + file + ": bind: address already in use");
   EXPECT_EQ(directory.read("file"), "precious");
 }
 
-TEST(RpcListenSocket, ErrorsSayWhere) {
+TEST(RpcListenSocket, ErrorsNameTheAddress) {
   EXPECT_EQ(RpcListenSocket::open("/nowhere/rpc").error(),
             "listen unix /nowhere/rpc: bind: no such file or directory");
   const std::string long_path = "/" + std::string(200, 'x');

@@ -15,7 +15,7 @@ Config with(std::string bind, std::string advertise, std::string interface) {
   return config;
 }
 
-TEST(NodeAddresses, BindAndAdvertise) {
+TEST(NodeAddresses, ParsesBindAndAdvertise) {
   const auto addresses = node_addresses(with("127.0.0.1", "1.2.3.4:5", ""), {});
   ASSERT_TRUE(addresses);
   EXPECT_EQ(format_endpoint(addresses->bind), "127.0.0.1:7946");
@@ -24,7 +24,7 @@ TEST(NodeAddresses, BindAndAdvertise) {
   EXPECT_EQ(format_endpoint(node_addresses(with(":9", "", ""), {})->bind), "0.0.0.0:9");
 }
 
-TEST(NodeAddresses, Errors) {
+TEST(NodeAddresses, RejectsInvalidPortAndInterface) {
   EXPECT_EQ(node_addresses(with("127.0.0.1:99999", "", ""), {}).error(),
             "Invalid bind address: address 99999: invalid port");
   EXPECT_EQ(node_addresses(with("127.0.0.1", "1.2.3.4:x", ""), {}).error(),
@@ -33,7 +33,7 @@ TEST(NodeAddresses, Errors) {
             "Invalid network interface: nope0: no such network interface");
 }
 
-TEST(NodeAddresses, Interfaces) {
+TEST(NodeAddresses, SelectsAddressOfInterface) {
   const std::vector<InterfaceAddress> interfaces{{"eth9", *parse_address("fe80::1")},
                                                  {"eth9", *parse_address("10.1.1.1")},
                                                  {"eth8", *parse_address("10.2.2.2")}};
@@ -46,13 +46,13 @@ TEST(NodeAddresses, Interfaces) {
             "Interface 'eth9' has no '10.2.2.2' address");
 }
 
-TEST(NodeAddresses, AdvertisedBytes) {
+TEST(NodeAddresses, SelectsAdvertisedEndpoint) {
   NodeAddresses addresses;
   const Endpoint bound{IpAddress::v4(127, 0, 0, 9), 7};
   EXPECT_EQ(advertised(addresses, bound, {})->endpoint, bound);
   addresses.advertise = Endpoint{IpAddress::v4(1, 2, 3, 4), 5};
   EXPECT_EQ(advertised(addresses, bound, {})->endpoint, *addresses.advertise);
-  // Bound to everything: 16 bytes, as Go sends them.
+  // With a wildcard bind address, the result has Go's 16-byte form.
   addresses.advertise.reset();
   const std::vector<InterfaceAddress> interfaces{{"eth9", IpAddress::v4(10, 1, 1, 1)}};
   const auto mapped = advertised(addresses, {IpAddress::v4(0, 0, 0, 0), 7}, interfaces);
@@ -62,7 +62,7 @@ TEST(NodeAddresses, AdvertisedBytes) {
   EXPECT_EQ(mapped->warning, "");
 }
 
-TEST(NodeAddresses, KnowsWhereWeListen) {
+TEST(NodeAddresses, RecognizesLocalEndpoints) {
   const std::vector<InterfaceAddress> interfaces{{"eth9", IpAddress::v4(10, 1, 1, 1)}};
   const auto listens = [&](const char* bound, const char* place) {
     return listens_at({*parse_address(bound), 7}, {*parse_address(place), 7}, interfaces);
@@ -75,15 +75,15 @@ TEST(NodeAddresses, KnowsWhereWeListen) {
   EXPECT_FALSE(listens_at({IpAddress::v4(10, 1, 1, 1), 7}, {IpAddress::v4(10, 1, 1, 1), 8}, {}));
 }
 
-// A label is an interface's name with more behind it; `lo` is everywhere.
-TEST(NodeAddresses, LabelsNameTheirInterface) {
+// A label is an interface name plus a suffix. `lo` exists on every host.
+TEST(NodeAddresses, MapsLabelToInterface) {
   EXPECT_EQ(interface_of_label("lo"), "lo");
   EXPECT_EQ(interface_of_label("lo:vip"), "lo");
   EXPECT_EQ(interface_of_label("lovip"), "lo");
   EXPECT_EQ(interface_of_label("nope0:vip"), "nope0:vip");
 }
 
-TEST(NodeAddresses, ThisHostHasALoopback) {
+TEST(NodeAddresses, InterfaceAddressesIncludeLoopback) {
   bool found = false;
   for (const InterfaceAddress& entry : interface_addresses()) {
     found |= entry.address == IpAddress::v4(127, 0, 0, 1);

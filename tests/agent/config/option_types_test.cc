@@ -24,7 +24,7 @@ Config merged(std::initializer_list<std::string_view> files) {
   return config;
 }
 
-TEST(OptionTypes, NothingSaidChangesNothing) {
+TEST(OptionTypes, MergingUnsetConfigChangesNothing) {
   const Config nothing = nothing_said();
   Config config;
   config.rpc_clients_max = 7;
@@ -36,8 +36,8 @@ TEST(OptionTypes, NothingSaidChangesNothing) {
   }
 }
 
-// As the real agent does it.
-TEST(OptionTypes, SerfTakesZeroForNotSet) {
+// Matches the behavior of the Serf agent.
+TEST(OptionTypes, ZeroMeansUnsetForSerfOptions) {
   const Config config = merged(
       {R"({"retry_interval":"7s","broadcast_timeout":"8s","reconnect_timeout":"9s","protocol":3})",
        R"({"retry_interval":"0s","broadcast_timeout":"","reconnect_timeout":"0s","protocol":0})"});
@@ -47,7 +47,7 @@ TEST(OptionTypes, SerfTakesZeroForNotSet) {
   EXPECT_EQ(config.protocol, 3);
 }
 
-TEST(OptionTypes, ElsewhereZeroIsAValue) {
+TEST(OptionTypes, ZeroIsValueForStarlingOptions) {
   const Config config =
       merged({R"({"rpc_stall_timeout":"7s","hosted_max":9,"rpc_clients_max":9})",
               R"({"rpc_stall_timeout":"0s","hosted_max":0,"rpc_clients_max":0})"});
@@ -58,7 +58,7 @@ TEST(OptionTypes, ElsewhereZeroIsAValue) {
             "rpc_clients_max must be 1 to 900, not 0");
 }
 
-TEST(OptionTypes, ShownForPeople) {
+TEST(OptionTypes, FormatsValuesForDisplay) {
   Config config;
   config.tags = {{"a", "1"}, {"b", "2"}};
   config.start_join = {"x", "y"};
@@ -72,7 +72,7 @@ TEST(OptionTypes, ShownForPeople) {
   EXPECT_EQ(text("members_max"), "16384");
 }
 
-TEST(OptionTypes, AChoiceIsAWordOfTheHint) {
+TEST(OptionTypes, ChoiceMustBeListedInHint) {
   Config config;
   for (const char* const io : {"auto", "uring", "sockets", "dpdk"}) {
     config.io = io;

@@ -9,7 +9,7 @@
 namespace starling::agent {
 namespace {
 
-// Stands for a member of any type, to count them.
+// Converts to any type. Used to count the members of an aggregate.
 struct Anything {
   template <class T>
   operator T() const;
@@ -24,7 +24,7 @@ consteval std::size_t members_of() {
 }
 static_assert(members_of<Config>() == all_options.size(), "each member of Config needs a row");
 
-TEST(Options, AMemberAKeyAndAFlagStandInOneRow) {
+TEST(Options, MembersKeysAndFlagsAreUnique) {
   std::set<std::string_view> keys, flags;
   std::set<const void*> members;
   const Config config;

@@ -14,13 +14,13 @@ std::string validate(std::string_view text) {
   return service ? "" : service.error();
 }
 
-TEST(Services, ANameAndAPortAreEnough) {
+TEST(Services, ParsesNameAndPort) {
   EXPECT_EQ(read_service("Web:8080"), (ServiceSpec{.name = "web", .port = 8080, .check = {}}));
   EXPECT_EQ(service_tags(std::vector<std::string>{"web:8080", "nonsense"}),
             (Tags{{"svc.web", "8080"}}));
 }
 
-TEST(Services, AFileMayHaveAChecks) {
+TEST(Services, ParsesObjectWithCheck) {
   const auto service = read_service(
       R"({"name": "db", "port": 5432, "check": {"tcp": "127.0.0.1:5432", "interval": "5s", "rise": 1}})");
   ASSERT_TRUE(service) << service.error();
@@ -30,7 +30,7 @@ TEST(Services, AFileMayHaveAChecks) {
                                                       .what = "127.0.0.1:5432",
                                                       .interval = 5s,
                                                       .rise = 1}}));
-  // Nobody is sent there before it has answered.
+  // A service is down until its check succeeds.
   EXPECT_EQ(service_value(*service, false), "5432 down");
   EXPECT_EQ(service_tags(
                 std::vector<std::string>{R"({"name": "a", "port": 1, "check": {"script": "true"}})",
@@ -38,7 +38,7 @@ TEST(Services, AFileMayHaveAChecks) {
             (Tags{{"svc.a", "1 down"}, {"svc.b", "2"}}));
 }
 
-TEST(Services, StandInFilesAsTextsAndObjects) {
+TEST(Services, FileAcceptsStringsAndObjects) {
   const auto config = decode_config(R"({"services": ["a:1", {"name": "b", "port": 2}]})");
   ASSERT_TRUE(config) << config.error();
   const auto services = read_services(config->values.services);
@@ -48,8 +48,8 @@ TEST(Services, StandInFilesAsTextsAndObjects) {
   EXPECT_FALSE(decode_config(R"({"retry_join": [{"name": "b"}]})"));
 }
 
-TEST(Services, SayWhatIsWrong) {
-  EXPECT_EQ(validate("web"), "Invalid service web: it needs a port, as in web:8080");
+TEST(Services, RejectsInvalidServices) {
+  EXPECT_EQ(validate("web"), "Invalid service web: a port is required, as in web:8080");
   for (const std::string_view text :
        {"",
         ":",

@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(ShardChoice, CountsShards) {
+TEST(ShardChoice, ParsesShardCount) {
   EXPECT_EQ(shard_count("1", 8), 1u);
   EXPECT_EQ(shard_count("32", 8), 32u);
   EXPECT_EQ(shard_count("auto", 8), 8u);
@@ -16,7 +16,7 @@ TEST(ShardChoice, CountsShards) {
   }
 }
 
-TEST(ShardChoice, NamesWaitModes) {
+TEST(ShardChoice, ParsesWaitModes) {
   EXPECT_EQ(wait_mode_from("block"), Duration::zero());
   EXPECT_EQ(wait_mode_from("adaptive"), std::chrono::microseconds(50));
   EXPECT_EQ(wait_mode_from("busy"), Duration::max());

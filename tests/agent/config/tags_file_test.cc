@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(TagsFile, ThereAndBack) {
+TEST(TagsFile, RoundTrips) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("tags.json");
   EXPECT_EQ(*read_tags_file(path), Tags{});

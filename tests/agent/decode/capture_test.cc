@@ -18,7 +18,7 @@ std::string little_endian(std::uint32_t value) {
   return {big.rbegin(), big.rend()};
 }
 
-// A classic pcap file of Ethernet frames, one a millisecond.
+// A classic pcap file of Ethernet frames, one per millisecond.
 class CaptureFixture : public testing::Test {
  protected:
   CaptureFixture()
@@ -104,13 +104,13 @@ TEST_F(CaptureFixture, BadPacketsAreCounted) {
   EXPECT_EQ(counts_.bad, 3U);
 }
 
-TEST_F(CaptureFixture, AllPorts) {
+TEST_F(CaptureFixture, EmptyPortListMatchesAllPorts) {
   add(ipv4(17, udp(1, 2, vector_bytes("nack"))));
   EXPECT_EQ(decode().size(), 0U);
   EXPECT_EQ(decode({}).size(), 1U);
 }
 
-TEST(Capture, FilesThatAreNone) {
+TEST(Capture, MissingFileIsAnError) {
   Decoder decoder({});
   std::ostringstream out;
   EXPECT_FALSE(decode_capture({.path = "/nonexistent", .ports = {}}, decoder, out));

@@ -22,7 +22,7 @@ Json decode(const json& vector) {
   return vector["transport"] == "udp" ? decoder.datagram(bytes) : decoder.stream(bytes);
 }
 
-// The recorded messages in order, wrappers resolved.
+// Collects the recorded messages in order, flattening compound and compressed ones.
 void collect_leaves(const json& message, std::vector<json>& leaves) {
   if (message.contains("inner")) return collect_leaves(message["inner"], leaves);
   if (!message.contains("parts")) return leaves.push_back(message);
@@ -35,7 +35,7 @@ void expect_fields(const json& recorded, const Json& decoded, const std::string&
         key != "Name" && key != "Vsn" && key != "Error") {
       continue;
     }
-    if (key == "State") continue;  // a number there, a name here
+    if (key == "State") continue;  // recorded as a number, decoded as a name
     if (!decoded.contains(key) && (value == 0 || value == "")) continue;
     if (key == "Vsn" && !value.is_array()) continue;
     EXPECT_EQ(json::parse(decoded.value(key, Json()).dump()), value) << id << " " << key;
@@ -85,7 +85,7 @@ TEST(Decoder, EveryRecordedRejectIsBad) {
   EXPECT_EQ(texts["reject-enc-wrong-aad"], "encryption: mismatch at byte 0");
 }
 
-TEST(Decoder, LayersInTheirOrder) {
+TEST(Decoder, ListsLayersOutermostFirst) {
   for (const json& vector : test::load_vectors("memberlist.json")["vectors"]) {
     if (vector["id"] == "enc-v0-crc-compound") {
       EXPECT_EQ(decode(vector)["layers"].dump(),
@@ -98,7 +98,7 @@ TEST(Decoder, LayersInTheirOrder) {
   }
 }
 
-TEST(Decoder, NestedPartsSayWhereTheyAre) {
+TEST(Decoder, NestedPartsHaveTheirPath) {
   Decoder decoder({});
   // compound(nack, compound(nack))
   const Json decoded =
@@ -112,7 +112,7 @@ TEST(Decoder, NestedPartsSayWhereTheyAre) {
   EXPECT_EQ(decoded["messages"][1]["SeqNo"], 2);
 }
 
-TEST(Decoder, TheSecondKeyFits) {
+TEST(Decoder, ReportsWhichKeyDecrypted) {
   std::vector<AesKey> keys;
   for (const std::byte fill : {std::byte{1}, std::byte{2}}) {
     keys.push_back(*AesKey::from(std::vector<std::byte>(16, fill)));
@@ -130,7 +130,7 @@ TEST(Decoder, TheSecondKeyFits) {
   EXPECT_TRUE(keyless.datagram(sealed)["error"].contains("hint"));
 }
 
-TEST(Decoder, LabelsThatAreNotTheExpectedOne) {
+TEST(Decoder, RejectsUnexpectedOrMissingLabel) {
   const auto packet = from_hex("f401780b81a55365714e6f01");
   EXPECT_FALSE(is_bad(Decoder({}).datagram(packet)));
   EXPECT_EQ(fault_text(Decoder({.keys = {}, .label = "y"}).datagram(packet)),
@@ -138,7 +138,7 @@ TEST(Decoder, LabelsThatAreNotTheExpectedOne) {
   EXPECT_TRUE(is_bad(Decoder({.keys = {}, .label = "y"}).datagram(Bytes(packet).subspan(3))));
 }
 
-TEST(Decoder, NestingHasAnEnd) {
+TEST(Decoder, RejectsExcessiveNesting) {
   std::vector<std::byte> packet = from_hex("0b81a55365714e6f01");
   for (int i = 0; i < 9; ++i) {
     const auto size = static_cast<std::uint8_t>(packet.size());
@@ -149,7 +149,7 @@ TEST(Decoder, NestingHasAnEnd) {
   EXPECT_EQ(decoded["error"]["fault"], "too deeply nested");
 }
 
-TEST(Decoder, NothingAtAll) {
+TEST(Decoder, EmptyInputIsBad) {
   EXPECT_TRUE(is_bad(Decoder({}).datagram({})));
   EXPECT_TRUE(is_bad(Decoder({}).stream({})));
 }

@@ -49,7 +49,7 @@ TEST(Frames, Fragments) {
   EXPECT_EQ(parsed(DLT_RAW, ipv4(17, "rest", 0x0001)), "later fragment");
 }
 
-TEST(Frames, CutAnywhereGivesNoMoreThanThereIs) {
+TEST(Frames, TruncatedFrameFailsOrIsFlagged) {
   const std::string frame = ethernet(0x0800, ipv4(6, tcp(1, 2, {}, "payload")));
   for (std::size_t size = 0; size < frame.size(); ++size) {
     const auto packet = parse_frame(DLT_EN10MB, as_bytes(frame).first(size));
@@ -62,7 +62,7 @@ TEST(Frames, CutAnywhereGivesNoMoreThanThereIs) {
   EXPECT_EQ(parsed(DLT_EN10MB, frame), "1>2 payload");
 }
 
-TEST(Frames, LengthsThatLie) {
+TEST(Frames, RejectsInconsistentLengths) {
   std::string short_header = ipv4(17, udp(1, 2, "hi"));
   short_header[0] = 0x44;
   EXPECT_EQ(parsed(DLT_RAW, short_header), "ipv4 header length");

@@ -46,7 +46,7 @@ TEST(MessageJson, SyncMessagesWithTheirCounts) {
       R"("root":"00000000000000ab","rows":9})");
   EXPECT_EQ(
       datagram_message_json(sync_message(SyncCellsWanted{.first = 3, .count = 4})).json.dump(),
-      R"({"type":"sync","kind":"cells wanted","exchange":7,"from":"initiator","first":3,)"
+      R"({"type":"sync","kind":"coded symbols request","exchange":7,"from":"initiator","first":3,)"
       R"("count":4})");
   const std::array<std::byte, 3> bitmap{std::byte{0xc0}, std::byte{0}, std::byte{0x80}};
   const auto differing = datagram_message_json(sync_message(
@@ -71,16 +71,16 @@ TEST(MessageJson, SyncRecordsAreCounted) {
   EXPECT_TRUE(datagram_message_json(std::vector{std::byte{sync_message_type}}).fault);
 }
 
-TEST(MessageJson, ATetherBeginsAStream) {
+TEST(MessageJson, DecodesLivenessHelloOnStream) {
   std::vector<std::byte> message(17, std::byte{1});
   message[0] = std::byte{85};
   const DescribedMessage described = stream_message_json(message);
   EXPECT_FALSE(described.fault);
-  EXPECT_EQ(described.json["type"], "tether");
+  EXPECT_EQ(described.json["type"], "liveness");
   EXPECT_TRUE(stream_message_json(Bytes(message).first(9)).fault);
 }
 
-TEST(MessageJson, PushPullWithItsSurplus) {
+TEST(MessageJson, CountsBytesAfterPushPull) {
   auto message = push_pull(as_bytes("state"));
   message.push_back(std::byte{0});
   const DescribedMessage described = stream_message_json(message);
@@ -102,7 +102,7 @@ TEST(MessageJson, EveryCutOfAStreamMessageIsTruncated) {
   }
 }
 
-TEST(MessageJson, LengthsThatLie) {
+TEST(MessageJson, RejectsOutOfRangeLengths) {
   std::array<std::byte, 64> buffer;
   Writer out(buffer);
   encode(UserHeader{.bytes = -1}, out, SignedStyle::signed_form);
@@ -112,7 +112,7 @@ TEST(MessageJson, LengthsThatLie) {
   EXPECT_EQ(stream_message_json(out.written()).fault->field, std::string("Nodes"));
 }
 
-TEST(MessageJson, TypesOfTheOtherTransport) {
+TEST(MessageJson, RejectsTypesOfTheOtherTransport) {
   EXPECT_EQ(datagram_message_json(as_bytes("\x06\x80")).fault->fault, WireFault::unsupported);
   EXPECT_EQ(stream_message_json(as_bytes("\x03\x80")).fault->fault, WireFault::unsupported);
 }

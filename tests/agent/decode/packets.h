@@ -1,4 +1,4 @@
-// Frames as a capture has them, built by hand: IPv4 or IPv6 around UDP or TCP. For tests only.
+// Builders for captured frames in tests: UDP or TCP over IPv4 or IPv6.
 #pragma once
 
 #include <string>
@@ -30,7 +30,7 @@ inline std::string tcp(std::uint16_t from, std::uint16_t to, const TcpFields& fi
          big_endian(0, 4) + payload;
 }
 
-// From 10.0.0.1 to 10.0.0.2. `fragment` is the field of flags and offset.
+// From 10.0.0.1 to 10.0.0.2. `fragment` is the flags and fragment offset field.
 inline std::string ipv4(char protocol, const std::string& content, std::uint16_t fragment = 0) {
   return "\x45" + big_endian(0, 1) + big_endian(20 + content.size(), 2) + big_endian(0, 2) +
          big_endian(fragment, 2) + "\x40" + std::string(1, protocol) + big_endian(0, 2) +

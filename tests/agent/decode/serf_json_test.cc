@@ -49,7 +49,7 @@ TEST(SerfJson, QueryWithItsFilters) {
   EXPECT_EQ(described["Filters"].dump(), R"([{"type":"tag","Tag":"role","Expr":"^web"}])");
 }
 
-TEST(SerfJson, RelaysShowWhatIsInsideAndEnd) {
+TEST(SerfJson, DecodesNestedRelaysUpToDepthLimit) {
   const auto inner = written([](Writer& out) {
     encode(QueryResponse{.time = LamportTime{7}, .id = 9, .from = "b"}, out);
   });
@@ -68,7 +68,7 @@ TEST(SerfJson, RelaysShowWhatIsInsideAndEnd) {
   EXPECT_EQ(user_payload_json(message).error().fault, WireFault::too_deep);
 }
 
-TEST(SerfJson, OnlyWhatCanBeSerfIsAFault) {
+TEST(SerfJson, OnlySerfLikePayloadsCanFail) {
   EXPECT_EQ(user_payload_json(as_bytes("\x03")).value()["hex"], "03");
   const auto broken = user_payload_json(as_bytes("\x01\x82\xa5LTime"));
   ASSERT_FALSE(broken);

@@ -31,7 +31,7 @@ std::vector<TcpStream> run(TcpFlows& flows, const std::vector<Sent>& segments) {
   return all;
 }
 
-TEST(TcpFlows, ReorderedAndSentAgain) {
+TEST(TcpFlows, ReassemblesReorderedAndRetransmittedSegments) {
   TcpFlows flows({});
   const auto done = run(flows, {{99, "", true},
                                 {104, "ef"},
@@ -63,7 +63,7 @@ TEST(TcpFlows, GapsAndMissingStarts) {
   EXPECT_TRUE(left[0].gap && !left[0].start_seen);
 }
 
-TEST(TcpFlows, ResetAndPortsUsedAgain) {
+TEST(TcpFlows, ResetAndPortReuseEndStream) {
   TcpFlows flows({});
   const auto done = run(flows, {{0, "", true},
                                 {1, "one"},
@@ -77,7 +77,7 @@ TEST(TcpFlows, ResetAndPortsUsedAgain) {
   EXPECT_TRUE(flows.finish().empty());
 }
 
-TEST(TcpFlows, WhatIsTooLargeIsGivenUp) {
+TEST(TcpFlows, DiscardsFlowsBeyondLimits) {
   TcpFlows flows({.bytes_max = 4, .flows_max = 1});
   EXPECT_TRUE(run(flows, {{0, "", true}, {1, "abc"}, {4, "de"}, {6, "fg"}}).empty());
   Packet other = packet_of({0, "x"});
@@ -87,7 +87,7 @@ TEST(TcpFlows, WhatIsTooLargeIsGivenUp) {
   const auto left = flows.finish();
   ASSERT_EQ(left.size(), 1U);
   EXPECT_TRUE(left[0].too_large && left[0].bytes.empty());
-  flows.add(other, 0);  // in the place of the closed one
+  flows.add(other, 0);  // replaces the closed flow
   EXPECT_EQ(flows.finish().size(), 1U);
 }
 

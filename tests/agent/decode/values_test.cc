@@ -19,7 +19,7 @@ TEST(DecodeValues, TextThatIsNotReadableBecomesHex) {
   EXPECT_EQ(text_value(std::string_view("\0", 1)).dump(), R"({"hex":"00"})");
 }
 
-TEST(DecodeValues, AddressesKeepTheirUnusualForm) {
+TEST(DecodeValues, MappedAndInvalidAddressesKeepRawBytes) {
   const auto address = [](std::string_view hex) { return address_value(*parse_hex(hex)).dump(); };
   EXPECT_EQ(address("0a000001"), R"("10.0.0.1")");
   EXPECT_EQ(address("00000000000000000000000000000001"), R"("::1")");

@@ -1,4 +1,4 @@
-// Questions as a resolver sends them, and what their answers say.
+// Test helpers that build DNS questions and parse the answers.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@ struct Asked {
   std::string name;
   DnsType type = DnsType::a;
   std::uint16_t edns_bytes = 0;  // 0: without EDNS
-  unsigned flags = 0x0100;       // recursion wanted
+  unsigned flags = 0x0100;       // recursion desired
 };
 inline std::vector<std::byte> question_of(const Asked& asked) {
   DnsWriter out;
@@ -48,7 +48,7 @@ struct Answered {
   }
   DnsOutcome outcome() const { return static_cast<DnsOutcome>(flags & 15); }
   bool truncated() const { return (flags & 0x0200) != 0; }
-  // Of all records of this type, in order.
+  // Returns the sorted addresses of all records of this type.
   std::vector<IpAddress> addresses(DnsType type = DnsType::a) const {
     std::vector<IpAddress> found;
     for (const MdnsRecord& record : records) {

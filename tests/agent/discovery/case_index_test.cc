@@ -7,14 +7,14 @@
 namespace starling::agent {
 namespace {
 
-TEST(CaseIndex, FollowTheMembers) {
+TEST(CaseIndex, TracksMixedCaseNames) {
   SomeMembers members;
   members.put("DB1", {});
   const CaseIndex names(members.mirror);
   members.put("Db1", {});
   members.put("db2", {});
   EXPECT_EQ(names.find("db1").value().name, "DB1");
-  EXPECT_FALSE(names.find("db2")) << "the mirror itself finds it";
+  EXPECT_FALSE(names.find("db2")) << "lower-case names are found through the mirror";
   EXPECT_FALSE(names.find("db"));
   members.reap("DB1");
   EXPECT_EQ(names.find("db1").value().name, "Db1");

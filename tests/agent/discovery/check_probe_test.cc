@@ -16,7 +16,7 @@
 
 #include "agent/config/listen_socket.h"
 
-// In the place of the C library's, also for libcurl: one name takes as long as a dead name server.
+// Overrides the C library's function, also for libcurl: one name simulates a dead name server.
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* hints,
                            addrinfo** found) {
   static const auto real =
@@ -44,9 +44,9 @@ class CheckProbeTest : public ::testing::Test {
     EXPECT_FALSE(answered);
     const Instant until = EventLoop::now() + probe_patience;
     while (!answered && EventLoop::now() < until) loop.turn(10ms);
-    return answered.value_or(CheckProbe::Answer{.text = "nothing came"});
+    return answered.value_or(CheckProbe::Answer{.text = "no result"});
   }
-  // Answers every request so; with an empty text not at all.
+  // Sends `answer` in response to every request; an empty string sends nothing.
   std::string serve(std::string answer) {
     auto opened = RpcListenSocket::open("127.0.0.1:0");
     EXPECT_TRUE(opened);
@@ -55,7 +55,7 @@ class CheckProbeTest : public ::testing::Test {
       auto connection = listen_socket->let_in();
       if (!connection) return;
       const int descriptor = connection->socket.descriptor();
-      hosted_members.push_back(std::move(connection->socket));
+      connections.push_back(std::move(connection->socket));
       loop.watch(descriptor, POLLIN, [this, descriptor, answer](short) {
         std::array<char, 4096> request;
         if (read(descriptor, request.data(), request.size()) <= 0) return loop.forget(descriptor);
@@ -68,10 +68,10 @@ class CheckProbeTest : public ::testing::Test {
 
   EventLoop loop;
   std::optional<RpcListenSocket> listen_socket;
-  std::vector<io::File> hosted_members;
+  std::vector<io::File> connections;
 };
 
-TEST_F(CheckProbeTest, ACommandEndsWithItsProbe) {
+TEST_F(CheckProbeTest, DestructorKillsRunningCommand) {
   const std::string file = ::testing::TempDir() + "probe-pid-" + std::to_string(getpid());
   pid_t pid = 0;
   {
@@ -86,45 +86,45 @@ TEST_F(CheckProbeTest, ACommandEndsWithItsProbe) {
   }
   std::remove(file.c_str());
   ASSERT_GT(pid, 0);
-  // A slow machine leaves it to us.
+  // On a slow machine the probe has not reaped the child.
   int status = 0;
   EXPECT_TRUE(::waitpid(pid, &status, 0) == -1 || WIFSIGNALED(status));
 }
 
-TEST_F(CheckProbeTest, ACommandIsWellWithStatus0) {
-  EXPECT_TRUE(ask(Kind::script, "test \"$WORD\" = here").well);
+TEST_F(CheckProbeTest, CommandPassesOnlyWithExitStatus0) {
+  EXPECT_TRUE(ask(Kind::script, "test \"$WORD\" = here").healthy);
   const auto failed = ask(Kind::script, "exit 3");
-  EXPECT_FALSE(failed.well);
+  EXPECT_FALSE(failed.healthy);
   EXPECT_EQ(failed.text, "exit status 3");
-  EXPECT_FALSE(ask(Kind::script, "sleep 600", 100ms).well);
+  EXPECT_FALSE(ask(Kind::script, "sleep 600", 100ms).healthy);
 }
 
-TEST_F(CheckProbeTest, APortIsWellThatAccepts) {
+TEST_F(CheckProbeTest, TcpCheckPassesIfPortAccepts) {
   const std::string place = serve("");
-  EXPECT_TRUE(ask(Kind::tcp, place).well);
+  EXPECT_TRUE(ask(Kind::tcp, place).healthy);
   loop.forget(listen_socket->descriptor());
   listen_socket->close();
-  EXPECT_FALSE(ask(Kind::tcp, place).well);
+  EXPECT_FALSE(ask(Kind::tcp, place).healthy);
 }
 
-TEST_F(CheckProbeTest, APageIsWellWithACodeOf2xx) {
+TEST_F(CheckProbeTest, HttpCheckPassesOnlyWith2xx) {
   const std::map<std::string, bool> answers{
       {"200 OK", true}, {"204 No Content", true}, {"302 Found", false}, {"503 Busy", false}};
-  for (const auto& [status, well] : answers) {
+  for (const auto& [status, healthy] : answers) {
     const std::string place = serve("HTTP/1.1 " + status + "\r\nContent-Length: 0\r\n\r\n");
     const auto answer = ask(Kind::http, "http://" + place + "/health");
-    EXPECT_EQ(answer.well, well);
+    EXPECT_EQ(answer.healthy, healthy);
     EXPECT_EQ(answer.text, "HTTP " + status.substr(0, 3));
   }
 }
 
-TEST_F(CheckProbeTest, APageThatNeverComesIsNotWell) {
-  EXPECT_FALSE(ask(Kind::http, "http://" + serve(""), 100ms).well);
+TEST_F(CheckProbeTest, HttpCheckFailsOnTimeout) {
+  EXPECT_FALSE(ask(Kind::http, "http://" + serve(""), 100ms).healthy);
 }
 
-TEST_F(CheckProbeTest, ADeadNameServerHoldsNothingUp) {
+TEST_F(CheckProbeTest, DeadNameServerDoesNotBlock) {
   const Instant start = EventLoop::now();
-  EXPECT_FALSE(ask(Kind::http, "http://slow.example/", 100ms).well);
+  EXPECT_FALSE(ask(Kind::http, "http://slow.example/", 100ms).healthy);
   EXPECT_LT(EventLoop::now() - start, 4s);
 }
 

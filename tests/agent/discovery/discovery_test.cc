@@ -16,7 +16,7 @@ struct TaggedBackend : SmallBackend {
   }
 };
 
-TEST(Discovery, OpensWhatIsConfigured) {
+TEST(Discovery, StartsDnsServerOnlyIfConfigured) {
   EventLoop loop;
   TaggedBackend backend;
   Config config;
@@ -33,7 +33,7 @@ TEST(Discovery, OpensWhatIsConfigured) {
   EXPECT_TRUE(again.error().starts_with("Error starting DNS listener: listen ")) << again.error();
 }
 
-TEST(Discovery, ChecksWhatTheConfigurationSays) {
+TEST(Discovery, RunsConfiguredChecks) {
   EventLoop loop;
   TaggedBackend backend;
   Config config;
@@ -48,7 +48,7 @@ TEST(Discovery, ChecksWhatTheConfigurationSays) {
   EXPECT_EQ(backend.tags, Tags());
 }
 
-TEST(Discovery, ACheckRulesAConfiguredTagOnlyWhileItIsThere) {
+TEST(Discovery, ConfiguredTagSurvivesRemovalOfCheck) {
   EventLoop loop;
   TaggedBackend backend;
   Config config;

@@ -25,7 +25,7 @@ class DnsAnswersTest : public ::testing::Test {
   DnsAnswers answers{members.mirror, index, {.own_name = "me", .seed = 1}};
 };
 
-TEST_F(DnsAnswersTest, TellsWhereAServiceIs) {
+TEST_F(DnsAnswersTest, ServiceQueryReturnsInstancesThatAreUp) {
   members.put("a", {{"svc.web", "8080"}}, MemberStatus::alive, one);
   members.put("b", {{"role", "web"}}, MemberStatus::alive, two);
   members.put("c", {{"svc.web", "8080"}}, MemberStatus::alive, six);
@@ -40,7 +40,7 @@ TEST_F(DnsAnswersTest, TellsWhereAServiceIs) {
             All{six});
 }
 
-TEST_F(DnsAnswersTest, TellsPortsAndWhereTheirHostsAre) {
+TEST_F(DnsAnswersTest, SrvQueryReturnsPortsAndTargetAddresses) {
   members.put("a", {{"svc.web", "8080"}}, MemberStatus::alive, one);
   members.put("b", {{"role", "web"}}, MemberStatus::alive, two);  // without a port
   for (const std::string name : {"_web._tcp.service.starling", "web.service.starling"}) {
@@ -54,7 +54,7 @@ TEST_F(DnsAnswersTest, TellsPortsAndWhereTheirHostsAre) {
   EXPECT_EQ(ask({.name = "0a000001.addr.starling"}).addresses(), All{one});
 }
 
-TEST_F(DnsAnswersTest, TellsWhereAMemberIs) {
+TEST_F(DnsAnswersTest, NodeQueryReturnsLiveMemberIgnoringCase) {
   members.put("Host.One", {}, MemberStatus::alive, one);
   members.put("gone", {}, MemberStatus::failed, two);
   EXPECT_EQ(ask({.name = "Host.One.node.starling"}).addresses(), All{one});
@@ -63,10 +63,10 @@ TEST_F(DnsAnswersTest, TellsWhereAMemberIs) {
   EXPECT_EQ(ask({.name = "LOW.node.starling"}).addresses(), All{two});
   EXPECT_EQ(ask({.name = "gone.node.starling"}).outcome(), DnsOutcome::fine);
   EXPECT_TRUE(ask({.name = "gone.node.starling"}).records.empty());
-  EXPECT_EQ(ask({.name = "nobody.node.starling"}).outcome(), DnsOutcome::no_such_name);
+  EXPECT_EQ(ask({.name = "unknown.node.starling"}).outcome(), DnsOutcome::no_such_name);
 }
 
-TEST_F(DnsAnswersTest, SaysForHowLongThereIsNothing) {
+TEST_F(DnsAnswersTest, NegativeAnswersIncludeSoa) {
   members.put("a", {{"svc.web", "8080 down"}});
   const Answered nobody = ask({.name = "web.service.starling"});
   EXPECT_EQ(nobody.outcome(), DnsOutcome::fine);
@@ -75,14 +75,14 @@ TEST_F(DnsAnswersTest, SaysForHowLongThereIsNothing) {
   const Answered unknown = ask({.name = "other.service.starling"});
   EXPECT_EQ(unknown.outcome(), DnsOutcome::no_such_name);
   EXPECT_EQ(unknown.authorities, 1);
-  // Below these there are names, so they are there.
+  // These names exist because they have children.
   for (const std::string part : {"", "service.", "node.", "addr.", "_tcp.service."}) {
     EXPECT_EQ(ask({.name = part + "starling"}).outcome(), DnsOutcome::fine) << part;
   }
   EXPECT_EQ(ask({.name = "zz000001.addr.starling"}).outcome(), DnsOutcome::no_such_name);
 }
 
-TEST_F(DnsAnswersTest, IsNoOpenResolver) {
+TEST_F(DnsAnswersTest, RefusesNamesOutsideDomain) {
   for (const std::string name : {"example.com", "notstarling", "web.service.starling.com", ""}) {
     const Answered answer = ask({.name = name});
     EXPECT_EQ(answer.outcome(), DnsOutcome::refused) << name;
@@ -90,7 +90,7 @@ TEST_F(DnsAnswersTest, IsNoOpenResolver) {
   }
 }
 
-TEST_F(DnsAnswersTest, AnAskerIsToldOfTheSameOnesWhereNotAllFit) {
+TEST_F(DnsAnswersTest, TruncatedSubsetIsStablePerClient) {
   for (unsigned i = 0; i < 200; ++i) {
     members.put("m" + std::to_string(i), {{"svc.web", "80"}}, MemberStatus::alive,
                 IpAddress::v4(10, 1, 0, static_cast<std::uint8_t>(i)));
@@ -104,7 +104,7 @@ TEST_F(DnsAnswersTest, AnAskerIsToldOfTheSameOnesWhereNotAllFit) {
   for (int i = 0; i < 20; ++i) EXPECT_EQ(ask(asked, asker).addresses(), first.addresses());
   EXPECT_NE(ask(asked, {.address = two, .bytes_max = 1232}).addresses(), first.addresses());
 
-  // One that goes is replaced by one other.
+  // An instance that goes down is replaced by exactly one other.
   const IpAddress gone = first.addresses()[7];
   members.put("m" + std::to_string(std::to_integer<int>(gone.bytes()[3])), {{"svc.web", "80 down"}},
               MemberStatus::alive, gone);
@@ -114,7 +114,7 @@ TEST_F(DnsAnswersTest, AnAskerIsToldOfTheSameOnesWhereNotAllFit) {
   EXPECT_EQ(after.size(), before.size());
   EXPECT_EQ(both.size(), before.size() - 1);
 
-  // Over a stream there is room for all, and never a word to come again.
+  // Over TCP all instances fit, and the answer is never truncated.
   const auto whole = answers.answer(question_of(asked), {.address = one, .stream = true});
   DnsReader in(whole);
   in.skip(2);
@@ -135,7 +135,7 @@ TEST_F(DnsAnswersTest, WithoutEdnsAnAnswerHas512Bytes) {
 }
 
 // Clients take the first address.
-TEST_F(DnsAnswersTest, TheOrderChanges) {
+TEST_F(DnsAnswersTest, ShufflesRecordOrder) {
   for (unsigned i = 0; i < 10; ++i) {
     members.put("m" + std::to_string(i), {{"role", "web"}}, MemberStatus::alive,
                 IpAddress::v4(10, 1, 0, static_cast<std::uint8_t>(i)));
@@ -147,13 +147,13 @@ TEST_F(DnsAnswersTest, TheOrderChanges) {
   EXPECT_EQ(firsts.size(), 10U);
 }
 
-TEST_F(DnsAnswersTest, MembersAtOneAddressAreToldOnce) {
+TEST_F(DnsAnswersTest, DeduplicatesSharedAddress) {
   members.put("a", {{"role", "web"}});
   members.put("b", {{"role", "web"}});
   EXPECT_EQ(ask({.name = "web.service.starling"}).records.size(), 1U);
 }
 
-TEST_F(DnsAnswersTest, WhoAsksTooOftenIsReferredToAStream) {
+TEST_F(DnsAnswersTest, RateLimitedClientIsReferredToTcp) {
   members.put("a", {{"role", "web"}});
   const Asked asked{.name = "web.service.starling"};
   const Answered answer = ask(asked, {.refer_to_stream = true});

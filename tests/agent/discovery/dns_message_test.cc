@@ -13,7 +13,7 @@ std::vector<std::byte> answer_to(Bytes packet, std::size_t bytes_max = 512) {
   return DnsAnswer(*question, bytes_max, 1).finish();
 }
 
-TEST(DnsQuestion, SaysWhatWasAsked) {
+TEST(DnsQuestion, ParsesIdNameTypeAndEdnsSize) {
   const auto packet =
       question_of({.name = "Web.Service", .type = DnsType::srv, .edns_bytes = 4096});
   const auto question = read_dns_question(packet);
@@ -25,14 +25,14 @@ TEST(DnsQuestion, SaysWhatWasAsked) {
   EXPECT_EQ(question->answer_bytes_max, 4096);
 }
 
-// Two name servers that answer each other's answers would do so for ever.
-TEST(DnsQuestion, AnAnswerIsNone) {
+// Two name servers that answered each other's answers would loop forever.
+TEST(DnsQuestion, IgnoresAnswersAndShortPackets) {
   EXPECT_FALSE(read_dns_question(question_of({.name = "a", .flags = 0x8000})));
   EXPECT_FALSE(read_dns_question(Bytes()));
   EXPECT_FALSE(read_dns_question(Bytes(question_of({.name = "a"})).first(11)));
 }
 
-TEST(DnsQuestion, WhatCannotBeAnsweredIsTold) {
+TEST(DnsQuestion, InvalidQuestionGetsErrorCode) {
   const Answered update(answer_to(question_of({.name = "a", .flags = 5 << 11})));
   EXPECT_EQ(update.outcome(), DnsOutcome::not_implemented);
   EXPECT_EQ(update.id, 0x1234);
@@ -45,14 +45,14 @@ TEST(DnsQuestion, WhatCannotBeAnsweredIsTold) {
   pointer[12] = std::byte{0xc0};
   pointer.insert(pointer.begin() + 13, std::byte{4});
   EXPECT_EQ(Answered(answer_to(pointer)).outcome(), DnsOutcome::malformed);
-  // One label "a.b": answers would point into the midst of it.
+  // A single label "a.b": answers would point into its middle.
   auto dotted = question_of({.name = "a.b"});
   dotted[12] = std::byte{3};
   dotted[14] = std::byte{'.'};
   EXPECT_EQ(Answered(answer_to(dotted)).outcome(), DnsOutcome::malformed);
 }
 
-TEST(DnsAnswer, AnUnknownVersionOfEdnsIsTold) {
+TEST(DnsAnswer, UnknownEdnsVersionGetsBadvers) {
   auto packet = question_of({.name = "a", .edns_bytes = 1232});
   packet[packet.size() - 5] = std::byte{1};
   const auto answer = answer_to(packet);
@@ -60,8 +60,8 @@ TEST(DnsAnswer, AnUnknownVersionOfEdnsIsTold) {
   EXPECT_EQ(answer[answer.size() - 6], std::byte{1});  // the upper part of code 16
 }
 
-// Whatever there is room for by the answer's own reckoning fits, also where pointers do not reach.
-TEST(DnsAnswer, StaysWithinItsBytes) {
+// Records that space() admits do fit, even beyond the range of compression pointers.
+TEST(DnsAnswer, StaysWithinSizeLimit) {
   const std::string host = "0a000001.addr.starling";
   for (const std::size_t bytes_max : {512U, 1232U, 8192U, 65'535U}) {
     for (const std::uint16_t edns : {std::uint16_t{0}, std::uint16_t{4096}}) {

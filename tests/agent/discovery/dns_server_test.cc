@@ -15,7 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Duration answer_patience = 60s;
 
-// A real server on a port of its own, and clients on the same loop.
+// A real server on an ephemeral port, with clients on the same loop.
 class DnsServerTest : public ::testing::Test {
  protected:
   void start(const DnsServer::Options& options = {}) {
@@ -34,7 +34,7 @@ class DnsServerTest : public ::testing::Test {
     EXPECT_EQ(connect(socket.descriptor(), there.get(), there.bytes), 0);
     return socket;
   }
-  // What comes within the answer_patience, while the server works; empty: the other side has ended.
+  // Runs the server until data arrives or the timeout expires. Empty if the server closed.
   std::vector<std::byte> receive(const io::File& socket, std::size_t bytes_max = 65'535) {
     std::vector<std::byte> buffer(bytes_max);
     const Instant until = EventLoop::now() + answer_patience;
@@ -46,7 +46,7 @@ class DnsServerTest : public ::testing::Test {
       }
       loop.turn(1ms);
     }
-    ADD_FAILURE() << "nothing came";
+    ADD_FAILURE() << "timed out waiting for data";
     return {};
   }
   Answered receive_message(const io::File& socket) {
@@ -92,7 +92,7 @@ TEST_F(DnsServerTest, AnswersByUdpAndTcp) {
   send_all(packets, question_of({.name = "web.service.starling", .edns_bytes = 8192}));
   EXPECT_EQ(Answered(receive(packets)).addresses().size(), 100U);
 
-  // Two questions at once, then one whose bytes drip in.
+  // Two pipelined questions, then one sent byte by byte.
   const io::File stream = dial(SOCK_STREAM);
   const std::vector<std::byte> message = with_length(question);
   std::vector<std::byte> twice = message;
@@ -107,8 +107,8 @@ TEST_F(DnsServerTest, AnswersByUdpAndTcp) {
   EXPECT_EQ(receive_message(stream).addresses().size(), 100U);
 }
 
-// A sender's address may be forged, and answers are longer than questions.
-TEST_F(DnsServerTest, SendsOthersLittle) {
+// Source addresses can be spoofed, and answers are larger than questions.
+TEST_F(DnsServerTest, LimitsAnswerSizeAndRateForRemoteClients) {
   start({.answers_a_second = 5, .trusts_this_machine = false});
   const io::File packets = dial(SOCK_DGRAM);
   const auto large = question_of({.name = "web.service.starling", .edns_bytes = 8192});
@@ -127,7 +127,7 @@ TEST_F(DnsServerTest, SendsOthersLittle) {
   EXPECT_EQ(referred, 20U);
 }
 
-TEST_F(DnsServerTest, GarbageEndsAStream) {
+TEST_F(DnsServerTest, GarbageClosesTcpConnection) {
   start();
   const io::File stream = dial(SOCK_STREAM);
   send_all(stream, as_bytes("GET / HTTP/1.1\r\n\r\n"));
@@ -135,7 +135,7 @@ TEST_F(DnsServerTest, GarbageEndsAStream) {
   EXPECT_EQ(server->streams(), 0U);
 }
 
-TEST_F(DnsServerTest, WhoIsQuietForLongestMakesBuffer) {
+TEST_F(DnsServerTest, EvictsLongestIdleConnectionAtLimit) {
   start({.streams_max = 3});
   std::vector<io::File> streams;
   for (int i = 0; i < 4; ++i) {
@@ -149,14 +149,14 @@ TEST_F(DnsServerTest, WhoIsQuietForLongestMakesBuffer) {
   EXPECT_EQ(receive_message(streams[1]).addresses().size(), 100U);
 }
 
-TEST_F(DnsServerTest, CutsOffWhoNeverFinishes) {
+TEST_F(DnsServerTest, ClosesConnectionWithIncompleteQuestion) {
   start({.quiet_time_max = 100ms});
   const io::File stream = dial(SOCK_STREAM);
   send_all(stream, Bytes(with_length(question)).first(5));
   EXPECT_TRUE(receive(stream).empty());
 }
 
-TEST_F(DnsServerTest, SaysWhyItCannotListen) {
+TEST_F(DnsServerTest, ReportsListenErrors) {
   start();
   const auto again = DnsServer::listen("127.0.0.1:" + std::to_string(server->bound().port), loop,
                                        log, answers, {});

@@ -17,8 +17,8 @@ std::vector<Row> sorted(std::vector<Row> rows) {
   return rows;
 }
 
-// Both forms, and the ways between them: few and many of a thousand rows, in turns.
-TEST(RowSet, HoldsWhatASetWould) {
+// Alternates between sparse and dense phases to cover both representations and the conversions.
+TEST(RowSet, AgreesWithStdSet) {
   Rng rng(1);
   RowSet set;
   std::set<Row> wanted;
@@ -40,7 +40,7 @@ TEST(RowSet, HoldsWhatASetWould) {
   }
 }
 
-TEST(RowSet, ChoosesTheSameForOneKeyAndOthersForAnother) {
+TEST(RowSet, ChoiceIsStablePerKeyAndDiffersBetweenKeys) {
   for (const Row rows : {100U, 100'000U}) {  // by rank, and by sample
     RowSet set;
     for (Row row = 0; row < rows; ++row) set.insert(row * 3);
@@ -50,7 +50,7 @@ TEST(RowSet, ChoosesTheSameForOneKeyAndOthersForAnother) {
     EXPECT_EQ(set.choose(20, 1), chosen);
     EXPECT_NE(set.choose(20, 2), chosen);
 
-    // One goes: the others stay, and one comes in its place.
+    // Removing one row keeps the others and adds one replacement.
     set.erase(chosen[3]);
     const std::vector<Row> after = sorted(set.choose(20, 1)), before = sorted(chosen);
     std::vector<Row> both;
@@ -60,15 +60,15 @@ TEST(RowSet, ChoosesTheSameForOneKeyAndOthersForAnother) {
   }
 }
 
-TEST(RowSet, ChoosesAllWhereTheyAreFew) {
+TEST(RowSet, ChoosesAllRowsOfSmallSet) {
   RowSet set;
   EXPECT_TRUE(set.choose(5, 1).empty());
   for (const Row row : {7U, 5U, 9U}) set.insert(row);
   EXPECT_EQ(sorted(set.choose(5, 1)), (std::vector<Row>{5, 7, 9}));
 }
 
-// Whoever asks, each server gets its share.
-TEST(RowSet, SpreadsManyAskersOverAll) {
+// Across many clients, each server gets its share.
+TEST(RowSet, SpreadsChoicesEvenlyAcrossKeys) {
   for (const Row rows : {1000U, 20'000U}) {
     RowSet set;
     for (Row row = 0; row < rows; ++row) set.insert(row);
@@ -84,8 +84,8 @@ TEST(RowSet, SpreadsManyAskersOverAll) {
   }
 }
 
-// Machines that join together lie together.
-TEST(RowSet, WhoLiesBehindAGapIsChosenNoMoreOften) {
+// Machines that join together have adjacent rows.
+TEST(RowSet, RowAfterGapIsNotFavored) {
   for (const Row gap : {5'000U, 500'000U}) {
     RowSet set;
     for (Row row = 0; row < 5'000; ++row) set.insert(gap + row);

@@ -15,7 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Duration tags_patience = 60s;
 
-TEST(CheckedState, ChangesAfterSoManyAnswersAlike) {
+TEST(CheckedState, ChangesAfterRiseOrFallConsecutiveResults) {
   const CheckSpec check{.rise = 2, .fall = 3};
   CheckedState state;
   EXPECT_FALSE(state.take(true, check));
@@ -25,7 +25,7 @@ TEST(CheckedState, ChangesAfterSoManyAnswersAlike) {
   EXPECT_TRUE(state.take(true, check));
   EXPECT_TRUE(state.up());
   EXPECT_FALSE(state.doubted());
-  for (int i = 0; i < 10; ++i) {  // every third answer is a good one
+  for (int i = 0; i < 10; ++i) {  // every third check passes
     EXPECT_FALSE(state.take(false, check));
     EXPECT_FALSE(state.take(false, check));
     EXPECT_FALSE(state.take(true, check));
@@ -36,7 +36,7 @@ TEST(CheckedState, ChangesAfterSoManyAnswersAlike) {
   EXPECT_FALSE(state.up());
 }
 
-// Keeps the tags that it is told to change, and lets the checks hear of them as the agent does.
+// Applies tag changes and reports the new tags back to the checks, as the agent does.
 class ServiceChecksTest : public ::testing::Test {
  protected:
   std::unique_ptr<ServiceChecks> make(Duration tags_interval) {
@@ -69,7 +69,7 @@ class ServiceChecksTest : public ::testing::Test {
             .check = CheckSpec{.kind = kind, .what = what, .interval = 1ms, .timeout = 30s}};
   }
 
-  // Gives web a check that passes or fails, and waits until that is believed.
+  // Gives web a passing or failing check and waits until its state follows.
   void turn_web(ServiceChecks& checks, bool up) {
     checks.set({service("web", CheckSpec::Kind::script, up ? "exit 0" : "exit 1")});
     EXPECT_TRUE(comes([&] { return checks.is_up("web") == up; }));
@@ -87,7 +87,7 @@ class ServiceChecksTest : public ::testing::Test {
   bool full = false;  // tags cannot grow
 };
 
-TEST_F(ServiceChecksTest, TellsWhatCommandsAndConnectionsSay) {
+TEST_F(ServiceChecksTest, PublishesScriptAndTcpResultsInTags) {
   using Kind = CheckSpec::Kind;
   auto listen_socket = RpcListenSocket::open("127.0.0.1:0");
   ASSERT_TRUE(listen_socket);
@@ -106,14 +106,14 @@ TEST_F(ServiceChecksTest, TellsWhatCommandsAndConnectionsSay) {
   EXPECT_TRUE(comes([&] { return tags["svc.port"] == "80 down"; }));
   EXPECT_FALSE(tags.contains("svc.never"));
 
-  // What is not there any more has no tag.
+  // Removing a service deletes its tag.
   services.erase(services.begin());
   checks->set(services);
   EXPECT_FALSE(tags.contains("svc.script"));
 }
 
-// After a reload the cluster still believes what the check before has found.
-TEST_F(ServiceChecksTest, AnotherCheckGoesOnFromWhatIsBelieved) {
+// After a reload, the cluster still has the result of the previous check.
+TEST_F(ServiceChecksTest, ChangedCheckStartsFromPreviousState) {
   const auto checks = make(1ms);
   checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
@@ -122,8 +122,8 @@ TEST_F(ServiceChecksTest, AnotherCheckGoesOnFromWhatIsBelieved) {
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
 }
 
-// What a check has found just when the configuration was read again is found once more.
-TEST_F(ServiceChecksTest, AReloadLosesNoAnswer) {
+// A state change that races with a reload is detected again.
+TEST_F(ServiceChecksTest, ReloadLosesNoStateChange) {
   const auto checks = make(1ms);
   const std::string file = ::testing::TempDir() + "reloaded-" + std::to_string(getpid());
   const std::string asked = file + "-asked";
@@ -133,7 +133,7 @@ TEST_F(ServiceChecksTest, AReloadLosesNoAnswer) {
   checks->set(services);
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
   std::remove(file.c_str());
-  // Long enough for the worker to call it down; our loop does not turn meanwhile.
+  // Wait, without running the control loop, until the worker has marked the service down.
   const auto times = [&] { return std::filesystem::file_size(asked); };
   for (const auto before = times(); times() < before + 6;) std::this_thread::sleep_for(1ms);
   checks->set(services);
@@ -141,7 +141,7 @@ TEST_F(ServiceChecksTest, AReloadLosesNoAnswer) {
   std::remove(asked.c_str());
 }
 
-TEST_F(ServiceChecksTest, WhatIsRefusedIsToldAgain) {
+TEST_F(ServiceChecksTest, RetriesRejectedTagChange) {
   const auto checks = make(1ms);
   checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
@@ -152,7 +152,7 @@ TEST_F(ServiceChecksTest, WhatIsRefusedIsToldAgain) {
   EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
 }
 
-TEST_F(ServiceChecksTest, ATagThatDoesNotFitHoldsUpNoOther) {
+TEST_F(ServiceChecksTest, OversizedTagDoesNotBlockOthers) {
   const auto checks = make(100ms);
   const ServiceSpec large = service("large", CheckSpec::Kind::script, "exit 0");
   turn_web(*checks, true);
@@ -163,7 +163,7 @@ TEST_F(ServiceChecksTest, ATagThatDoesNotFitHoldsUpNoOther) {
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
 }
 
-TEST_F(ServiceChecksTest, WhatWasDrainedComesBackAfterAFailureTooShortToBeTold) {
+TEST_F(ServiceChecksTest, DrainEndsAfterUnpublishedShortFailure) {
   const auto checks = make(2s);
   turn_web(*checks, true);
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
@@ -173,7 +173,7 @@ TEST_F(ServiceChecksTest, WhatWasDrainedComesBackAfterAFailureTooShortToBeTold) 
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
 }
 
-TEST_F(ServiceChecksTest, WhatIsDrainedAfterAFailureStaysOut) {
+TEST_F(ServiceChecksTest, DrainAfterRecoveryIsKept) {
   const auto checks = make(1s);
   turn_web(*checks, true);
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
@@ -184,7 +184,7 @@ TEST_F(ServiceChecksTest, WhatIsDrainedAfterAFailureStaysOut) {
   EXPECT_EQ(tags["svc.web"], "80 draining");
 }
 
-TEST_F(ServiceChecksTest, ANewCheckTakesOutWhatTheTagsCallUpUntilItPasses) {
+TEST_F(ServiceChecksTest, NewCheckSetsTagDownUntilItPasses) {
   const auto checks = make(10min);
   set_web_by_hand(*checks, "80");
   turn_web(*checks, false);
@@ -193,7 +193,7 @@ TEST_F(ServiceChecksTest, ANewCheckTakesOutWhatTheTagsCallUpUntilItPasses) {
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
 }
 
-TEST_F(ServiceChecksTest, NobodyPutsBackWhatFailsItsCheck) {
+TEST_F(ServiceChecksTest, RevertsManualUpWhileCheckFails) {
   const auto checks = make(10min);
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
   checks->hear_tags({{"svc.web", "80 draining"}});
@@ -202,8 +202,8 @@ TEST_F(ServiceChecksTest, NobodyPutsBackWhatFailsItsCheck) {
   EXPECT_EQ(tags["svc.web"], "80 down");
 }
 
-// The check passes for a moment, too short to be told, and a deployment puts the service back.
-TEST_F(ServiceChecksTest, WhatWasPutBackByHandIsTakenOutAgain) {
+// The check passes too briefly to be published, and a deployment sets the service to up.
+TEST_F(ServiceChecksTest, ManualUpIsRevertedWhenCheckFailsAgain) {
   const auto checks = make(2s);
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
   checks->hear_tags({{"svc.web", "80"}});
@@ -215,8 +215,8 @@ TEST_F(ServiceChecksTest, WhatWasPutBackByHandIsTakenOutAgain) {
   EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
 }
 
-// Whatever a check says, the cluster hears of it once in that time.
-TEST_F(ServiceChecksTest, AFlappingCheckChangesTagsSeldom) {
+// The tags change at most once per interval, whatever the check returns.
+TEST_F(ServiceChecksTest, RateLimitsTagChangesOfFlappingCheck) {
   const auto checks = make(10min);
   const std::string file = ::testing::TempDir() + "flapping-" + std::to_string(getpid());
   ServiceSpec flapping =

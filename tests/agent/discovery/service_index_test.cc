@@ -21,7 +21,7 @@ std::vector<std::string> names_in(const ServiceIndex& index, std::string_view se
 }
 using Names = std::vector<std::string>;
 
-TEST(ServiceIndex, FollowsMembers) {
+TEST(ServiceIndex, TracksTagAndStatusChanges) {
   SomeMembers members;
   members.put("early", {{"role", "web"}});
   ServiceIndex index(members.mirror, {});
@@ -44,8 +44,8 @@ TEST(ServiceIndex, FollowsMembers) {
   EXPECT_TRUE(index.all().empty());
 }
 
-// Whatever comes, the index says what a walk over all members would.
-TEST(ServiceIndex, SaysWhatAWalkWouldSay) {
+// After random changes, the index equals a scan of all members.
+TEST(ServiceIndex, AgreesWithFullScan) {
   SomeMembers members;
   ServiceIndex index(members.mirror, {});
   Rng rng(3);
@@ -98,7 +98,7 @@ TEST(ServiceIndex, StaysWithinItsBounds) {
   EXPECT_EQ(many.left_out(), 2000 - ServiceIndex::services_max);
 }
 
-TEST(ServiceIndex, HasRoomForServicesWhereEachMemberHasARoleOfItsOwn) {
+TEST(ServiceIndex, UniqueRolesDoNotCrowdOutServices) {
   SomeMembers members;
   ServiceIndex index(members.mirror, {});
   for (int i = 0; i < 2000; ++i) {

@@ -63,8 +63,8 @@ TEST_F(ServicePagesTest, ListsInstancesInPages) {
   ask("/v1/services/none", 404);
 }
 
-// Who is ill is to be seen.
-TEST_F(ServicePagesTest, TellsPrometheusAlsoOfWhoIsDown) {
+// Monitoring must see unhealthy instances.
+TEST_F(ServicePagesTest, PrometheusTargetsIncludeDownAndFailed) {
   const Json web = ask("/v1/sd/prometheus?service=web");
   EXPECT_EQ(targets_of(web), (Targets{"10.0.0.1:8080", "10.0.0.1:8081", "10.0.0.1:8082"}));
   EXPECT_EQ(web[0]["labels"], Json::parse(R"({"__meta_starling_name": "a",
@@ -78,8 +78,8 @@ TEST_F(ServicePagesTest, TellsPrometheusAlsoOfWhoIsDown) {
   ask("/v1/sd/prometheus", 400);
 }
 
-// Others have their turn in between.
-TEST_F(ServicePagesTest, AnExpressionThatTakesLongIsJudgedInShortTurns) {
+// Other work can run between the batches.
+TEST_F(ServicePagesTest, SlowRegexIsEvaluatedInShortBatches) {
   const std::string name(100, 'x');
   for (int i = 0; i < 300; ++i) {
     members.put(name + std::to_string(i), {{"svc.web", "80"}}, MemberStatus::alive);
@@ -89,7 +89,7 @@ TEST_F(ServicePagesTest, AnExpressionThatTakesLongIsJudgedInShortTurns) {
   EXPECT_GT(answer.pieces, 20U);
 }
 
-TEST_F(ServicePagesTest, ASampleStaysTheSame) {
+TEST_F(ServicePagesTest, SampleIsStableAsMembersJoin) {
   for (int i = 0; i < 3000; ++i) members.put("m" + std::to_string(i), {});
   const Json sample = ask("/v1/sd/prometheus?port=1&sample=50");
   EXPECT_EQ(sample.size(), 50U);

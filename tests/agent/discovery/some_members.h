@@ -1,4 +1,4 @@
-// A member mirror that is filled by hand, as the engine would fill it.
+// A member mirror that tests fill with synthetic engine events.
 #pragma once
 
 #include <string>

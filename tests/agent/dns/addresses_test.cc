@@ -39,7 +39,7 @@ TEST(Addresses, SplitWithDefault) {
   check("host", "host", "7946");
 }
 
-TEST(Addresses, Transport) {
+TEST(Addresses, ParsePort) {
   EXPECT_EQ(*parse_port("65535"), 65535);
   EXPECT_EQ(parse_port("99999").error(), "address 99999: invalid port");
   EXPECT_EQ(parse_port("x").error(), "address x: invalid port");
@@ -57,8 +57,8 @@ TEST(Addresses, JoinTargets) {
   EXPECT_EQ(resolve("").error(), "lookup : no such host");
 }
 
-// The C library reads octal numbers and fills gaps; Go and we do not.
-TEST(Addresses, ShorthandsAreNoAddresses) {
+// The C library accepts octal and abbreviated addresses; Go and starling do not.
+TEST(Addresses, RejectsLegacyIpv4Shorthands) {
   for (const std::string text : {"127.0.0.010", "1.2.3", "127.1", "0x7f.1", "2130706433"}) {
     const auto found = resolve(text);
     ASSERT_FALSE(found) << text;

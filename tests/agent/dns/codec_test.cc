@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(DnsCodec, WritesNamesThatItReads) {
+TEST(DnsCodec, NamesRoundTrip) {
   DnsWriter out;
   out.name("Web.example");
   const std::size_t second = out.bytes.size();
@@ -21,7 +21,7 @@ TEST(DnsCodec, WritesNamesThatItReads) {
   EXPECT_EQ(in.at(), out.bytes.size());
 }
 
-TEST(DnsCodec, RefusesNamesBeyondTheBounds) {
+TEST(DnsCodec, RejectsOversizedNamesAndEmptyLabels) {
   for (const std::string& name : {std::string(64, 'a'), std::string("a..b"),
                                   std::string(200, 'a') + "." + std::string(60, 'b')}) {
     DnsWriter out;
@@ -30,7 +30,7 @@ TEST(DnsCodec, RefusesNamesBeyondTheBounds) {
   }
 }
 
-TEST(DnsCodec, PointersLeadBackwardsOnly) {
+TEST(DnsCodec, RejectsPointerLoopsAndForwardPointers) {
   for (const std::string_view packet : {std::string_view("\xc0\x00", 2),
                                         std::string_view("\x01"
                                                          "a\xc0\x00",

@@ -1,4 +1,4 @@
-// Two finders on the loopback interface; between real hosts it is tried by tests/interop.
+// mDNS clients on the loopback interface. tests/interop covers discovery between hosts.
 #include "agent/dns/mdns.h"
 
 #include <gtest/gtest.h>
@@ -47,7 +47,7 @@ struct MdnsFixture {
   }
 };
 
-// Each finds both, itself included, and nobody of another cluster; once.
+// Each client finds both members of its cluster exactly once, and none of another cluster.
 TEST(Mdns, FindsMembersOfItsCluster) {
   MdnsFixture f;
   const std::string cluster = "test-" + std::to_string(getpid());
@@ -59,7 +59,7 @@ TEST(Mdns, FindsMembersOfItsCluster) {
     if (EventLoop::now() > give_up) break;
     f.run(10ms);
   }
-  f.run(500ms);  // for those that would be found once too often, or wrongly
+  f.run(500ms);  // allow time for duplicate or wrong results
   for (MdnsClient* client : {&a, &b}) {
     std::ranges::sort(client->found);
     EXPECT_EQ(client->found, (std::vector<std::string>{"127.0.0.1:7946", "127.0.0.2:7946"}));

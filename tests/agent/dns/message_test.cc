@@ -29,7 +29,7 @@ MdnsInstance node_a() {
           .text = "Serf 'prod' cluster"};
 }
 
-// The bytes that the real library makes.
+// The vectors were recorded from hashicorp/mdns.
 TEST(MdnsMessage, WrittenAsRecorded) {
   EXPECT_EQ(encode_mdns_query(0x1234, mdns_service("prod")),
             packet_from_hex(vectors()["query_hex"]));
@@ -69,7 +69,7 @@ TEST(MdnsMessage, Ipv6AndNamesWithDots) {
   EXPECT_EQ(answer->records[2].address, instance.address);
 }
 
-TEST(MdnsMessage, WhatDoesNotFitIsNotWritten) {
+TEST(MdnsMessage, InvalidNamesEncodeToNothing) {
   MdnsInstance instance = node_a();
   instance.instance = std::string(64, 'x');
   EXPECT_TRUE(encode_mdns_answer(instance).empty());
@@ -82,14 +82,14 @@ TEST(MdnsMessage, WhatDoesNotFitIsNotWritten) {
   EXPECT_TRUE(encode_mdns_query(1, mdns_service(std::string(80, 'c'))).empty());
 }
 
-TEST(MdnsMessage, CutPacketsAreRefused) {
+TEST(MdnsMessage, RejectsTruncatedPackets) {
   const std::vector<std::byte> whole = encode_mdns_answer(node_a());
   for (std::size_t size = 0; size < whole.size(); ++size) {
     EXPECT_FALSE(decode_mdns(Bytes(whole).first(size))) << size;
   }
 }
 
-TEST(MdnsMessage, PointersLeadBackwardsOnly) {
+TEST(MdnsMessage, RejectsPointerLoopsAndForwardPointers) {
   // A question whose name points at itself, and one that points forwards.
   EXPECT_FALSE(decode_mdns(packet_from_hex("000000000001000000000000c00c000c0001")));
   EXPECT_FALSE(decode_mdns(packet_from_hex("000000000001000000000000c010000c000100")));
@@ -108,7 +108,7 @@ TEST(MdnsMessage, OtherRecordsAreSkipped) {
   EXPECT_TRUE(message->records.empty());
 }
 
-TEST(MdnsMessage, TooManyRecordsAreRefused) {
+TEST(MdnsMessage, RejectsTooManyRecords) {
   EXPECT_FALSE(decode_mdns(packet_from_hex("00008400000001010000ffff")));
 }
 

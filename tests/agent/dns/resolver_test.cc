@@ -34,8 +34,8 @@ TEST(Resolver, AnswersInOrderOnTheLoop) {
                                                "address 99999: invalid port"}));
 }
 
-// A name server that does not answer holds up one name, not those behind it.
-TEST(Resolver, SeveralAreLookedUpAtOnce) {
+// An unresponsive name server delays one lookup, not those queued after it.
+TEST(Resolver, RunsLookupsConcurrently) {
   const auto released = std::make_shared<std::atomic<bool>>(false);
   const auto look_up = [released](const std::string& text, std::uint16_t port) {
     while (text == "slow" && !*released) std::this_thread::sleep_for(1ms);
@@ -57,8 +57,8 @@ TEST(Resolver, SeveralAreLookedUpAtOnce) {
   EXPECT_EQ(answers.back(), "127.0.0.9:1");
 }
 
-// A name server that takes a connection and says nothing would keep the only thread for ever.
-TEST(Resolver, WhatTakesTooLongIsAbandoned) {
+// A name server that accepts a connection and never responds would block the only thread forever.
+TEST(Resolver, AbandonsLookupAfterTimeout) {
   const auto released = std::make_shared<std::atomic<bool>>(false);
   const auto look_up = [released](const std::string& text, std::uint16_t port) {
     while (text == "slow" && !*released) std::this_thread::sleep_for(1ms);
@@ -84,7 +84,7 @@ TEST(Resolver, WithoutAThreadEachTargetGetsAnError) {
   await_end_of_other_threads();
   const pid_t child = fork();
   if (child == 0) {
-    // The bound is one on all threads of a user; root has none.
+    // RLIMIT_NPROC counts all threads of a user and does not apply to root.
     const rlimit one{.rlim_cur = 1, .rlim_max = 1};
     if (getuid() == 0 && setuid(65534) != 0) _exit(2);
     setrlimit(RLIMIT_NPROC, &one);
@@ -93,7 +93,8 @@ TEST(Resolver, WithoutAThreadEachTargetGetsAnError) {
     int errors = 0;
     for (int i = 0; i < 2; ++i) {
       resolver.resolve("127.0.0.1", 7946, [&](const Resolver::Answer& answer) {
-        errors += !answer && answer.error().starts_with("lookup 127.0.0.1: no thread: ") ? 1 : 0;
+        errors +=
+            !answer && answer.error().starts_with("lookup 127.0.0.1: create thread: ") ? 1 : 0;
       });
     }
     for (int i = 0; i < 100 && errors < 2; ++i) loop.turn(100ms);
@@ -104,12 +105,12 @@ TEST(Resolver, WithoutAThreadEachTargetGetsAnError) {
   EXPECT_EQ(status, 0);
 }
 
-TEST(Resolver, MayGoWithWorkLeft) {
+TEST(Resolver, DestructorDropsPendingLookups) {
   EventLoop loop;
   int answers = 0;
   std::atomic<int> begun = 0;
   std::atomic<bool> gone = false;
-  auto life = std::make_shared<int>();  // ends with the resolver's thread
+  auto life = std::make_shared<int>();  // released when the resolver's thread exits
   const std::weak_ptr<int> thread = life;
   {
     Resolver resolver(loop, 1, [&, kept = std::move(life)](const std::string&, std::uint16_t) {

@@ -29,14 +29,14 @@ Octets name_of(std::string_view dotted) {
 Octets u16(unsigned value) {
   return {static_cast<char>(value >> 8), static_cast<char>(value & 0xff)};
 }
-// The records of an answer whose question stands at offset 12.
+// Builds an SRV record for an answer whose question is at offset 12.
 Octets srv(unsigned priority, unsigned weight, unsigned port, std::string_view host) {
   const Octets data = u16(priority) + u16(weight) + u16(port) + name_of(host);
   return Octets("\xc0\x0c") + u16(33) + u16(1) + Octets(4, '\0') +
          u16(static_cast<unsigned>(data.size())) + data;
 }
 
-// A name server that answers one question after the other with the same records.
+// A name server that answers every question with the same records.
 class NameServer {
  public:
   NameServer(unsigned code, unsigned answers, Octets records)
@@ -80,7 +80,7 @@ class NameServer {
   std::thread thread_;
 };
 
-// A server that gets no processor for some seconds is asked again.
+// Retries in case the server thread gets no CPU for several seconds.
 std::expected<std::vector<ServiceEndpoint>, std::string> ask_patiently(const std::string& name,
                                                                        const NameServer& server) {
   auto places = look_up_service(name, server.endpoint);
@@ -99,7 +99,7 @@ TEST(SrvLookup, ServiceNames) {
   EXPECT_FALSE(is_service_name("10.0.0.1"));
 }
 
-TEST(SrvLookup, PlacesByPriorityAndWeight) {
+TEST(SrvLookup, SortsByPriorityThenWeight) {
   const NameServer server(0, 3,
                           srv(20, 1, 7001, "late.example.com") +
                               srv(10, 1, 7002, "light.example.com") +
@@ -120,7 +120,7 @@ TEST(SrvLookup, Errors) {
   EXPECT_EQ(ask_patiently("_a._tcp.b", not_here).error(), "lookup _a._tcp.b: no such host");
 }
 
-TEST(SrvLookup, AnswersThatCannotBeRead) {
+TEST(SrvLookup, RejectsTruncatedAnswers) {
   EXPECT_FALSE(read_service_answer(as_bytes("short")));
   std::string answer = Octets(4, '\0') + u16(1) + u16(1) + u16(0) + u16(0) + name_of("_a._b.c") +
                        u16(33) + u16(1) + srv(1, 2, 3, "h.example");

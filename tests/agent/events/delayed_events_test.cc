@@ -13,8 +13,9 @@ using namespace std::chrono_literals;
 
 struct DelayedEventsFixture {
   EventLoop loop;
-  std::vector<std::string> due;                // "member-failed+20ms a b"
-  std::set<std::string, std::less<>> changed;  // who is not any more what was told
+  std::vector<std::string> due;  // "member-failed+20ms a b"
+  // members whose state differs from the delivered event
+  std::set<std::string, std::less<>> changed;
   DelayedEvents patient;
 
   explicit DelayedEventsFixture(std::string_view handlers, std::size_t waits_max = 100)
@@ -38,7 +39,7 @@ struct DelayedEventsFixture {
     HandlerEvent event;
     event.change = change;
     for (const std::string& name : names) event.members.emplace_back().name = name;
-    return patient.told(event);
+    return patient.on_delivered(event);
   }
   std::vector<std::string> wait_for_all() {
     const Instant until = EventLoop::now() + 60s;
@@ -49,8 +50,8 @@ struct DelayedEventsFixture {
 
 using Texts = std::vector<std::string>;
 
-// Each wait begins when its event is told. If a busy machine has put as much time between two
-// events as there is between their delays, either may fall due first.
+// Each wait starts when its event is delivered. If a busy machine separates two events by the
+// difference between their delays, either may become due first.
 void expect_due(const Texts& due, const Texts& expected, bool told_in_time) {
   if (told_in_time) {
     EXPECT_EQ(due, expected);
@@ -59,7 +60,7 @@ void expect_due(const Texts& due, const Texts& expected, bool told_in_time) {
   }
 }
 
-TEST(DelayedEvents, TellOfThoseOfWhomItIsStillTrue) {
+TEST(DelayedEvents, DeliversOnlyMembersWhoseStateIsUnchanged) {
   DelayedEventsFixture f("member-failed+20ms,member-failed+40ms,member-leave+30ms,member-join");
   const Instant began = EventLoop::now();
   f.tell(MemberEventKind::failed, {"a", "b", "c", "d"});
@@ -74,7 +75,7 @@ TEST(DelayedEvents, TellOfThoseOfWhomItIsStillTrue) {
   EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+20ms b", "member-failed+40ms b"}));
 }
 
-TEST(DelayedEvents, AnUpdateDoesNotEndAJoin) {
+TEST(DelayedEvents, UpdateDoesNotCancelJoin) {
   DelayedEventsFixture f("member-join+20ms,member-update+10ms");
   const Instant began = EventLoop::now();
   f.tell(MemberEventKind::join, {"a"});
@@ -83,8 +84,8 @@ TEST(DelayedEvents, AnUpdateDoesNotEndAJoin) {
   expect_due(f.wait_for_all(), {"member-update+10ms a", "member-join+20ms a"}, in_time);
 }
 
-// He is back, but nobody has been told; perhaps nobody ever will, because he fails again.
-TEST(DelayedEvents, WhoHasChangedIsLookedAtAgain) {
+// The member has recovered, but its join is undelivered and may never be if it fails again.
+TEST(DelayedEvents, RechecksMemberWithUndeliveredChange) {
   DelayedEventsFixture f("member-failed+1ms");
   f.changed = {"a", "b"};
   f.tell(MemberEventKind::failed, {"a", "b", "c"});
@@ -95,7 +96,7 @@ TEST(DelayedEvents, WhoHasChangedIsLookedAtAgain) {
   EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+1ms c", "member-failed+1ms a"}));
 }
 
-TEST(DelayedEvents, WhatNoHandlerWaitsForIsForgotten) {
+TEST(DelayedEvents, CancelsWaitsOfRemovedHandlers) {
   DelayedEventsFixture f("member-failed+20ms,member-failed+30ms");
   f.tell(MemberEventKind::failed, {"a"});
   f.set_scripts("member-failed+30ms,member-failed");
@@ -110,7 +111,7 @@ TEST(DelayedEvents, WhatNoHandlerWaitsForIsForgotten) {
 TEST(DelayedEvents, WaitsAreBounded) {
   DelayedEventsFixture f("member-failed+1ms", 2);
   EXPECT_EQ(f.tell(MemberEventKind::failed, {"a", "b", "c"}), 1U);
-  EXPECT_EQ(f.tell(MemberEventKind::failed, {"b"}), 0U) << "it has its place already";
+  EXPECT_EQ(f.tell(MemberEventKind::failed, {"b"}), 0U) << "replaces the member's existing wait";
   EXPECT_EQ(f.wait_for_all().size(), 2U);
 }
 

@@ -26,7 +26,7 @@ TEST(HandlerEvent, MemberEventsListAMemberPerLine) {
             "b\t10.0.0.2\t\t\n");
 }
 
-TEST(HandlerEvent, TabsAndNewlinesCannotBreakALine) {
+TEST(HandlerEvent, EscapesTabsAndNewlines) {
   HandlerEvent event;
   event.members.push_back(
       member("a\tb\nc", IpAddress::v4(1, 2, 3, 4), {{"role", "x\ny"}, {"k\t", "v\t"}}));
@@ -45,7 +45,7 @@ TEST(HandlerEvent, PayloadsEndWithANewlineUnlessEmpty) {
   EXPECT_EQ(handler_input(event), "\n\n");
 }
 
-TEST(HandlerEvent, EnvironmentNamesTheEventAndOurselves) {
+TEST(HandlerEvent, EnvironmentHasEventTypeAndLocalMember) {
   const HandlerSelf self{"me", {{"role", "db"}, {"my-tag.2", "a b"}, {"\xc3\xa9x", "y"}}};
   HandlerEvent event;
   EXPECT_EQ(
@@ -54,7 +54,16 @@ TEST(HandlerEvent, EnvironmentNamesTheEventAndOurselves) {
                                 "SERF_TAG_MY_TAG_2=a b", "SERF_TAG_ROLE=db", "SERF_TAG__X=y"}));
 }
 
-TEST(HandlerEvent, UserEventsAndQueriesNameThemselves) {
+TEST(HandlerEvent, EnvironmentHasTentativeIdOnlyIfSet) {
+  HandlerEvent event;
+  event.kind = HandlerEvent::Kind::user;
+  event.place = EventPosition{.topic = "web"};
+  EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_ID=0");
+  event.place->early = 7;
+  EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_TENTATIVE_ID=7");
+}
+
+TEST(HandlerEvent, EnvironmentHasNameAndTimeOfUserEventsAndQueries) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
   event.name = "deploy";

@@ -19,7 +19,7 @@ TEST(EventScript, WithoutFilterRunsForEverything) {
 
 TEST(EventScript, SplitsAtTheFirstEqualsSign) {
   EXPECT_EQ(scripts_of("user:a=b=c d"), (std::vector<EventScript>{{{"user", "a"}, "b=c d"}}));
-  // A command with an equals sign and no filter is taken for a filter: Serf's trap.
+  // As in Serf, a bare command that contains '=' is parsed as a filter.
   EXPECT_EQ(parse_event_script("A=1 ./run.sh").error(),
             "Invalid event script: Event 'A' invoking '1 ./run.sh'");
 }
@@ -33,7 +33,7 @@ TEST(EventScript, EveryFilterIsItsOwnScript) {
                                       {{"*", ""}, "x"}}));
 }
 
-TEST(EventScript, RefusesUnknownKindsAndDoesNotTrim) {
+TEST(EventScript, RejectsUnknownKindsAndDoesNotTrim) {
   EXPECT_EQ(parse_event_script("nope=cmd").error(),
             "Invalid event script: Event 'nope' invoking 'cmd'");
   EXPECT_EQ(parse_event_script("user, query=cmd").error(),
@@ -50,7 +50,7 @@ TEST(EventScript, MemberEventsCanHaveADelay) {
             (std::vector<EventScript>{{{"member-failed", "", 30s}, "a+b"},
                                       {{"member-join", ""}, "a+b"}}));
   EXPECT_EQ(scripts_of("user:a+b=x"), (std::vector<EventScript>{{{"user", "a+b"}, "x"}}));
-  const std::string only = ": only member events can have a delay, as member-failed+30s";
+  const std::string only = ": only member events can have a delay, e.g. member-failed+30s";
   for (const std::string event :
        {"user+30s", "query+30s", "*+30s", "ordered+1s", "query+5s:load"}) {
     EXPECT_EQ(parse_event_script(event + "=cmd").error(),
@@ -62,9 +62,9 @@ TEST(EventScript, MemberEventsCanHaveADelay) {
             "Invalid event script: Event 'member-failed+30' invoking 'cmd': time: missing unit in "
             "duration \"30\"");
   for (const std::string event : {"member-failed+0s", "member-failed+-1s"}) {
-    EXPECT_EQ(parse_event_script(event + "=cmd").error(),
-              "Invalid event script: Event '" + event +
-                  "' invoking 'cmd': the delay must be longer than nothing");
+    EXPECT_EQ(
+        parse_event_script(event + "=cmd").error(),
+        "Invalid event script: Event '" + event + "' invoking 'cmd': delay must be greater than 0");
   }
 
   HandlerEvent failed;
@@ -99,7 +99,7 @@ TEST(EventFilter, MatchesByKindAndName) {
   const EventFilter ordered = parse_event_filters("ordered").front();
   const EventFilter web = parse_event_filters("ordered:web").front();
   HandlerEvent placed = event(HandlerEvent::Kind::user, "deploy");
-  EXPECT_FALSE(ordered.matches(placed)) << "it has no place";
+  EXPECT_FALSE(ordered.matches(placed)) << "the event is not ordered";
   placed.place = EventPosition{.topic = "web"};
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
     EXPECT_TRUE(filter.matches(placed)) << filter.kind << filter.name;
@@ -110,18 +110,24 @@ TEST(EventFilter, MatchesByKindAndName) {
   for (const EventFilter& filter : {web, any, user}) {
     EXPECT_FALSE(filter.matches(lost)) << filter.kind << filter.name;
   }
-  // Its plain event came before its place.
-  placed.place->told = true;
+  // The plain event was delivered before its position was known.
+  placed.place->already_delivered = true;
   EXPECT_TRUE(ordered.matches(placed) && web.matches(placed));
   EXPECT_FALSE(user.matches(placed) || any.matches(placed) || deploy.matches(placed));
-  placed.place->told = false;
-  const EventFilter early = parse_event_filters("early:web").front();
+  placed.place->already_delivered = false;
+  const EventFilter early = parse_event_filters("optimistic:web").front();
   EXPECT_FALSE(early.matches(placed));
   placed.kind = HandlerEvent::Kind::tentative;
   EXPECT_TRUE(early.matches(placed));
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
     EXPECT_FALSE(filter.matches(placed)) << filter.kind << filter.name;
   }
+}
+
+TEST(EventScript, AcceptsEarlyAsAliasOfOptimistic) {
+  const std::vector<EventScript> expected{{{"optimistic", "web"}, "x"}, {{"optimistic", ""}, "x"}};
+  EXPECT_EQ(scripts_of("optimistic:web,optimistic=x"), expected);
+  EXPECT_EQ(scripts_of("early:web,early=x"), expected);
 }
 
 TEST(EventFilter, ListsAreSplitAtCommas) {

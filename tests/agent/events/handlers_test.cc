@@ -43,13 +43,13 @@ HandlerEvent user(std::string name, std::string payload = "") {
 class EventHandlersTest : public testing::Test {
  protected:
   EventHandlersTest() {
-    // Agents of earlier tests have left their last handlers alone, as they should.
+    // Reap handlers that the agents of earlier tests left running, as designed.
     while (::waitpid(-1, nullptr, 0) > 0) {
     }
     std::string name = testing::TempDir() + "handlersXXXXXX";
     directory_ = ::mkdtemp(name.data());
     ::setenv("HANDLER_DIRECTORY", directory_.c_str(), 1);
-    options_.limits.term_grace = seconds(60);  // all end when they are asked to
+    options_.limits.term_grace = seconds(60);  // every script here exits on SIGTERM
     options_.on_report = [this](const HandlerReport& report) {
       const std::lock_guard lock(mutex_);
       reports_.push_back(report);
@@ -62,7 +62,7 @@ class EventHandlersTest : public testing::Test {
   ~EventHandlersTest() override {
     std::filesystem::remove_all(directory_);
     EXPECT_EQ(::waitpid(-1, nullptr, WNOHANG), -1);
-    EXPECT_EQ(errno, ECHILD) << "a child is left, running or as a zombie";
+    EXPECT_EQ(errno, ECHILD) << "a running or zombie child remains";
   }
 
   std::vector<HandlerReport> wait_for_reports(std::size_t count) {
@@ -130,7 +130,7 @@ TEST_F(EventHandlersTest, MemberEventsMatchByKind) {
   EXPECT_EQ(reports[1].command, "echo all");
 }
 
-TEST_F(EventHandlersTest, OnlyTheFirstAnswerToAQueryResponds) {
+TEST_F(EventHandlersTest, OnlyFirstSuccessfulOutputRespondsToQuery) {
   EventHandlers handlers(options_);
   handlers.set_scripts(scripts({"query:load=echo failed; exit 1", "query:load=true",
                                 "query:load=echo one", "query=echo two"}));
@@ -148,7 +148,7 @@ TEST_F(EventHandlersTest, OnlyTheFirstAnswerToAQueryResponds) {
   EXPECT_EQ(reports[2].result.output, "one\n");
 }
 
-TEST_F(EventHandlersTest, AReloadCountsFromTheNextEventOn) {
+TEST_F(EventHandlersTest, ReloadAppliesFromNextEvent) {
   EventHandlers handlers(options_);
   handlers.set_scripts(scripts({"user=echo old"}));
   EXPECT_TRUE(handlers.submit(user("a"), self_));
@@ -159,7 +159,7 @@ TEST_F(EventHandlersTest, AReloadCountsFromTheNextEventOn) {
   EXPECT_EQ(reports[1].result.output, "new\n");
 }
 
-TEST_F(EventHandlersTest, AFullQueueDropsAndCounts) {
+TEST_F(EventHandlersTest, FullQueueDropsAndCountsEvents) {
   options_.events_max = 3;
   EventHandlers handlers(options_);
   handlers.set_scripts(scripts(
@@ -167,15 +167,15 @@ TEST_F(EventHandlersTest, AFullQueueDropsAndCounts) {
   EXPECT_TRUE(handlers.submit(user("slow"), self_));
   int refused = 0;
   for (int i = 0; i < 10; ++i) refused += handlers.submit(user("fast"), self_) ? 0 : 1;
-  EXPECT_GE(refused, 7);  // 8 when the worker has not taken the slow one yet
+  EXPECT_GE(refused, 7);  // 8 if the worker has not dequeued the slow event yet
   EXPECT_EQ(handlers.dropped(), static_cast<std::uint64_t>(refused));
-  EXPECT_TRUE(handlers.submit(user("nobody wants it"), self_));
+  EXPECT_TRUE(handlers.submit(user("unmatched"), self_));
   EXPECT_LE(handlers.pending(), 4u);
   std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(static_cast<std::size_t>(11 - refused));
 }
 
-TEST_F(EventHandlersTest, AStopLeavesAloneWhatRuns) {
+TEST_F(EventHandlersTest, StopLeavesRunningScriptAlive) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   {
     EventHandlers handlers(options_);
@@ -192,7 +192,7 @@ TEST_F(EventHandlersTest, AStopLeavesAloneWhatRuns) {
   std::ofstream(directory_ + "/go") << "now";
   while (::waitpid(-1, nullptr, 0) > 0) {
   }
-  EXPECT_EQ(read("log"), "begun\ndone\n") << "the first alone, and to its end";
+  EXPECT_EQ(read("log"), "begun\ndone\n") << "only the first script runs, and it completes";
   ::prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
@@ -202,7 +202,7 @@ HandlerEvent query_event(std::string name) {
   return event;
 }
 
-TEST_F(EventHandlersTest, ASlowScriptDoesNotHoldUpQueries) {
+TEST_F(EventHandlersTest, SlowScriptDoesNotBlockQueries) {
   options_.patience = milliseconds(50);
   EventHandlers handlers(options_);
   handlers.set_scripts(
@@ -217,14 +217,14 @@ TEST_F(EventHandlersTest, ASlowScriptDoesNotHoldUpQueries) {
     EXPECT_EQ(report.result.output, "quick\n");
     EXPECT_TRUE(report.responds);
   }
-  // The last one counts until its report has been heard.
+  // The last query stays pending until its report callback returns.
   EXPECT_TRUE(comes_true([&] { return handlers.pending() == 3 && handlers.unstarted() == 1; }))
-      << "the second event has not been started: those run one at a time";
+      << "events run one at a time, so the second must not have started";
   std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(6);
 }
 
-TEST_F(EventHandlersTest, WhatIsQuickKeepsItsOrder) {
+TEST_F(EventHandlersTest, FastEventsAndQueriesKeepTheirOrder) {
   options_.patience = std::chrono::hours(1);
   EventHandlers handlers(options_);
   handlers.set_scripts(
@@ -238,7 +238,7 @@ TEST_F(EventHandlersTest, WhatIsQuickKeepsItsOrder) {
   EXPECT_EQ(read("log"), "user\nend\nquery\nend\nquery\nend\nuser\nend\n");
 }
 
-TEST_F(EventHandlersTest, OnlySoManyQueriesRunAtOnce) {
+TEST_F(EventHandlersTest, LimitsConcurrentQueries) {
   options_.patience = {};
   options_.queries_at_once = 2;
   EventHandlers handlers(options_);
@@ -256,7 +256,7 @@ TEST_F(EventHandlersTest, OnlySoManyQueriesRunAtOnce) {
 
 TEST_F(EventHandlersTest, SlowAndEndlessScriptsAreReported) {
   std::vector<HandlerReport> reports;
-  // On a busy machine the next one may be slow as well: then both have more time.
+  // On a busy machine the second script may be slow too; retry with longer limits.
   for (int longer = 1; longer <= 64; longer *= 4) {
     reports_.clear();
     slow_.clear();

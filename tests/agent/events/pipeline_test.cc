@@ -52,7 +52,7 @@ TEST(EventPipeline, UrgentFailuresOvertake) {
   f.pipeline.member(MemberEventKind::failed, EventPipelineFixture::member("urgent"), 1ms);
   f.wait();
   EXPECT_EQ(f.seen, (std::vector<std::string>{"member-failed urgent", "member-failed patient"}));
-  // Whoever comes back with other tags has news, but was not gone.
+  // A member that recovers with different tags produces an update, but no failure.
   MemberInfo back = EventPipelineFixture::member("other");
   f.pipeline.member(MemberEventKind::failed, back, 1h);
   back.status = "alive";
@@ -75,7 +75,7 @@ TEST(EventPipeline, UserEventsOvertakeUnlessTheyCoalesce) {
   EXPECT_EQ(f.seen, (std::vector<std::string>{"user now", "user deploy (coalesced)"}));
 }
 
-TEST(EventPipeline, FullMeansFlush) {
+TEST(EventPipeline, FlushesWhenFull) {
   EventPipelineFixture f;
   for (const char* name : {"a", "b", "c"}) {
     f.pipeline.member(MemberEventKind::join, EventPipelineFixture::member(name));

@@ -22,8 +22,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using End = ScriptResult::End;
 
-// Short limits, so that a test of an ending takes a fraction of a second. The time limit is for
-// scripts that should never get so far.
+// Short limits, so that termination tests take a fraction of a second. The time limit is only a
+// safety net.
 ScriptLimits quick() {
   ScriptLimits limits;
   limits.time_limit = seconds(60);
@@ -32,7 +32,7 @@ ScriptLimits quick() {
   return limits;
 }
 
-// Words of the shell that wait for a file, for a minute at least.
+// Returns shell commands that wait for a file, giving up after at least a minute.
 std::string until_there(const std::string& file) {
   return "i=0; until test -e " + file + " || test $((i+=1)) -gt 3000; do sleep 0.02; done; ";
 }
@@ -45,11 +45,10 @@ class ScriptTest : public testing::Test {
   }
   void TearDown() override {
     EXPECT_EQ(::waitpid(-1, nullptr, WNOHANG), -1);
-    EXPECT_EQ(errno, ECHILD) << "a child is left, running or as a zombie";
+    EXPECT_EQ(errno, ECHILD) << "a running or zombie child remains";
     EXPECT_EQ(open_descriptors(), before_);
   }
-  // The runner goes when the script has ended. One that was killed may take longer to die than the
-  // runner waits with its result.
+  // Destroys the runner only after the script has exited. A killed script may outlive its result.
   ScriptResult run(const std::string& command, std::string input = "",
                    ScriptLimits limits = quick()) {
     EventLoop loop;
@@ -58,7 +57,7 @@ class ScriptTest : public testing::Test {
     EXPECT_TRUE(turn_until(loop, [] { return !has_child(); }));
     return result;
   }
-  // The time limit is short, but long enough for the script to say so much before.
+  // Uses a short time limit, raised until the script has written `bytes_min` bytes before it.
   ScriptResult run_to_limit(const std::string& command, std::uint64_t bytes_min = 1) {
     ScriptLimits limits = quick();
     limits.time_limit = milliseconds(150);
@@ -90,7 +89,7 @@ class ScriptTest : public testing::Test {
     const Instant until = EventLoop::now() + duration;
     while (EventLoop::now() < until) loop.turn(milliseconds(10));
   }
-  // For a minute at most.
+  // Gives up after a minute.
   template <class Done>
   static bool turn_until(EventLoop& loop, Done done) {
     const Instant give_up = EventLoop::now() + seconds(60);
@@ -132,7 +131,7 @@ TEST_F(ScriptTest, ReturnsOutputOfBothStreamsAndTheStatus) {
   EXPECT_TRUE(run("true").succeeded());
 }
 
-TEST_F(ScriptTest, FeedsTheInputWhole) {
+TEST_F(ScriptTest, WritesEntireInput) {
   std::string input;
   for (int line = 0; line < 100000; ++line) input += std::to_string(line) + "\n";
   const ScriptResult result = run("wc -c", input);
@@ -142,7 +141,7 @@ TEST_F(ScriptTest, FeedsTheInputWhole) {
   EXPECT_EQ(run("cat").output, "");
 }
 
-TEST_F(ScriptTest, DoesNotMindAScriptThatDoesNotRead) {
+TEST_F(ScriptTest, ToleratesScriptThatClosesInput) {
   const ScriptResult result = run("exec 0<&-; sleep 0.1; echo done", std::string(1 << 20, 'x'));
   EXPECT_TRUE(result.succeeded());
   EXPECT_EQ(result.output, "done\n");
@@ -163,7 +162,7 @@ TEST_F(ScriptTest, EchoesWhatIsLargerThanAnyPipe) {
   EXPECT_EQ(result.output_bytes, std::uint64_t{3} << 20);
 }
 
-TEST_F(ScriptTest, GivesTheEnvironmentWithTheLastOfARepeatedName) {
+TEST_F(ScriptTest, LastDuplicateEnvironmentVariableWins) {
   environment_.push_back("A=first");
   environment_.push_back("B=x y=z");
   environment_.push_back("A=last");
@@ -174,8 +173,8 @@ TEST_F(ScriptTest, StartsWithCleanSignalsAndDescriptors) {
   int leak[2];
   ASSERT_EQ(::pipe(leak), 0);  // without close-on-exec
   const int high = ::fcntl(leak[0], F_DUPFD, 50);
-  EXPECT_EQ(run("ls /proc/self/fd | tr '\\n' ' '").output, "0 1 2 3 ");  // 3 is ls's own
-  // Of the ignored signals those of the C library itself (32 and 33) do not count.
+  EXPECT_EQ(run("ls /proc/self/fd | tr '\\n' ' '").output, "0 1 2 3 ");  // ls itself opens 3
+  // Disregard the C library's internal signals 32 and 33.
   EXPECT_EQ(
       run("grep -E 'Sig(Blk|Ign)' /proc/self/status | grep -Ev ':.0000000(000000000|180000000)$'")
           .output,
@@ -183,7 +182,7 @@ TEST_F(ScriptTest, StartsWithCleanSignalsAndDescriptors) {
   for (const int fd : {leak[0], leak[1], high}) ::close(fd);
 }
 
-TEST_F(ScriptTest, SaysWhichSignalEndedIt) {
+TEST_F(ScriptTest, ReportsTerminatingSignal) {
   const ScriptResult result = run("kill -9 $$");
   EXPECT_EQ(result.end, End::signalled);
   EXPECT_EQ(result.status, SIGKILL);
@@ -206,33 +205,33 @@ TEST_F(ScriptTest, EndsAScriptAtItsTimeLimit) {
   EXPECT_EQ(result.output, "before\n");
   EXPECT_GE(result.elapsed, milliseconds(150));
   EXPECT_LT(result.elapsed, seconds(150));
-  EXPECT_EQ(to_text(result), "ended at its time limit");
+  EXPECT_EQ(to_text(result), "time limit exceeded");
 }
 
-TEST_F(ScriptTest, KillsWhatIgnoresThePoliteSignal) {
+TEST_F(ScriptTest, KillsScriptThatIgnoresSigterm) {
   const ScriptResult result = run_to_limit("trap '' TERM; echo deaf; while :; do sleep 1; done");
   EXPECT_EQ(result.end, End::timed_out);
   EXPECT_GE(result.elapsed, milliseconds(400));
   EXPECT_LT(result.elapsed, seconds(150));
 }
 
-TEST_F(ScriptTest, TakesTheWholeProcessGroupAlong) {
+TEST_F(ScriptTest, KillsWholeProcessGroupAtTimeLimit) {
   const ScriptResult result =
       run_to_limit("sh -c 'trap \"\" TERM; echo $$; while :; do sleep 1; done' & wait");
   EXPECT_EQ(result.end, End::timed_out);
   const auto child = static_cast<pid_t>(std::stol(result.output));
-  // It may need a moment to be collected by init.
+  // init may need a moment to reap the child.
   EXPECT_TRUE(comes_true([&] { return !alive(child); }));
 }
 
-TEST_F(ScriptTest, AnEndlessTalkerIsStoppedToo) {
+TEST_F(ScriptTest, StopsScriptWithEndlessOutput) {
   const ScriptResult result = run_to_limit("yes", 8192);
   EXPECT_EQ(result.end, End::timed_out);
   EXPECT_EQ(result.output.size(), 8192u);
   EXPECT_LT(result.elapsed, seconds(150));
 }
 
-TEST_F(ScriptTest, DoesNotWaitForWhatTheScriptLeavesRunning) {
+TEST_F(ScriptTest, DoesNotWaitForBackgroundProcesses) {
   const ScriptResult result = run("sleep 300 & echo $!");
   EXPECT_TRUE(result.succeeded());
   EXPECT_LT(result.elapsed, seconds(60));
@@ -241,7 +240,7 @@ TEST_F(ScriptTest, DoesNotWaitForWhatTheScriptLeavesRunning) {
   ::kill(left, SIGKILL);
 }
 
-TEST_F(ScriptTest, HearsWhatComesShortlyAfterTheShellEnded) {
+TEST_F(ScriptTest, CollectsOutputDuringLinger) {
   ScriptLimits limits = quick();
   limits.linger = seconds(60);
   const ScriptResult result = run("(sleep 0.2; echo late) & echo early", "", limits);
@@ -250,7 +249,7 @@ TEST_F(ScriptTest, HearsWhatComesShortlyAfterTheShellEnded) {
   EXPECT_LT(result.elapsed, seconds(50));
 }
 
-TEST_F(ScriptTest, TheTimeLimitIsNotForWhatHasEnded) {
+TEST_F(ScriptTest, TimeLimitDoesNotApplyAfterShellExits) {
   ScriptLimits limits = quick();
   limits.time_limit = seconds(2);
   limits.linger = seconds(60);
@@ -259,8 +258,8 @@ TEST_F(ScriptTest, TheTimeLimitIsNotForWhatHasEnded) {
   EXPECT_EQ(result.output, "late\n");
 }
 
-// A process that writes into a pipe without a reader is killed.
-TEST_F(ScriptTest, WhatItLeavesRunningMayTalkOn) {
+// Writing to a pipe without a reader would kill the process.
+TEST_F(ScriptTest, BackgroundProcessCanKeepWriting) {
   EventLoop loop;
   ScriptRunner runner(loop, quick());
   const ScriptResult result =
@@ -271,7 +270,7 @@ TEST_F(ScriptTest, WhatItLeavesRunningMayTalkOn) {
   EXPECT_TRUE(turn_until(loop, [&] { return std::filesystem::exists(mark_); })) << "it was killed";
 }
 
-TEST_F(ScriptTest, LeavesAloneWhatRunsWhenTheRunnerGoes) {
+TEST_F(ScriptTest, ScriptSurvivesRunnerDestruction) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   {
     EventLoop loop;
@@ -282,12 +281,12 @@ TEST_F(ScriptTest, LeavesAloneWhatRunsWhenTheRunnerGoes) {
   }
   directory_.write("go", "");
   EXPECT_TRUE(comes_true([&] { return std::filesystem::exists(mark_); })) << "it was killed";
-  while (::waitpid(-1, nullptr, 0) > 0) {  // the script, and who read its output to the end
+  while (::waitpid(-1, nullptr, 0) > 0) {  // reaps the script and its drain process
   }
   ::prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
-TEST_F(ScriptTest, MoreLeftOutputsThanItReadsItselfAreReadOnAllTheSame) {
+TEST_F(ScriptTest, DrainsOutputsBeyondDetachedLimit) {
   ScriptLimits limits = quick();
   limits.linger = {};
   limits.left_max = 1;
@@ -300,8 +299,8 @@ TEST_F(ScriptTest, MoreLeftOutputsThanItReadsItselfAreReadOnAllTheSame) {
   EXPECT_TRUE(turn_until(loop, [&] { return directory_.read("mark").size() == 3; }));
 }
 
-// Process 1 of a container is given every orphan.
-TEST_F(ScriptTest, AdoptsOrphansAndLeavesItsOwnChildrenTheirStatus) {
+// PID 1 of a container inherits every orphan.
+TEST_F(ScriptTest, ReapsOrphansAndKeepsOwnChildsExitStatus) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   {
     EventLoop loop;
@@ -315,7 +314,7 @@ TEST_F(ScriptTest, AdoptsOrphansAndLeavesItsOwnChildrenTheirStatus) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
-TEST_F(ScriptTest, TakesNoChildOfAnotherRunnerForAnOrphan) {
+TEST_F(ScriptTest, DoesNotReapChildOfAnotherRunner) {
   EventLoop loop, other_loop;
   ScriptRunner adopter(loop, quick()), other(other_loop, quick());
   adopter.adopt_orphans();
@@ -327,13 +326,13 @@ TEST_F(ScriptTest, TakesNoChildOfAnotherRunnerForAnOrphan) {
   EXPECT_EQ(status, 7);
 }
 
-TEST_F(ScriptTest, RunsSideBySide) {
+TEST_F(ScriptTest, RunsScriptsConcurrently) {
   EventLoop loop;
   ScriptRunner runner(loop, quick());
   std::vector<std::string> ends;
   const auto note = [&](const ScriptResult& result) {
     ends.push_back(result.output);
-    directory_.write("go", "");  // what the first one waits for
+    directory_.write("go", "");  // unblocks the first script
   };
   runner.run({until_there(go_) + "echo first", environment_, ""}, {.on_end = note});
   runner.run({"echo second", environment_, ""}, {.on_end = note});
@@ -341,7 +340,7 @@ TEST_F(ScriptTest, RunsSideBySide) {
   EXPECT_EQ(ends, (std::vector<std::string>{"second\n", "first\n"}));
 }
 
-TEST_F(ScriptTest, WithoutDescriptorsItIsNotStarted) {
+TEST_F(ScriptTest, FailsToStartWithoutFreeDescriptors) {
   EventLoop loop;
   ScriptRunner runner(loop, quick());
   rlimit before{};
@@ -370,7 +369,7 @@ TEST_F(ScriptTest, WorksWhenTheStandardDescriptorsAreClosed) {
   EXPECT_EQ(result.output, "through\n");
 }
 
-TEST_F(ScriptTest, AnUnknownCommandIsTheShellsError) {
+TEST_F(ScriptTest, UnknownCommandExitsWith127) {
   const ScriptResult result = run("/no/such/program");
   EXPECT_EQ(result.end, End::exited);
   EXPECT_EQ(result.status, 127);

@@ -34,14 +34,15 @@ TEST(Shell, ConnectsInputAndOutput) {
   EXPECT_EQ(WEXITSTATUS(status), 3);
 }
 
-TEST(Shell, KeepsReadingUntilNobodyWrites) {
+TEST(Shell, DrainsPipeInDetachedProcess) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC), 0);
   keep_reading(io::File(ends[0]));
   const io::File writer(ends[1]);
   const std::string much(1 << 20, 'x');
   EXPECT_EQ(::write(writer.descriptor(), much.data(), much.size()), 1 << 20);
-  EXPECT_EQ(::waitpid(-1, nullptr, WNOHANG), -1) << "the reader is nobody's child";
+  EXPECT_EQ(::waitpid(-1, nullptr, WNOHANG), -1)
+      << "the reader must not be a child of this process";
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ events::Member event_of_change(std::optional<MemberEventKind> change) {
   return event;
 }
 
-TEST(TraceLog, SerfsWords) {
+TEST(TraceLog, UsesMemberlistWordingForProbeFailures) {
   EXPECT_EQ(trace_line(trace_of(TraceKind::probe_failed), "a").text,
             "memberlist: Suspect b has failed, no acks received");
   EXPECT_EQ(trace_line(trace_of(TraceKind::probe_failed), "a").level, LogLevel::info);
@@ -43,8 +43,8 @@ events::Trace refused(TraceKind kind, const char* layer, WireFault fault) {
   return event;
 }
 
-// The words of memberlist, and the cause.
-TEST(TraceLog, SaysWhatDoesNotFit) {
+// Each line has memberlist's wording plus the cause.
+TEST(TraceLog, ReportsEncryptionAndLabelMismatches) {
   const auto text = [](TraceKind kind, const char* layer, WireFault fault) {
     return trace_line(refused(kind, layer, fault), "a").text;
   };
@@ -52,8 +52,8 @@ TEST(TraceLog, SaysWhatDoesNotFit) {
             "memberlist: Decrypt packet failed: No installed keys could decrypt the message "
             "from=127.0.0.2:7946");
   EXPECT_EQ(text(TraceKind::packet_dropped, "encryption", WireFault::unsupported),
-            "memberlist: Decrypt packet failed: Unsupported encryption version (it seems not to be "
-            "encrypted) from=127.0.0.2:7946");
+            "memberlist: Decrypt packet failed: Unsupported encryption version (packet appears to "
+            "be unencrypted) from=127.0.0.2:7946");
   EXPECT_EQ(text(TraceKind::stream_failed, "encryption", WireFault::not_encrypted),
             "memberlist: failed to receive: Encryption is configured but remote state is not "
             "encrypted from=127.0.0.2:7946");
@@ -66,14 +66,14 @@ TEST(TraceLog, SaysWhatDoesNotFit) {
             "memberlist: discarding stream with unacceptable label \"b\": from=127.0.0.2:7946");
 }
 
-// Two machines with one address get each other's pings.
-TEST(TraceLog, NamesWhoIsLookedForHere) {
+// Two machines with the same address receive each other's pings.
+TEST(TraceLog, NamesTargetOfMisdirectedPing) {
   const TraceLine line =
       trace_line(refused(TraceKind::message_dropped, "ping", WireFault::mismatch), "a");
   EXPECT_TRUE(line.text.starts_with("memberlist: Got ping for unexpected node 'b' from=127.0.0.2"));
 }
 
-TEST(TraceLog, ConflictAboutUsIsAnError) {
+TEST(TraceLog, ConflictOverLocalNameIsAnError) {
   EXPECT_EQ(trace_line(trace_of(TraceKind::conflict), "a").level, LogLevel::warn);
   EXPECT_EQ(trace_line(trace_of(TraceKind::conflict), "b").level, LogLevel::err);
   events::Trace conflict = trace_of(TraceKind::conflict);
@@ -81,7 +81,7 @@ TEST(TraceLog, ConflictAboutUsIsAnError) {
   EXPECT_TRUE(trace_line(conflict, "a").text.ends_with(": it is alive"));
 }
 
-TEST(TraceLog, MemberLines) {
+TEST(TraceLog, FormatsMemberEventsLikeSerf) {
   EXPECT_EQ(member_line(event_of_change(MemberEventKind::join), false)->text,
             "serf: EventMemberJoin: b 127.66.0.2");
   EXPECT_EQ(member_line(event_of_change(MemberEventKind::leave), true)->text,
@@ -91,7 +91,7 @@ TEST(TraceLog, MemberLines) {
   EXPECT_FALSE(member_line(event_of_change(std::nullopt), false));
 }
 
-TEST(TraceLog, WhatWasRefusedGetsFewLines) {
+TEST(TraceLog, RejectedInputHasLowerRateLimit) {
   EXPECT_EQ(lines_per_second(TraceKind::packet_dropped), LogLimiter::refused_lines_max);
   EXPECT_EQ(lines_per_second(TraceKind::event_dropped), LogLimiter::refused_lines_max);
   EXPECT_EQ(lines_per_second(TraceKind::member_alive), LogLimiter::told_lines_max);

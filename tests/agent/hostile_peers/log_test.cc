@@ -1,4 +1,4 @@
-// The log of an agent under floods of everything that makes it write a line.
+// Floods an agent with every input that produces a log line, and checks that the log stays bounded.
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -46,14 +46,14 @@ std::string happened(std::string_view name, int number) {
                                          {"Payload", nil}}));
 }
 
-// A whole agent on a thread of its own, and a stranger that sends to its ports.
+// A complete agent on its own thread, and an untrusted sender that targets its ports.
 class LoggingAgent {
  public:
   LoggingAgent() {
     EXPECT_TRUE(rpc_.open());
     ask("handshake", agent::HandshakeRequest{.version = 1});
   }
-  // Lets it say what it left out, and ends it; all that it has written.
+  // Waits for the suppression summaries, stops the agent, and returns its output.
   std::string end() {
     std::this_thread::sleep_for(1500ms);
     ask("leave");
@@ -62,13 +62,14 @@ class LoggingAgent {
 
   void datagram(std::string_view bytes) {
     send_datagram(bytes);
-    // The kernel's queue holds some hundreds; none of them is to be lost.
+    // The kernel's receive queue holds a few hundred datagrams. Pace the sender so that none is
+    // lost.
     if (++datagrams_ % 64 == 0) await_engine();
   }
   void stream(std::string_view bytes) { talk(dial(agent_.bind), bytes); }
   void rpc_client(std::string_view bytes) { talk(dial(agent_.rpc), bytes); }
 
-  // A request, and its answer's first bytes.
+  // Sends an RPC request and reads the start of the response.
   template <class... Body>
   void ask(const char* command, const Body&... body) {
     std::string bytes;
@@ -79,12 +80,13 @@ class LoggingAgent {
     static_cast<void>(recv(rpc_.descriptor(), buffer.data(), buffer.size(), 0));
   }
 
-  // Until the agent has heard of everything so far: it gets the numbers after all other news.
+  // Waits until the agent has processed all input so far. The stats arrive after all earlier
+  // events.
   void settle() {
     await_engine();
     ask("stats");
   }
-  // Until the handlers of all events so far have run. They do so one after another.
+  // Waits until the handlers of all events so far have run. Handlers run sequentially.
   void await_handlers(int number) {
     datagram(happened("last", number));
     EXPECT_TRUE(
@@ -109,7 +111,7 @@ class LoggingAgent {
     }
     return socket;
   }
-  // Sends, and waits until the other side has ended.
+  // Sends `bytes` and waits until the peer closes the connection.
   static void talk(const io::File& socket, std::string_view bytes) {
     static_cast<void>(send(socket.descriptor(), bytes.data(), bytes.size(), MSG_NOSIGNAL));
     shutdown(socket.descriptor(), SHUT_WR);
@@ -122,14 +124,14 @@ class LoggingAgent {
     static_cast<void>(sendto(udp_.descriptor(), bytes.data(), bytes.size(), 0,
                              reinterpret_cast<const sockaddr*>(&there), sizeof there));
   }
-  // It answers a ping when it has read what was sent before.
+  // The engine acks a ping only after it has read all earlier datagrams.
   void await_engine() {
     std::array<char, 2048> buffer;
     while (recv(udp_.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT) > 0) {
     }
     send_datagram(message(MessageType::ping, map({{"Node", text("me")}, {"SeqNo", u64(1)}})));
     pollfd answer{.fd = udp_.descriptor(), .events = POLLIN, .revents = 0};
-    ASSERT_EQ(poll(&answer, 1, 60'000), 1) << "the engine is silent";
+    ASSERT_EQ(poll(&answer, 1, 60'000), 1) << "the engine did not respond";
   }
 
   const TemporaryDirectory directory_;
@@ -143,12 +145,12 @@ class LoggingAgent {
 
 constexpr int times_refused = 300;
 
-// Everything that a peer or an RPC client can make the agent write as often as it likes. Not here:
-// wrong tokens, which wait (RpcServer.GuessesOfTokensAreSlowed), and what needs a cluster with keys
-// or hosted members (KeyManager, NameConflictResolver and Hosting, whose lines go the same way).
+// An input with which a peer or an RPC client can trigger any number of log lines. Not covered:
+// wrong tokens, which are throttled (see the RpcServer tests), and lines that need keys or hosted
+// members (KeyManager, NameConflictResolver and Hosting use the same limiter).
 struct Provocation {
-  std::string_view kind;  // as the log names what it left out
-  std::string_view line;  // a part of each
+  std::string_view kind;  // the kind named in the suppression summary
+  std::string_view line;  // a substring of each line
   unsigned lines_per_second;
   std::function<void(LoggingAgent&, int number)> provoke;
   int times = lines_per_second > 100 ? 3000 : times_refused;
@@ -164,22 +166,24 @@ std::vector<Provocation> provocations() {
   const std::string key_of_three =
       "\x06\x81\xa3Key\xa3"
       "abc";
-  // Lamport times of queries rise. What is of one kind with something else comes before it.
+  // The queries' Lamport times must increase. An input that also triggers another entry's kind of
+  // line comes after that entry.
   return {
       {"event-received", "agent: Received event: user-event: flood", lots,
        datagram([](int number) { return happened("flood-" + std::to_string(number), number); })},
       {"query-seen", "serf: messageQueryType: seen", lots,
        datagram([](int number) { return asked("seen", number, ""); })},
-      {"packet-dropped", "memberlist: Packet refused", few,
+      {"packet-dropped", "memberlist: Packet rejected", few,
        datagram([](int) { return std::string("\x07\x80"); })},
-      {"message-dropped", "memberlist: Message refused", few,
+      {"message-dropped", "memberlist: Message rejected", few,
        datagram([](int) { return std::string("\x08\x63"); })},
       {"alive-ignored", "memberlist: Ignoring an alive message", few,
        datagram([](int) { return alive(text("\x01"), "short"); })},
       {"conflict", "serf: Name conflict for 'twice'", few, datagram([](int number) {
          return alive(good_versions, "twice", number == 0 ? address : "\x7f\x00\x00\x03"s);
        })},
-      {"refuted", "memberlist: Refuting what was said of us", lots, datagram([](int number) {
+      {"refuted", "memberlist: Refuting a message about the local member", lots,
+       datagram([](int number) {
          return message(MessageType::suspect,
                         map({{"From", text("x")},
                              {"Incarnation", u64(1 + static_cast<std::uint64_t>(number))},
@@ -218,14 +222,14 @@ std::vector<Provocation> provocations() {
        [](LoggingAgent& target, int) { target.rpc_client("\xc1"); }},
       {"event-request", "agent: Requesting user event send: asked", lots,
        [=](LoggingAgent& target, int) {
-         // Too large to be sent, so that it costs nobody anything else.
+         // Too large to be broadcast, so it has no other effect.
          target.ask("event", agent::EventRequest{.name = "asked" + too_much, .payload = {}});
        }},
-      {"force-leave", "agent: Force leaving node: nobody", lots,
+      {"force-leave", "agent: Force leaving node: unknown", lots,
        [](LoggingAgent& target, int) {
-         target.ask("force-leave", agent::ForceLeaveRequest{.node = "nobody", .prune = false});
+         target.ask("force-leave", agent::ForceLeaveRequest{.node = "unknown", .prune = false});
        },
-       10},  // each is answered when it was gossiped
+       10},  // each response waits for the broadcast
       {"query-request-failed", "agent: failed to start user query", few,
        [=](LoggingAgent& target, int) {
          agent::QueryRequest large;
@@ -238,7 +242,7 @@ std::vector<Provocation> provocations() {
   };
 }
 
-TEST(HostilePeers, TheLogIsBounded) {
+TEST(HostilePeers, LogStaysBoundedUnderFloods) {
   LoggingAgent target;
   std::map<std::string_view, std::size_t> provoked;
   std::map<std::string_view, double> seconds;
@@ -254,12 +258,10 @@ TEST(HostilePeers, TheLogIsBounded) {
   std::map<std::string_view, std::size_t> written;
   std::istringstream lines(log);
   for (std::string line; std::getline(lines, line);) {
-    const auto further = line.find(" further lines of the kind '");
-    if (further != std::string::npos) {
-      const std::size_t from = line.find('\'', further) + 1;
-      const std::size_t digits = line.rfind(' ', further - 1) + 1;
-      left_out[line.substr(from, line.find('\'', from) - from)] +=
-          std::stoul(line.substr(digits, further - digits));
+    constexpr std::string_view before = "agent: Suppressed ", after = " log lines: kind=";
+    if (const auto at = line.find(before); at != std::string::npos) {
+      left_out[line.substr(line.find(after) + after.size())] +=
+          std::stoul(line.substr(at + before.size()));
     }
     std::set<std::string_view> counted;
     for (const Provocation& one : provocations()) {
@@ -271,13 +273,14 @@ TEST(HostilePeers, TheLogIsBounded) {
     SCOPED_TRACE(one.kind);
     const std::size_t told = written[one.kind], rest = left_out[std::string(one.kind)];
     EXPECT_GE(2 * told, std::min(provoked[one.kind], std::size_t{one.lines_per_second}))
-        << "it was not provoked";
-    // A slow machine does not get to a thousand lines a second.
+        << "too few lines were triggered";
+    // A slow machine may not reach a thousand lines per second.
     const bool flooded =
         static_cast<double>(provoked[one.kind]) > (seconds[one.kind] + 3) * one.lines_per_second;
     EXPECT_TRUE(rest > 0 || !flooded);
-    EXPECT_GE(told + rest, provoked[one.kind] * 9 / 10) << "some are neither written nor counted";
-    // Seconds that were only begun have their lines, too.
+    EXPECT_GE(told + rest, provoked[one.kind] * 9 / 10)
+        << "some lines were neither logged nor counted";
+    // Partial seconds get a full allowance too.
     EXPECT_LE(static_cast<double>(told), (seconds[one.kind] + 3) * one.lines_per_second);
   }
 }

@@ -1,4 +1,4 @@
-// Messages of a peer that means harm: msgpack by hand, right or wrong.
+// Builds the messages of a malicious peer from hand-encoded msgpack, valid or not.
 #pragma once
 
 #include <string>

@@ -9,18 +9,18 @@ const IpAddress here = IpAddress::v4(127, 0, 0, 1), elsewhere = IpAddress::v4(10
 
 HttpAccess access_at(const IpAddress& address, std::string token = "secret") {
   HttpAccess access({.token = std::move(token), .hosts = {"Panel.example.com"}});
-  access.listens_at(address);
+  access.set_listen_address(address);
   return access;
 }
 
-// The status of a refusal, 0: in, 1: if the token is right.
+// Returns the error status if rejected, 0 if allowed, or 1 if the token must still be verified.
 unsigned verdict(const HttpAccess& access, HttpRight right, HttpAccess::Visitor visitor = {}) {
   const HttpAccess::Judgement judged = access.judge(right, visitor);
   if (judged.refusal) return judged.refusal->status;
   return judged.token ? 1 : 0;
 }
 
-TEST(HttpAccess, OnLoopbackEverybodyReadsAndATokenActs) {
+TEST(HttpAccess, LoopbackRequiresTokenOnlyForActions) {
   const HttpAccess access = access_at(here);
   EXPECT_EQ(verdict(access, HttpRight::open), 0U);
   EXPECT_EQ(verdict(access, HttpRight::reader), 0U);
@@ -29,14 +29,14 @@ TEST(HttpAccess, OnLoopbackEverybodyReadsAndATokenActs) {
   EXPECT_EQ(verdict(access, HttpRight::actor, {.host = "", .authorization = "Basic eDp5"}), 401U);
 }
 
-TEST(HttpAccess, ElsewhereReadingWantsTheTokenToo) {
+TEST(HttpAccess, NonLoopbackRequiresTokenForReads) {
   const HttpAccess access = access_at(elsewhere);
   EXPECT_EQ(verdict(access, HttpRight::open), 0U);
   EXPECT_EQ(verdict(access, HttpRight::reader), 401U);
   EXPECT_EQ(verdict(access, HttpRight::reader, {.host = "", .authorization = "Bearer x"}), 1U);
 }
 
-TEST(HttpAccess, WithoutATokenNobodyActs) {
+TEST(HttpAccess, RejectsProtectedRoutesIfNoTokenIsConfigured) {
   for (const IpAddress& place : {here, elsewhere}) {
     const HttpAccess access = access_at(place, "");
     EXPECT_EQ(verdict(access, HttpRight::actor, {.host = "", .authorization = "Bearer "}), 403U);
@@ -46,8 +46,8 @@ TEST(HttpAccess, WithoutATokenNobodyActs) {
   EXPECT_EQ(verdict(access_at(elsewhere, ""), HttpRight::reader), 403U);
 }
 
-// A site can have its name lead to 127.0.0.1, and so use a visitor's browser to ask here.
-TEST(HttpAccess, OnLoopbackOnlyNamesOfThisMachineAreServed) {
+// DNS rebinding: a site that resolves its name to 127.0.0.1 can make a browser send requests here.
+TEST(HttpAccess, LoopbackRejectsForeignHostHeaders) {
   const HttpAccess access = access_at(here);
   for (const char* const name : {"localhost", "LOCALHOST:7380", "127.0.0.1:7380", "127.1.2.3",
                                  "[::1]:7380", "[::1]", "panel.example.com:7380"}) {
@@ -61,7 +61,7 @@ TEST(HttpAccess, OnLoopbackOnlyNamesOfThisMachineAreServed) {
             0U);
 }
 
-TEST(IsLoopback, KnowsBothFamilies) {
+TEST(IsLoopback, RecognizesIpv4AndIpv6) {
   EXPECT_TRUE(is_loopback(IpAddress::v4(127, 9, 9, 9)));
   EXPECT_FALSE(is_loopback(IpAddress::v4(0, 0, 0, 0)));
   std::array<std::byte, 16> raw{};

@@ -21,12 +21,12 @@ struct ActionsFixture {
   }
 };
 
-TEST(Actions, AllWantTheToken) {
+TEST(Actions, AllRequireToken) {
   const ActionsFixture f;
   for (const HttpRoute& route : f.routes.all()) EXPECT_EQ(route.right, HttpRight::actor);
 }
 
-TEST(Actions, DoWhatTheCommandsDo) {
+TEST(Actions, ForwardCommandsToBackend) {
   ActionsFixture f;
   EXPECT_EQ(f.post("/v1/event", R"({"name": "deploy", "payload": "v1"})").body, "{}\n");
   EXPECT_EQ(f.post("/v1/join", R"({"addresses": ["a", "b"]})").body, "{\"reached\": 2}\n");
@@ -36,7 +36,7 @@ TEST(Actions, DoWhatTheCommandsDo) {
   EXPECT_EQ(f.plain.asked, (std::vector<std::string>{"event deploy", "join 2", "force-leave x"}));
 }
 
-TEST(Actions, AQueryIsAnsweredInLines) {
+TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
   ActionsFixture f;
   struct Slow : SmallBackend {
     QueryCallbacks open;
@@ -49,7 +49,7 @@ TEST(Actions, AQueryIsAnsweredInLines) {
   const ActionsFixture g(&slow);
   ReadAnswer answer = g.post("/v1/query", R"({"name": "load", "timeout": "2s"})");
   EXPECT_FALSE(answer.ended);
-  while (answer.body.empty()) {  // something is sent, which shows whether the client is there
+  while (answer.body.empty()) {  // wait for the keepalive that detects a disconnected client
     g.loop.turn(std::chrono::seconds(1));
     answer.read_on();
   }
@@ -71,17 +71,17 @@ TEST(Actions, AQueryIsAnsweredInLines) {
   for (int i = 0; i < responses; ++i) slow.open.on_response("a", payload);
   slow.open.on_done();
   answer.read_on();
-  EXPECT_LT(answer.body.size(), std::size_t{1} << 21) << "who does not read costs no more";
+  EXPECT_LT(answer.body.size(), std::size_t{1} << 21) << "the buffer for a slow client is bounded";
   const auto lines = std::ranges::count(answer.body, '\n');
   EXPECT_TRUE(answer.body.ends_with(
       "{\"done\": true, \"lost\": " + std::to_string(responses - lines + 1) + "}\n"));
   slow.asked.clear();
-  g.post("/v1/query", R"({"name": "load"})");  // the client goes
+  g.post("/v1/query", R"({"name": "load"})");  // the client disconnects immediately
   EXPECT_EQ(slow.asked, std::vector<std::string>{"forget 7"});
   slow.open.on_response("a", "too late");
 }
 
-TEST(Actions, SayWhoseMistakeItIs) {
+TEST(Actions, MapErrorsToStatusCodes) {
   struct Refusing : SmallBackend {
     std::string error;
     void send_event(const EventRequest&, Done done) override { done(error); }

@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 using Json = nlohmann::json;
 
-TEST(AgentPages, SayWhoTheAgentIs) {
+TEST(AgentPages, ReportAgentIdentity) {
   PagesFixture f;
   const Json json = Json::parse(ask_route(f.routes, "/v1/agent").body);
   EXPECT_EQ(json["name"], "known");
@@ -19,7 +19,7 @@ TEST(AgentPages, SayWhoTheAgentIs) {
   EXPECT_EQ(json["members_max"], 16'384);
 }
 
-TEST(AgentPages, TellRatesSinceTheReadingBefore) {
+TEST(AgentPages, ComputeRatesSincePreviousReading) {
   PagesFixture f;
   struct Counting : SmallBackend {
     void stats(StatsDone done) override { done({{"starling", {{"probes_sent", "100"}}}}); }
@@ -38,12 +38,12 @@ TEST(AgentPages, TellRatesSinceTheReadingBefore) {
   pages.stats([&](const std::string& text) {
     rate = Json::parse(text)["per_second"]["probes"].get<double>();
   });
-  // The time that the test itself takes counts as well.
+  // The elapsed time includes the test's own run time.
   EXPECT_LE(rate, 10);
   EXPECT_GE(rate, 100 / in_seconds(EventLoop::now() - before) - 1);
 }
 
-TEST(AgentPages, TellTheHistory) {
+TEST(AgentPages, ReturnBoundedHistory) {
   PagesFixture f;
   EXPECT_EQ(Json::parse(ask_route(f.routes, "/v1/history").body)["points"].size(), 0U);
   for (int i = 0; i < 3000; ++i) f.readings.add(Instant(i * 10s), {});
@@ -54,7 +54,7 @@ TEST(AgentPages, TellTheHistory) {
   EXPECT_LT(answer.body.size(), 200'000U);
 }
 
-TEST(AgentPages, TellWhoIsSuspectedAndWhoAccuses) {
+TEST(AgentPages, ListSuspicionsAndAccusers) {
   PagesFixture f;
   f.backend.mirror.apply(joined("x"));
   f.suspect("x", "a");
@@ -66,14 +66,15 @@ TEST(AgentPages, TellWhoIsSuspectedAndWhoAccuses) {
   EXPECT_EQ(json["accusers_of_the_last_hour"], Json::parse(R"([{"name": "a", "times": 1}])"));
 }
 
-TEST(AgentPages, TellCoordinatesOfASample) {
+TEST(AgentPages, ReturnCoordinatesOfSampledMembers) {
   PagesFixture f;
   EXPECT_EQ(Json::parse(ask_route(f.routes, "/v1/coordinates?sample=9").body)["coordinates"].size(),
             1U);
   for (int i = 0; i < 1000; ++i) f.backend.mirror.apply(joined("m" + std::to_string(i)));
   f.backend.mirror.apply(joined("known"));
   const Json json = Json::parse(ask_route(f.routes, "/v1/coordinates?sample=500").body);
-  ASSERT_EQ(json["coordinates"].size(), 1U) << "the backend knows no others, and each comes once";
+  ASSERT_EQ(json["coordinates"].size(), 1U)
+      << "the backend has only one coordinate, which must not be duplicated";
   EXPECT_EQ(json["coordinates"][0]["vector"].size(), 8U);
   EXPECT_EQ(json["coordinates"][0]["tags"]["role"], "web");
 }

@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-// Counts to three first, and keeps the output for the test.
+// A topic with three initial events. It exposes its output to the test.
 class Three : public StreamTopic {
  public:
   Three(StreamOutput& out, StreamOutput*& kept) : out_(out), kept_(kept) { kept_ = &out; }
@@ -43,7 +43,7 @@ struct EventStreamFixture {
   }
 };
 
-TEST(EventStreams, TellTheBeginningAndThenWhatHappens) {
+TEST(EventStreams, SendInitialStateThenChanges) {
   EventStreamFixture f;
   ReadAnswer stream = ask_route(f.routes, "/s?topics=three");
   EXPECT_EQ(stream.type, "text/event-stream");
@@ -52,39 +52,39 @@ TEST(EventStreams, TellTheBeginningAndThenWhatHappens) {
             "retry: 2000\n\nevent: first\ndata: 1\n\nevent: first\ndata: 2\n\nevent: first\ndata: "
             "3\n\n");
   stream.body.clear();
-  f.out->send("news", "{}");
+  f.out->send("update", "{}");
   stream.read_on();
-  EXPECT_EQ(stream.body, "event: news\ndata: {}\n\n");
+  EXPECT_EQ(stream.body, "event: update\ndata: {}\n\n");
   EXPECT_EQ(f.streams.streams(), 1U);
   stream.rest.reset();
   EXPECT_EQ(f.streams.streams(), 0U);
   EXPECT_EQ(f.out, nullptr);
 }
 
-TEST(EventStreams, HaveATopicOnceHoweverOftenItIsNamed) {
+TEST(EventStreams, IgnoreDuplicateTopicNames) {
   EventStreamFixture f;
   const ReadAnswer once = ask_route(f.routes, "/s?topics=three");
   EXPECT_EQ(ask_route(f.routes, "/s?topics=three,three,three").body, once.body);
 }
 
-TEST(EventStreams, WhoDoesNotKeepUpIsToldToReadAgain) {
+TEST(EventStreams, SlowClientReceivesReloadAndStreamEnds) {
   EventStreamFixture f;
   ReadAnswer stream = ask_route(f.routes, "/s?topics=three");
   stream.body.clear();
   const std::string data(1000, 'x');
-  for (int i = 0; i < 5000; ++i) f.out->send("news", data);
+  for (int i = 0; i < 5000; ++i) f.out->send("update", data);
   EXPECT_FALSE(f.out->open());
   stream.read_on();
   EXPECT_EQ(stream.body, "event: reload\ndata: {}\n\n");
   EXPECT_TRUE(stream.ended);
 }
 
-TEST(EventStreams, RefuseWhatTheyDoNotHave) {
+TEST(EventStreams, RejectInvalidTopicsAndExcessStreams) {
   EventStreamFixture f;
   EXPECT_EQ(ask_route(f.routes, "/s").status, 400U);
   const ReadAnswer other = ask_route(f.routes, "/s?topics=three,other");
   EXPECT_EQ(other.status, 400U);
-  EXPECT_NE(other.body.find("a comma list of three"), std::string::npos) << other.body;
+  EXPECT_NE(other.body.find("a comma-separated list of three"), std::string::npos) << other.body;
   EXPECT_EQ(ask_route(f.routes, "/s?topics=three&bad=yes").body,
             "{\"error\": \"bad is not good\"}\n");
   std::vector<ReadAnswer> open;

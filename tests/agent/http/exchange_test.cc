@@ -5,7 +5,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(HttpRequest, TakesTheLastOfSeveralArguments) {
+TEST(HttpRequest, LastDuplicateArgumentWins) {
   HttpRequest request;
   request.arguments = {{"limit", "5"}, {"tag", "a=b"}, {"limit", "7"}};
   EXPECT_EQ(request.argument("limit"), "7");
@@ -13,7 +13,7 @@ TEST(HttpRequest, TakesTheLastOfSeveralArguments) {
   EXPECT_EQ(request.number("limit", 1, 10), 7U);
 }
 
-TEST(HttpRequest, KnowsWhatIsNoNumber) {
+TEST(HttpRequest, InvalidNumberReturnsFallback) {
   for (const char* const text : {"", "x", "7x", "-1", " 7", "11", "99999999999999999999999"}) {
     HttpRequest request;
     request.arguments = {{"limit", text}};
@@ -21,7 +21,7 @@ TEST(HttpRequest, KnowsWhatIsNoNumber) {
   }
 }
 
-TEST(HttpError, IsJsonWhateverTheText) {
+TEST(HttpError, EscapesTextAsJson) {
   EXPECT_EQ(http_error(400, "a \"b\"").body, "{\"error\": \"a \\\"b\\\"\"}\n");
 }
 

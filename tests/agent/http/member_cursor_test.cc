@@ -24,7 +24,7 @@ std::string names(MemberCursor wanted) {
   return all;
 }
 
-TEST(MemberCursor, AreChosenByNameStatusAndTags) {
+TEST(MemberCursor, FiltersByNameStatusAndTags) {
   MembersMirror mirror;
   mirror.apply(joined("web-1"));
   mirror.apply(joined("db-1"));
@@ -39,11 +39,11 @@ TEST(MemberCursor, AreChosenByNameStatusAndTags) {
   EXPECT_EQ(chosen({{"tag", "role=web"}, {"from", "1"}}), "db-1 web-2");
   EXPECT_EQ(chosen({{"tag", "role=web"}, {"tag", "zone=x"}}), "");
   EXPECT_EQ(chosen({{"from", "4294967295"}}), "");
-  EXPECT_EQ(chosen({{"name", "("}}), "error: an expression is not valid, or too large");
-  EXPECT_EQ(chosen({{"tag", "role"}}), "error: tag= wants KEY=EXPRESSION");
+  EXPECT_EQ(chosen({{"name", "("}}), "error: regular expression is invalid or too large");
+  EXPECT_EQ(chosen({{"tag", "role"}}), "error: invalid tag filter: expected KEY=EXPRESSION");
 }
 
-TEST(MemberCursor, ComeInPortions) {
+TEST(MemberCursor, VisitsAllMembersInBoundedBatches) {
   MembersMirror mirror;
   for (int i = 0; i < 5000; ++i) mirror.apply(joined("m" + std::to_string(i)));
   auto wanted = MemberCursor::from({}, mirror);

@@ -9,7 +9,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(MemberJson, HasTheShapeOfTheCommands) {
+TEST(MemberJson, MatchesMembersCommandFormat) {
   MembersMirror mirror;
   mirror.apply(joined("a"));
   std::string line;
@@ -19,8 +19,8 @@ TEST(MemberJson, HasTheShapeOfTheCommands) {
             R"("status": "alive", "protocol": {"max": 5, "min": 2, "version": 5}})");
 }
 
-// Whatever strangers are called, it is JSON, and nothing in it begins HTML.
-TEST(MemberJson, SurvivesHostileTexts) {
+// Untrusted names and tags must yield valid JSON that contains no HTML tag.
+TEST(MemberJson, EscapesHostileStrings) {
   for (const std::string_view text :
        {std::string_view("\"}],\\"), std::string_view("<img src=x onerror=alert(1)>"),
         std::string_view("\xff\xfe"), std::string_view("a\nb\0c", 5), std::string_view("\u2028")}) {
@@ -38,14 +38,14 @@ TEST(MemberJson, SurvivesHostileTexts) {
   }
 }
 
-TEST(MemberJson, FindsATagWhereItLies) {
+TEST(MemberJson, FindsTagInEncodedTags) {
   const std::string tags = encode_tags({{"a", "1"}, {"role", "web"}, {"zone", ""}});
   EXPECT_EQ(tag_in(tags, "role"), "web");
   EXPECT_EQ(tag_in(tags, "zone"), "");
   EXPECT_EQ(tag_in(tags, "web"), "");
 }
 
-TEST(LineOf, TakesBytesThatAreNoText) {
+TEST(LineOf, ReplacesInvalidUtf8) {
   EXPECT_EQ(line_of({{"a", "\xff"}}), "{\"a\":\"\xef\xbf\xbd\"}");
 }
 

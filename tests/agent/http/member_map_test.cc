@@ -12,7 +12,7 @@ namespace {
 using nlohmann::json;
 using namespace std::chrono_literals;
 
-// A client of the stream, and a cluster without an engine.
+// Provides a stream client and a member mirror without an engine.
 class MemberMapTest : public testing::Test {
  protected:
   MemberMapTest() {
@@ -21,7 +21,7 @@ class MemberMapTest : public testing::Test {
     });
   }
 
-  // "zone" of one letter, or none.
+  // `zone` is the one-letter value of the tag "zone", or 0 for no tag.
   void apply(const std::string& name, char zone, MemberStatus status,
              MemberEventKind change = MemberEventKind::join) {
     events::Member event = member_event(name, status, change);
@@ -39,7 +39,7 @@ class MemberMapTest : public testing::Test {
                   });
   }
 
-  // What has come since the last call: [name, data], ...
+  // Returns the events received since the last call, as (name, data) pairs.
   std::vector<std::pair<std::string, json>> read() {
     std::string text;
     for (;;) {
@@ -57,7 +57,7 @@ class MemberMapTest : public testing::Test {
     }
     return events;
   }
-  // The same after the time that changes are collected for.
+  // Runs the loop until pending changes have been sent, then calls read().
   std::vector<std::pair<std::string, json>> read_news() {
     const Instant until = EventLoop::now() + 2 * MemberMap::interval;
     while (EventLoop::now() < until) loop_.turn(10ms);
@@ -71,7 +71,7 @@ class MemberMapTest : public testing::Test {
   std::unique_ptr<HttpBody> body_;
 };
 
-TEST_F(MemberMapTest, TellsAByteForEachRowAndThenChanges) {
+TEST_F(MemberMapTest, SendsOneBytePerRowThenChanges) {
   apply("a", 'x', MemberStatus::alive);
   apply("b", 'y', MemberStatus::failed, MemberEventKind::failed);
   apply("c", 'y', MemberStatus::alive);
@@ -83,7 +83,7 @@ TEST_F(MemberMapTest, TellsAByteForEachRowAndThenChanges) {
       "groups": ["y", "x"], "names": ["a", "b", "c"]})"));
   EXPECT_EQ(beginning[1].first, "map-rows");
   EXPECT_EQ(beginning[1].second, base64_encode(std::string{1 << 3 | 1, 4, 1}));
-  EXPECT_TRUE(read_news().empty()) << "nothing has happened";
+  EXPECT_TRUE(read_news().empty()) << "no member has changed";
 
   apply("c", 'y', MemberStatus::failed, MemberEventKind::failed);
   apply("d", 'z', MemberStatus::alive);
@@ -93,10 +93,10 @@ TEST_F(MemberMapTest, TellsAByteForEachRowAndThenChanges) {
   EXPECT_EQ(news[0].first, "map-changes");
   std::sort(news[0].second.begin(), news[0].second.end());
   EXPECT_EQ(news[0].second, json::parse(R"([[1, 0], [2, 4, "c"], [3, 17, "d"]])"))
-      << "a zone that was not there before is among the others";
+      << "a new zone belongs to the catch-all group";
 }
 
-TEST_F(MemberMapTest, WhoIsSuspectedHasAStateOfItsOwn) {
+TEST_F(MemberMapTest, SuspectedMemberHasDistinctStatus) {
   apply("a", 0, MemberStatus::alive);
   open();
   read();
@@ -110,20 +110,20 @@ TEST_F(MemberMapTest, WhoIsSuspectedHasAStateOfItsOwn) {
   EXPECT_EQ(news[0].second, json::parse(R"([[0, 5, "a"]])"));
 }
 
-TEST_F(MemberMapTest, ChoosesATagThatDividesManyMembers) {
+TEST_F(MemberMapTest, PicksDefaultTagOnlyForLargerClusters) {
   for (int i = 0; i < 3; ++i)
     apply("m" + std::to_string(i), i % 2 == 0 ? 'x' : 'y', MemberStatus::alive);
   open();
-  EXPECT_EQ(read()[0].second["by"], "") << "three are seen at a glance";
+  EXPECT_EQ(read()[0].second["by"], "") << "three members are too few to group";
   for (int i = 3; i < 40; ++i)
     apply("m" + std::to_string(i), i % 2 == 0 ? 'x' : 'y', MemberStatus::alive);
   open();
   EXPECT_EQ(read()[0].second["by"], "zone");
   open({{"by", ""}});
-  EXPECT_EQ(read()[0].second["by"], "") << "as the client wishes";
+  EXPECT_EQ(read()[0].second["by"], "") << "an explicit empty tag disables grouping";
 }
 
-TEST_F(MemberMapTest, TheLargestGroupsHaveAPlace) {
+TEST_F(MemberMapTest, ListsOnlyLargestGroups) {
   for (int value = 0; value < 60; ++value) {
     for (int i = 0; i <= value; ++i) {
       apply(std::to_string(value) + "-" + std::to_string(i), static_cast<char>('A' + value),
@@ -135,14 +135,14 @@ TEST_F(MemberMapTest, TheLargestGroupsHaveAPlace) {
   const json& head = beginning[0].second;
   ASSERT_EQ(head["groups"].size(), MemberMap::groups_max);
   EXPECT_EQ(head["groups"][0], std::string(1, 'A' + 59));
-  EXPECT_FALSE(head.contains("names")) << "too many";
+  EXPECT_FALSE(head.contains("names")) << "too many rows to include names";
   std::size_t told = 0;
   for (std::size_t i = 1; i < beginning.size(); ++i)
     told += beginning[i].second.get<std::string>().size();
   EXPECT_GE(told, members_.size());
 }
 
-TEST_F(MemberMapTest, ManyChangesComeInPortionsAndNothingIsLost) {
+TEST_F(MemberMapTest, SendsManyChangesInBatchesWithoutLoss) {
   constexpr int count = 10'000;
   for (int i = 0; i < count; ++i) apply("m" + std::to_string(i), 0, MemberStatus::alive);
   open();

@@ -25,7 +25,7 @@ struct MemberPagesFixture {
   }
 };
 
-TEST(MemberPages, LeadThroughAllMembers) {
+TEST(MemberPages, PaginationVisitsEveryMemberOnce) {
   MemberPagesFixture f;
   f.join(0, 25);
   std::multiset<std::string> seen;
@@ -40,7 +40,7 @@ TEST(MemberPages, LeadThroughAllMembers) {
   EXPECT_EQ(std::set<std::string>(seen.begin(), seen.end()).size(), 25U);
 }
 
-TEST(MemberPages, HaveSoManyMembersAndNoMore) {
+TEST(MemberPages, PageSizeIsBounded) {
   MemberPagesFixture f;
   f.join(0, 1500);
   for (const char* const limit : {"", "?limit=0", "?limit=999999", "?limit=x"}) {
@@ -48,12 +48,12 @@ TEST(MemberPages, HaveSoManyMembersAndNoMore) {
         Json::parse(ask_route(f.routes, "/v1/members" + std::string(limit)).body)["members"].size();
     EXPECT_EQ(size, limit == std::string("?limit=0") ? 1U : 1000U) << limit;
   }
-  EXPECT_EQ(Json::parse(ask_route(f.routes, "/v1/members?name=nobody").body),
+  EXPECT_EQ(Json::parse(ask_route(f.routes, "/v1/members?name=missing").body),
             Json({{"members", Json::array()}}));
   EXPECT_EQ(ask_route(f.routes, "/v1/members?name=(").status, 400U);
 }
 
-TEST(MemberPages, AWholeListIsALineAMember) {
+TEST(MemberPages, NdjsonListHasOneLinePerMember) {
   MemberPagesFixture f;
   f.join(0, 3000);
   const ReadAnswer list = ask_route(f.routes, "/v1/members?format=ndjson");
@@ -65,7 +65,7 @@ TEST(MemberPages, AWholeListIsALineAMember) {
   EXPECT_EQ(ask_route(f.routes, "/v1/members", accepting).body, list.body);
 }
 
-TEST(MemberPages, OnlySoManyListsAreWrittenAtATime) {
+TEST(MemberPages, ConcurrentListsAreLimited) {
   MemberPagesFixture f;
   f.join(0, 3000);
   std::vector<std::unique_ptr<HttpBody>> open;
@@ -85,7 +85,7 @@ TEST(MemberPages, OnlySoManyListsAreWrittenAtATime) {
   EXPECT_EQ(list(), 200U);
 }
 
-TEST(MemberPages, ExplainOneMember) {
+TEST(MemberPages, ExplainSingleMember) {
   MemberPagesFixture f;
   f.backend.mirror.apply(joined("known"));
   const Json json = Json::parse(ask_route(f.routes, "/v1/members/known").body);
@@ -94,7 +94,7 @@ TEST(MemberPages, ExplainOneMember) {
   EXPECT_EQ(ask_route(f.routes, "/v1/members/other").status, 404U);
 }
 
-TEST(MemberPages, AnExplanationHasTypesAndBearsNamesThatAreNoText) {
+TEST(MemberPages, ExplanationHasTypedValuesAndToleratesInvalidUtf8) {
   struct Accused : SmallBackend {
     void explain(const ExplainRequest&, ExplainDone done) override {
       done({{"death", {{"by", "b\xff"}, {"incarnation", "3"}}},
@@ -111,7 +111,7 @@ TEST(MemberPages, AnExplanationHasTypesAndBearsNamesThatAreNoText) {
   EXPECT_EQ(why["history"][0]["ago_s"], 1.5);
 }
 
-TEST(MemberPages, SumUpByATag) {
+TEST(MemberPages, SummaryCountsByTag) {
   MemberPagesFixture f;
   f.join(0, 10);
   f.backend.mirror.apply(member_event("m0", MemberStatus::failed, MemberEventKind::failed));
@@ -125,24 +125,25 @@ TEST(MemberPages, SumUpByATag) {
   EXPECT_FALSE(Json::parse(ask_route(f.routes, "/v1/summary").body).contains("values"));
 }
 
-// A million members hold nobody up: each piece is a call of the loop.
-// Of this thread: a busy machine may stop it at any time.
+// Returns this thread's CPU time, which excludes preemption on a busy machine.
 Duration processor_time() {
   timespec time{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
   return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
 }
 
-TEST(MemberPages, AMillionMembersComeInShortTurns) {
+// A million members must not block the event loop: each chunk is one short call.
+TEST(MemberPages, MillionMembersAreServedInShortBatches) {
   MemberPagesFixture f;
-  constexpr int members = test::sanitized ? 30'000 : 1'000'000;  // which would take minutes there
+  // a million takes minutes with sanitizers
+  constexpr int members = test::sanitized ? 30'000 : 1'000'000;
   f.join(0, members);
   for (const char* const url :
-       {"/v1/members?name=nobody", "/v1/members?format=ndjson", "/v1/summary?by=role"}) {
+       {"/v1/members?name=missing", "/v1/members?format=ndjson", "/v1/summary?by=role"}) {
     ReadAnswer answer;
     HttpRequest request;
     request.arguments = {
-        {"name", std::string(url).find("nobody") != std::string::npos ? "nobody" : ""},
+        {"name", std::string(url).find("missing") != std::string::npos ? "missing" : ""},
         {"format", std::string(url).find("ndjson") != std::string::npos ? "ndjson" : ""},
         {"by", "role"}};
     const std::string path = std::string(url).substr(0, std::string(url).find('?'));
@@ -157,7 +158,7 @@ TEST(MemberPages, AMillionMembersComeInShortTurns) {
       turns.push_back(processor_time() - start);
     }
     std::ranges::sort(turns);
-    // New memory may take long in any of them; nearly all must be short.
+    // Any batch may be slowed by allocating memory, so check the 99th percentile.
     const Duration nearly_all = turns[turns.size() * 99 / 100];
     EXPECT_LT(nearly_all, std::chrono::milliseconds(test::sanitized ? 100 : 2)) << url;
     EXPECT_GT(turns.size(), std::size_t{members} / 1100) << url;

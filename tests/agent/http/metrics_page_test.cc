@@ -24,7 +24,7 @@ TEST(MetricsPage, HasASeriesForEachCounter) {
   }
 }
 
-TEST(MetricsPage, MakesSecondsOfNanoseconds) {
+TEST(MetricsPage, ConvertsNanosecondsToSeconds) {
   starling::Stats stats;
   stats.counters.push_pull_nanoseconds = 1'500'000'000;
   stats.counters.push_pulls_ended = 3;
@@ -42,7 +42,7 @@ TEST(MetricsPage, MakesSecondsOfNanoseconds) {
   EXPECT_EQ(page.find("nanoseconds"), std::string::npos);
 }
 
-TEST(MetricsPage, TellsTheStateOfMembersAndQueues) {
+TEST(MetricsPage, ReportsMemberAndQueueState) {
   starling::Stats stats;
   stats.members_alive = 9;
   stats.members_leaving = 2;
@@ -70,7 +70,7 @@ TEST(MetricsPage, DescribesEachFamilyOnce) {
   EXPECT_GT(seen.size(), 100U);
 }
 
-TEST(ProcessMetrics, AreThoseOfEveryExporter) {
+TEST(ProcessMetrics, UseStandardNames) {
   const std::string page = process_metrics();
   for (const char* const name : {"process_cpu_seconds_total", "process_resident_memory_bytes",
                                  "process_open_fds", "process_start_time_seconds"}) {
@@ -87,10 +87,10 @@ TEST(ProcessMetrics, AreThoseOfEveryExporter) {
   }
 }
 
-TEST(SerfMetricsPage, HasTheNamesOfTheStatsdExporter) {
+TEST(SerfMetricsPage, UsesStatsdExporterNames) {
   Metrics metrics;
   metrics.count("serf.member.join");
-  EXPECT_EQ(serf_metrics_page(metrics), "") << "nothing is kept that nobody wants";
+  EXPECT_EQ(serf_metrics_page(metrics), "") << "totals are not kept before keep_totals()";
   metrics.keep_totals();
   metrics.count("serf.member.join");
   metrics.count("serf.member.join");
@@ -103,7 +103,7 @@ TEST(SerfMetricsPage, HasTheNamesOfTheStatsdExporter) {
   EXPECT_TRUE(has_line(page, "serf_agent_serf_queue_Event_count 2"));
 }
 
-TEST(SerfMetricsPage, NamesOfEventsAreNotToldAndTakeNoBuffer) {
+TEST(SerfMetricsPage, PerEventCountersAreNeitherExportedNorStored) {
   Metrics metrics;
   metrics.keep_totals();
   for (std::size_t i = 0; i < Metrics::names_max; ++i) {

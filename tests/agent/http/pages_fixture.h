@@ -1,4 +1,4 @@
-// What stands behind the pages and topics about an agent, without one. For tests.
+// Test fixture: the agent's HTTP routes and stream topics, without a running agent.
 #pragma once
 
 #include "agent/http/agent_pages.h"

@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Of those that are asked, the first acks at once, and nobody else ever.
+// A backend in which the first queried member acks immediately and the others never do.
 struct OneAcks : SmallBackend {
   std::vector<std::string> nodes;
   QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
@@ -22,7 +22,7 @@ struct OneAcks : SmallBackend {
   }
 };
 
-// The metrics after one query among a hundred members.
+// Returns the metrics after one query in a cluster of 100 members.
 std::string page_after_one_query() {
   EventLoop loop;
   OneAcks backend;
@@ -34,17 +34,17 @@ std::string page_after_one_query() {
   return propagation.metrics();
 }
 
-TEST(Propagation, CountsWhoHearsInTimeAndWhoDoesNot) {
+TEST(Propagation, CountsAckedAndMissedMembers) {
   constexpr std::string_view at_once = "starling_propagation_seconds_bucket{le=\"0.01\"} 1\n";
   std::string page = page_after_one_query();
-  // A busy machine may take the processor away between the query and its ack.
+  // Retry, because a busy machine may preempt the test between the query and its ack.
   for (int tries = 1; tries < 5 && !page.contains(at_once); ++tries) page = page_after_one_query();
   EXPECT_NE(page.find("starling_propagation_seconds_count 1\n"), std::string::npos) << page;
   EXPECT_NE(page.find(at_once), std::string::npos) << page;
   EXPECT_NE(page.find("starling_propagation_missed_total 31\n"), std::string::npos) << page;
 }
 
-TEST(Propagation, AsksAsManyAsFitIntoAQuery) {
+TEST(Propagation, SampleIsLimitedByQuerySize) {
   EventLoop loop;
   OneAcks backend;
   for (int i = 0; i < 100; ++i) {
@@ -55,7 +55,7 @@ TEST(Propagation, AsksAsManyAsFitIntoAQuery) {
   EXPECT_EQ(backend.nodes.size(), 7U);
 }
 
-TEST(Propagation, IsOffUnlessWanted) {
+TEST(Propagation, IsDisabledByDefault) {
   EventLoop loop;
   SmallBackend backend;
   EXPECT_EQ(Propagation(loop, backend, {}).metrics(), "");

@@ -1,4 +1,4 @@
-// An answer read to its end, as the server would do it. For tests.
+// Test helper that calls a route and reads its response as the server would.
 #pragma once
 
 #include <optional>
@@ -11,12 +11,12 @@
 
 namespace starling::agent {
 
-// What handlers answer at once; pieces are read until one waits or all are there.
+// A handler's immediate response. Chunks are read until the body ends or has to wait.
 struct ReadAnswer {
   unsigned status = 0;
   std::string type, body;
   std::size_t pieces = 0, largest_piece = 0;
-  bool ended = true;  // false: it waits for something
+  bool ended = true;  // false while the body is waiting for more data
   std::unique_ptr<HttpBody> rest;
 
   void read_on() {
@@ -33,7 +33,7 @@ struct ReadAnswer {
   }
 };
 
-// "/v1/members?limit=2&from=3"; nothing is decoded.
+// Calls the route for a URL such as "/v1/members?limit=2&from=3". Does no percent-decoding.
 inline ReadAnswer ask_route(const HttpRoutes& routes, std::string_view url,
                             HttpRequest request = {}) {
   const std::size_t mark = url.find('?');

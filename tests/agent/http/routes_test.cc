@@ -18,7 +18,7 @@ HttpRoutes small_table() {
   return routes;
 }
 
-TEST(HttpRoutes, FindsAPathAndWhatItNames) {
+TEST(HttpRoutes, MatchesPathAndCapturesName) {
   const HttpRoutes routes = small_table();
   EXPECT_EQ(routes.find("GET", "/v1/members").route->sentence, "all");
   const auto one = routes.find("GET", "/v1/members/a/b c");
@@ -29,7 +29,7 @@ TEST(HttpRoutes, FindsAPathAndWhatItNames) {
   EXPECT_EQ(routes.find("GET", "").route, nullptr);
 }
 
-TEST(HttpRoutes, SaysWhichMethodAPathWants) {
+TEST(HttpRoutes, ReportsAllowedMethodOnMismatch) {
   const HttpRoutes routes = small_table();
   const auto found = routes.find("GET", "/v1/event");
   EXPECT_EQ(found.route, nullptr);
@@ -37,7 +37,7 @@ TEST(HttpRoutes, SaysWhichMethodAPathWants) {
   EXPECT_EQ(routes.find("GET", "/v1/events").allowed, "");
 }
 
-TEST(HttpRoutes, ListsThemselves) {
+TEST(HttpRoutes, IndexListsAllRoutes) {
   HttpRoutes routes = small_table();
   routes.add_index();
   HttpAnswer answer;
@@ -46,7 +46,7 @@ TEST(HttpRoutes, ListsThemselves) {
   ASSERT_EQ(json["paths"].size(), 4U);
   EXPECT_EQ(json["paths"][2], nlohmann::json({{"method", "POST"},
                                               {"path", "/v1/event"},
-                                              {"answers", "sends \"one\""},
+                                              {"description", "sends \"one\""},
                                               {"token", true}}));
 }
 

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Counts up to `last`, a number a piece, and rests before each.
+// Emits the numbers up to `last`, one per chunk, with an empty read before each.
 class Counting : public HttpBody {
  public:
   Counting(EventLoop& loop, int last) : loop_(loop), last_(last) {}
@@ -23,7 +23,7 @@ class Counting : public HttpBody {
       out = std::to_string(++at_) + ",";
       return at_ == last_ ? Then::end : Then::more;
     }
-    // Every second pause is over at once.
+    // Every second pause ends immediately.
     if (at_ % 2 == 0) return Then::more;
     loop_.after(1ms, wake_);
     return Then::wait;
@@ -38,7 +38,7 @@ class Counting : public HttpBody {
   std::function<void()> wake_;
 };
 
-// Keeps the loop busy for a while each time that it is read.
+// Blocks the loop for 400 microseconds on each read.
 class Busy : public HttpBody {
  public:
   explicit Busy(int& reads) : reads_(reads) {}
@@ -77,12 +77,12 @@ struct HttpServerFixture {
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
   HttpRoutes routes;
-  std::vector<HttpDone> kept;  // of /never
+  std::vector<HttpDone> kept;  // callbacks of pending /never requests
   bool endless_gone = false;
-  int reads = 0;       // of busy bodies, in this turn of the loop
-  int most_reads = 0;  // of all turns
+  int reads = 0;       // reads of Busy bodies in this loop iteration
+  int most_reads = 0;  // maximum of `reads` over all iterations
   std::unique_ptr<HttpServer> server;
-  Endpoint place;
+  Endpoint endpoint;
   std::thread thread;
 
   explicit HttpServerFixture(const HttpServer::Options& options = {}) {
@@ -126,7 +126,7 @@ struct HttpServerFixture {
                                       HttpAccess({.token = "right", .hosts = {}}), options);
     EXPECT_TRUE(started);
     server = std::move(*started);
-    place = server->bound();
+    endpoint = server->bound();
     thread = std::thread([this] { loop.run(); });
   }
   ~HttpServerFixture() {
@@ -151,20 +151,20 @@ struct HttpServerFixture {
 constexpr std::string_view posted =
     "Content-Type: application/json\r\nAuthorization: Bearer right\r\n";
 
-TEST(HttpServer, AnswersAtOnceAndLater) {
+TEST(HttpServer, ServesImmediateAndDeferredResponses) {
   HttpServerFixture f;
-  const std::string now = web_ask(f.place, "/now?a=x%20y&b=1");
+  const std::string now = web_ask(f.endpoint, "/now?a=x%20y&b=1");
   EXPECT_TRUE(now.starts_with("HTTP/1.1 200 OK\r\n")) << now;
   EXPECT_NE(now.find("Content-Type: text/plain; charset=utf-8\r\n"), std::string::npos);
   EXPECT_EQ(web_body(now), "now x y");
-  const std::string later = web_ask(f.place, "/later");
+  const std::string later = web_ask(f.endpoint, "/later");
   EXPECT_TRUE(later.starts_with("HTTP/1.1 202")) << later;
   EXPECT_EQ(web_body(later), "later");
 }
 
-TEST(HttpServer, AnswersSeveralRequestsOnAConnection) {
+TEST(HttpServer, ServesSeveralRequestsPerConnection) {
   HttpServerFixture f;
-  const io::File socket = web_dial(f.place);
+  const io::File socket = web_dial(f.endpoint);
   for (int i = 0; i < 3; ++i) {
     web_send(socket, "GET /later HTTP/1.1\r\nHost: localhost\r\n\r\n");
     EXPECT_TRUE(web_read(socket, "later").starts_with("HTTP/1.1 202"));
@@ -172,33 +172,33 @@ TEST(HttpServer, AnswersSeveralRequestsOnAConnection) {
   EXPECT_EQ(f.on_loop([&] { return f.server->clients(); }), 1U);
 }
 
-TEST(HttpServer, SendsPieceByPieceWhatIsNotKnownYet) {
+TEST(HttpServer, StreamsBodyWithChunkedEncoding) {
   HttpServerFixture f;
-  const std::string answer = web_ask(f.place, "/count?to=20");
+  const std::string answer = web_ask(f.endpoint, "/count?to=20");
   EXPECT_NE(answer.find("Transfer-Encoding: chunked"), std::string::npos);
   EXPECT_NE(answer.find("20,\r\n"), std::string::npos) << answer;
   EXPECT_TRUE(answer.ends_with("0\r\n\r\n")) << answer;
 }
 
-TEST(HttpServer, SendsHeadersOnlyToHead) {
+TEST(HttpServer, HeadResponseHasNoBody) {
   HttpServerFixture f;
-  const std::string answer = web_ask(f.place, "/now", {.method = "HEAD"});
+  const std::string answer = web_ask(f.endpoint, "/now", {.method = "HEAD"});
   EXPECT_TRUE(answer.starts_with("HTTP/1.1 200")) << answer;
   EXPECT_EQ(web_body(answer), "");
 }
 
-TEST(HttpServer, SaysWhatAPathWants) {
+TEST(HttpServer, RejectsUnknownPathAndWrongMethod) {
   HttpServerFixture f;
-  EXPECT_TRUE(web_ask(f.place, "/nothing").starts_with("HTTP/1.1 404"));
-  const std::string wrong = web_ask(f.place, "/echo");
+  EXPECT_TRUE(web_ask(f.endpoint, "/nothing").starts_with("HTTP/1.1 404"));
+  const std::string wrong = web_ask(f.endpoint, "/echo");
   EXPECT_TRUE(wrong.starts_with("HTTP/1.1 405")) << wrong;
   EXPECT_NE(wrong.find("Allow: POST\r\n"), std::string::npos);
 }
 
-TEST(HttpServer, ActsOnlyWithATokenAndJson) {
+TEST(HttpServer, ActionsRequireTokenAndJsonContentType) {
   HttpServerFixture f;
   const auto post = [&](std::string_view headers) {
-    return web_ask(f.place, "/echo", {.method = "POST", .headers = headers, .body = "{}"});
+    return web_ask(f.endpoint, "/echo", {.method = "POST", .headers = headers, .body = "{}"});
   };
   EXPECT_EQ(web_body(post(posted)), "{}");
   EXPECT_TRUE(post("Authorization: Bearer right\r\n").starts_with("HTTP/1.1 415"));
@@ -207,11 +207,11 @@ TEST(HttpServer, ActsOnlyWithATokenAndJson) {
                   .starts_with("HTTP/1.1 401"));
 }
 
-TEST(HttpServer, GuessesOfTokensAreSlowed) {
+TEST(HttpServer, ThrottlesInvalidTokens) {
   HttpServerFixture f;
   const Instant start = EventLoop::now();
   for (int i = 0; i < 4; ++i) {
-    web_ask(f.place, "/echo",
+    web_ask(f.endpoint, "/echo",
             {.method = "POST",
              .headers = "Content-Type: application/json\r\nAuthorization: Bearer wrong\r\n",
              .body = ""});
@@ -219,18 +219,18 @@ TEST(HttpServer, GuessesOfTokensAreSlowed) {
   EXPECT_GE(EventLoop::now() - start, 700ms);  // 0.1, 0.2 and 0.4 s
 }
 
-TEST(HttpServer, RefusesForeignHostNames) {
+TEST(HttpServer, RejectsForeignHostHeader) {
   HttpServerFixture f;
-  const std::string answer = web_ask(f.place, "/now", {.headers = "Host: evil.example.com\r\n"});
+  const std::string answer = web_ask(f.endpoint, "/now", {.headers = "Host: evil.example.com\r\n"});
   EXPECT_TRUE(answer.starts_with("HTTP/1.1 403")) << answer;
 }
 
-TEST(HttpServer, HangsUpOnALargeBody) {
+TEST(HttpServer, ClosesConnectionOnOversizedBody) {
   HttpServerFixture f;
   const std::string most(HttpServer::body_bytes_max, 'x');
   const WebRequest with{.method = "POST", .headers = posted, .body = most};
-  EXPECT_EQ(web_body(web_ask(f.place, "/echo", with)), most);
-  const io::File socket = web_dial(f.place);
+  EXPECT_EQ(web_body(web_ask(f.endpoint, "/echo", with)), most);
+  const io::File socket = web_dial(f.endpoint);
   web_send(socket, "POST /echo HTTP/1.1\r\nHost: localhost\r\n" + std::string(posted) +
                        "Content-Length: 9000000000\r\n\r\n");
   const std::string piece(32 * 1024, 'x');
@@ -240,9 +240,9 @@ TEST(HttpServer, HangsUpOnALargeBody) {
   EXPECT_EQ(web_read(socket).find("HTTP/1.1 200"), std::string::npos);
 }
 
-TEST(HttpServer, CutsOffARequestThatDripsIn) {
+TEST(HttpServer, ClosesConnectionAtRequestDeadline) {
   HttpServerFixture f({.request_time_max = 300ms});
-  const io::File socket = web_dial(f.place);
+  const io::File socket = web_dial(f.endpoint);
   web_send(socket, "GET /now HTTP/1.1\r\nX: ");
   const Instant start = EventLoop::now();
   while (EventLoop::now() - start < 30s) {
@@ -253,45 +253,45 @@ TEST(HttpServer, CutsOffARequestThatDripsIn) {
   EXPECT_EQ(web_read(socket), "");
 }
 
-// The library has no room for what these become, and not even for saying so.
-TEST(HttpServer, HangsUpOnTooManyArguments) {
+// The parsed arguments exhaust the connection's memory, leaving none for an error response.
+TEST(HttpServer, ClosesConnectionOnTooManyArguments) {
   HttpServerFixture f({.request_time_max = 60s});
   const Instant start = EventLoop::now();
   std::string path = "/now?";
   for (int i = 0; i < 700; ++i) path += "argument=value&";
-  EXPECT_EQ(web_ask(f.place, path), "");
+  EXPECT_EQ(web_ask(f.endpoint, path), "");
   EXPECT_LT(EventLoop::now() - start, 30s);
 }
 
-TEST(HttpServer, HasPlacesForSoManyAndNoMore) {
+TEST(HttpServer, LimitsConnectionsPerSource) {
   HttpServerFixture f({.clients_max = 8, .clients_of_source_max = 3});
   std::vector<io::File> sockets;
   for (int i = 0; i < 3; ++i) {
-    sockets.push_back(web_dial(f.place));
+    sockets.push_back(web_dial(f.endpoint));
     web_send(sockets.back(), "GET /now HTTP/1.1\r\nHost: localhost\r\n\r\n");
     EXPECT_NE(web_read(sockets.back(), "now ").find("200"), std::string::npos);
   }
-  EXPECT_EQ(web_ask(f.place, "/now"), "");
+  EXPECT_EQ(web_ask(f.endpoint, "/now"), "");
   sockets.pop_back();
   std::string answer;
   for (int i = 0; i < 1000 && answer.empty(); ++i) {
     std::this_thread::sleep_for(5ms);
-    answer = web_ask(f.place, "/now");
+    answer = web_ask(f.endpoint, "/now");
   }
   EXPECT_NE(answer.find("200"), std::string::npos);
 }
 
-// A stream that stays open must not keep others out once there are descriptors again.
-TEST(HttpServer, HearsOthersAfterItHadNoDescriptors) {
-  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe to look at a type";
+// An open stream must not prevent new connections once descriptors are available again.
+TEST(HttpServer, AcceptsAgainAfterDescriptorExhaustion) {
+  if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe for its type checks";
   HttpServerFixture f;
-  const io::File staying = web_dial(f.place);
+  const io::File staying = web_dial(f.endpoint);
   web_send(staying, "GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n");
   while (f.on_loop([&] { return f.kept.empty(); })) std::this_thread::sleep_for(1ms);
   io::File client;
   {
     const FewDescriptors few(1);
-    client = web_dial(f.place);
+    client = web_dial(f.endpoint);
     web_send(client, "GET /now HTTP/1.1\r\nHost: localhost\r\n\r\n");
     std::this_thread::sleep_for(100ms);
   }
@@ -300,20 +300,20 @@ TEST(HttpServer, HearsOthersAfterItHadNoDescriptors) {
   EXPECT_NE(web_read(client, "now ").find("200"), std::string::npos);
 }
 
-// Nothing else has to wait while somebody reads without end, or does not read.
-TEST(HttpServer, ServesOthersBesideAnEndlessAnswer) {
+// A client that reads an endless response, or stops reading it, must not block other clients.
+TEST(HttpServer, EndlessResponseDoesNotBlockOtherClients) {
   HttpServerFixture f;
   {
-    const io::File reader = web_dial(f.place);
+    const io::File reader = web_dial(f.endpoint);
     web_send(reader, "GET /endless HTTP/1.1\r\nHost: localhost\r\n\r\n");
     web_read(reader, "xxx");
-    EXPECT_NE(web_ask(f.place, "/now").find("200"), std::string::npos);
+    EXPECT_NE(web_ask(f.endpoint, "/now").find("200"), std::string::npos);
   }
   while (!f.on_loop([&] { return f.endless_gone; })) std::this_thread::sleep_for(1ms);
 }
 
-// However many ask for much at a time: a turn of the loop stays short, and all are served.
-TEST(HttpServer, SharesTheTurnsOfTheLoop) {
+// With many expensive requests, each loop iteration stays short and every request completes.
+TEST(HttpServer, LimitsWorkPerLoopIteration) {
   HttpServerFixture f;
   f.on_loop([&] {
     f.count_reads();
@@ -321,17 +321,17 @@ TEST(HttpServer, SharesTheTurnsOfTheLoop) {
   });
   std::vector<io::File> clients;
   for (int i = 0; i < 30; ++i) {
-    clients.push_back(web_dial(f.place));
+    clients.push_back(web_dial(f.endpoint));
     web_send(clients.back(), "GET /busy HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
   }
   for (const io::File& client : clients) EXPECT_TRUE(web_read(client).ends_with("0\r\n\r\n"));
-  // Three until a millisecond is over, and two that had waited; twice if the library runs twice.
+  // Three reads fit in the 1 ms budget, plus two queued ones; doubled if the library runs twice.
   EXPECT_LE(f.on_loop([&] { return f.most_reads; }), 12);
 }
 
-TEST(HttpServer, EndsWhileRequestsWait) {
+TEST(HttpServer, ShutsDownWithPendingRequests) {
   HttpServerFixture f;
-  const io::File waiting = web_dial(f.place);
+  const io::File waiting = web_dial(f.endpoint);
   web_send(waiting, "GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n");
   while (f.on_loop([&] { return f.kept.empty(); })) std::this_thread::sleep_for(1ms);
   f.on_loop([&] {
@@ -342,23 +342,23 @@ TEST(HttpServer, EndsWhileRequestsWait) {
   EXPECT_EQ(web_read(waiting), "");
 }
 
-TEST(HttpServer, SaysWhyItCannotListen) {
+TEST(HttpServer, ReportsListenErrors) {
   HttpServerFixture f;
   EventLoop loop;
-  const auto second = HttpServer::listen(io::to_text(f.place), loop, f.log, f.routes,
+  const auto second = HttpServer::listen(io::to_text(f.endpoint), loop, f.log, f.routes,
                                          HttpAccess({}), HttpServer::Options{});
   ASSERT_FALSE(second);
   EXPECT_EQ(second.error(),
-            "listen tcp " + io::to_text(f.place) + ": bind: address already in use");
+            "listen tcp " + io::to_text(f.endpoint) + ": bind: address already in use");
   EXPECT_EQ(
       HttpServer::listen("/run/x", loop, f.log, f.routes, HttpAccess({}), HttpServer::Options{})
           .error(),
-      "http_addr wants host:port");
+      "http_addr must be host:port");
 }
 
-TEST(HttpServer, WhoHasPostedAndSaysNoMoreGetsTheWholeAnswer) {
+TEST(HttpServer, HalfClosedPostReceivesFullResponse) {
   HttpServerFixture f;
-  const io::File socket = web_dial(f.place);
+  const io::File socket = web_dial(f.endpoint);
   web_send(socket,
            "POST /ask HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
            "Content-Length: 2\r\n\r\n{}");
@@ -366,9 +366,9 @@ TEST(HttpServer, WhoHasPostedAndSaysNoMoreGetsTheWholeAnswer) {
   EXPECT_TRUE(web_read(socket, "99,").contains("99,"));
 }
 
-TEST(HttpServer, WhoHangsUpOnAQuietStreamGivesItsPlaceBack) {
+TEST(HttpServer, DisconnectFromIdleStreamFreesSlot) {
   HttpServerFixture f;
-  io::File socket = web_dial(f.place);
+  io::File socket = web_dial(f.endpoint);
   web_send(socket, "GET /mute HTTP/1.1\r\nHost: localhost\r\n\r\n");
   web_read(socket, "hello");
   const auto clients = [&] { return f.on_loop([&] { return f.server->clients(); }); };

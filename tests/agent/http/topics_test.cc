@@ -5,14 +5,14 @@
 namespace starling::agent {
 namespace {
 
-// The next of it, without the greeting.
+// Returns the output since the previous read.
 std::string more(ReadAnswer& stream) {
   stream.body.clear();
   stream.read_on();
   return stream.body;
 }
 
-TEST(Topics, CountsAreToldWhenTheyChange) {
+TEST(Topics, CountsAreSentOnlyOnChange) {
   PagesFixture f;
   ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=counts");
   starling::Stats stats;
@@ -27,7 +27,7 @@ TEST(Topics, CountsAreToldWhenTheyChange) {
             std::string::npos);
 }
 
-TEST(Topics, MembersAreListedAndThenFollowed) {
+TEST(Topics, MembersSendsListThenChanges) {
   PagesFixture f;
   for (int i = 0; i < 2000; ++i) f.backend.mirror.apply(joined("m" + std::to_string(i)));
   ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=members&list=true&name=m.*");
@@ -49,8 +49,8 @@ TEST(Topics, MembersAreListedAndThenFollowed) {
   EXPECT_EQ(ask_route(f.routes, "/v1/stream?topics=members&name=(").status, 400U);
 }
 
-// Some milliseconds for each of many members that change at a time would stop the agent.
-TEST(Topics, AnExpressionThatTakesLongEndsTheStream) {
+// Matching for milliseconds on each of many simultaneous changes would stall the agent.
+TEST(Topics, SlowExpressionEndsStream) {
   PagesFixture f;
   ReadAnswer slow = ask_route(f.routes, "/v1/stream?topics=members&name=(.?){1000}z");
   const std::string name(100, 'x');
@@ -59,7 +59,7 @@ TEST(Topics, AnExpressionThatTakesLongEndsTheStream) {
   EXPECT_TRUE(slow.ended);
 }
 
-TEST(Topics, EventsAndQueriesComeAsTheyAre) {
+TEST(Topics, EventsAndQueriesAreEscapedAndSentOnce) {
   PagesFixture f;
   ReadAnswer both = ask_route(f.routes, "/v1/stream?topics=events,queries");
   ReadAnswer queries = ask_route(f.routes, "/v1/stream?topics=queries");
@@ -67,21 +67,21 @@ TEST(Topics, EventsAndQueriesComeAsTheyAre) {
   event.kind = HandlerEvent::Kind::user;
   event.name = "deploy\nevent: forged";
   event.payload = "v\"42";
-  f.events.tell(event);
+  f.events.notify(event);
   EXPECT_EQ(more(both),
             "event: event\ndata: {\"name\": \"deploy\\nevent: forged\", \"time\": 0, \"payload\": "
             "\"v\\\"42\"}\n\n");
   EXPECT_EQ(more(queries), "");
-  event.place.emplace().told = true;
-  f.events.tell(event);
-  EXPECT_EQ(more(both), "") << "the same once more, with its place";
+  event.place.emplace().already_delivered = true;
+  f.events.notify(event);
+  EXPECT_EQ(more(both), "") << "a redelivery that adds the position is not sent";
   event.place.reset();
   event.kind = HandlerEvent::Kind::query;
-  f.events.tell(event);
+  f.events.notify(event);
   EXPECT_TRUE(more(queries).starts_with("event: query\n"));
 }
 
-TEST(Topics, SuspicionsComeWithTheirRows) {
+TEST(Topics, SuspicionsIncludeRow) {
   PagesFixture f;
   f.backend.mirror.apply(joined("x"));
   ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=suspicions");
@@ -91,7 +91,7 @@ TEST(Topics, SuspicionsComeWithTheirRows) {
             "\"by\": \"a\"}\n\n");
 }
 
-TEST(Topics, StatsComeAtOnceAndEachSecond) {
+TEST(Topics, StatsAreSentImmediatelyAndOnEachReading) {
   PagesFixture f;
   ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=stats");
   EXPECT_NE(stream.body.find("event: stats\ndata: {\"node\":\"x\""), std::string::npos)
@@ -100,7 +100,7 @@ TEST(Topics, StatsComeAtOnceAndEachSecond) {
   EXPECT_TRUE(more(stream).starts_with("event: stats\n"));
 }
 
-TEST(Topics, WhoFollowsTheLivingHearsOfAFailure) {
+TEST(Topics, AliveFilterStillReportsFailure) {
   for (const std::string list : {"true", "false"}) {
     PagesFixture f;
     f.backend.mirror.apply(joined("early"));

@@ -1,4 +1,4 @@
-// A client for tests: one request by a plain socket, and what comes back until the end.
+// A minimal HTTP client for tests, on a plain socket.
 #pragma once
 
 #include <array>
@@ -28,7 +28,7 @@ inline void web_send(const io::File& socket, std::string_view text) {
             static_cast<ssize_t>(text.size()));
 }
 
-// Until the other side closes; or until `enough` has come.
+// Reads until the peer closes the connection or the received text contains `enough`.
 inline std::string web_read(const io::File& socket, std::string_view enough = {}) {
   std::string all;
   std::array<char, 4096> buffer;
@@ -45,7 +45,7 @@ struct WebRequest {
   std::string_view headers = "";  // each with its "\r\n"
   std::string_view body = "";
 };
-// The whole answer, headers included.
+// Sends one request and returns the whole response, including headers.
 inline std::string web_ask(const Endpoint& place, std::string_view path,
                            const WebRequest& with = {}) {
   const io::File socket = web_dial(place);

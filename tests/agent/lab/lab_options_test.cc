@@ -15,7 +15,7 @@ using std::chrono::milliseconds;
 constexpr auto read = read_options<LabFlags>;
 constexpr auto error_of = error_of_options<LabFlags>;
 
-TEST(LabOptions, CompareAllRulesByDefault) {
+TEST(LabOptions, DefaultsCompareAllRules) {
   const auto options = read({});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->rules.size(), stop_kinds);
@@ -23,9 +23,9 @@ TEST(LabOptions, CompareAllRulesByDefault) {
   EXPECT_EQ(options->runs, 20u);
 }
 
-TEST(LabOptions, ReadEveryFlag) {
+TEST(LabOptions, ParsesEveryFlag) {
   const auto options = read({"-members", "1k,2.5m", "-gossip=decay,hops:7,count", "-loss=0,1%,0.1",
-                             "-latency=wan", "-bytes=50", "-strangers=10%", "-churn=3/s",
+                             "-latency=wan", "-bytes=50", "-serf-share=10%", "-churn=3/s",
                              "-interval=50ms", "-fanout=5", "-no-repair", "-busy", "-within=500ms",
                              "-runs=7", "-seed=9", "-threads=3", "-json=a", "-csv=b"});
   ASSERT_TRUE(options) << options.error();
@@ -40,7 +40,7 @@ TEST(LabOptions, ReadEveryFlag) {
   EXPECT_EQ(options->timing.gossip_interval, milliseconds(50));
   EXPECT_EQ(options->timing.event_interval, milliseconds(25));
   EXPECT_EQ(options->event_bytes, 50u);
-  EXPECT_DOUBLE_EQ(options->strangers, 0.1);
+  EXPECT_DOUBLE_EQ(options->serf_share, 0.1);
   EXPECT_DOUBLE_EQ(options->churn, 3);
   EXPECT_EQ(options->fanout, 5u);
   EXPECT_FALSE(options->repair);
@@ -54,12 +54,12 @@ TEST(LabOptions, ReadEveryFlag) {
   EXPECT_EQ(experiments(*options).size(), 2u * 3u * 3u);
 }
 
-TEST(LabOptions, TakeAgentsTimesThatFitTheLatency) {
+TEST(LabOptions, LatencySelectsTimingProfile) {
   EXPECT_EQ(read({"-latency=1ms..2ms"})->timing.ask_again, milliseconds(50));
   EXPECT_EQ(read({"-latency=20ms..120ms"})->timing.ask_again, milliseconds(300));
 }
 
-TEST(LabOptions, CheckTheModelWithFewMembersAndSomeLoss) {
+TEST(LabOptions, CheckDefaultsToSmallClustersWithLoss) {
   const auto options = read({"-check"});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->members, (std::vector{64u, 256u}));
@@ -67,13 +67,15 @@ TEST(LabOptions, CheckTheModelWithFewMembersAndSomeLoss) {
   EXPECT_EQ(options->runs, 100u);
   EXPECT_EQ(read({"-check", "-members=32", "-runs=5"})->members, std::vector{32u});
   EXPECT_EQ(error_of({"-check", "-json=x"}),
-            "-check writes no files; with -format json it prints JSON");
-  EXPECT_EQ(error_of({"-engines", "-members=5k"}), "engines can be at most 4096 members");
-  EXPECT_EQ(error_of({"-engines", "-no-repair"}), "engines always look for what gossip has missed");
+            "-check cannot be combined with -json or -csv; use -format json");
+  EXPECT_EQ(error_of({"-engines", "-members=5k"}), "engines support at most 4096 members");
+  EXPECT_EQ(error_of({"-engines", "-no-repair"}),
+            "engines support -no-repair only with the rule count");
 }
 
-TEST(LabOptions, GiveTheFanoutToTheRule) {
-  EXPECT_EQ(error_of({"-fanout=5", "-gossip=hops:7,10"}), "-fanout: hops:7,10 names its own");
+TEST(LabOptions, FanoutFlagAppliesToEachRule) {
+  EXPECT_EQ(error_of({"-fanout=5", "-gossip=hops:7,10"}),
+            "-fanout: hops:7,10 already sets a fanout");
   const auto options = read({"-fanout=5", "-gossip=hops,compare:2,count"});
   ASSERT_TRUE(options) << options.error();
   const auto all = experiments(*options);
@@ -81,48 +83,51 @@ TEST(LabOptions, GiveTheFanoutToTheRule) {
   EXPECT_EQ(all[1].rule, (StopRule{StopKind::compare, 2, 5}));
   EXPECT_EQ(all[1].timing.gossip_nodes, 3u);
   EXPECT_EQ(all[2].rule, StopRule{.kind = StopKind::count});
-  EXPECT_EQ(all[2].timing.gossip_nodes, 5u) << "as memberlist has it";
+  EXPECT_EQ(all[2].timing.gossip_nodes, 5u) << "count uses memberlist's gossip_nodes";
 }
 
-TEST(LabOptions, ReadMeasuredRoundTrips) {
+TEST(LabOptions, ReadsRoundTripTimesFromFile) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("round-trips");
   std::ofstream(path) << "0.2 100\n100 0.2\n";
   const auto options = read({"-latency", path});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->latency.places(), 2u);
-  // Its dots are not those of a range.
+  // The dots in a path are not parsed as a range.
   EXPECT_TRUE(
       read({"-latency",
             directory.path("./../" + path.substr(path.rfind('/', path.rfind('/') - 1) + 1))}));
   std::ofstream(path) << "1 2\n3\n";
-  EXPECT_NE(error_of({"-latency", path}).find("line 2: 1 round trips, 2 in the lines before"),
+  EXPECT_NE(error_of({"-latency", path})
+                .find("line 2: expected 2 values as in the previous lines, found 1"),
             std::string::npos);
 }
 
-TEST(LabOptions, SayWhatIsWrong) {
-  const auto says = [](const std::string& argument, std::string_view what) {
+TEST(LabOptions, InvalidValuesGiveSpecificErrors) {
+  const auto expect_error = [](const std::string& argument, std::string_view what) {
     const std::string error = error_of({argument});
     EXPECT_NE(error.find(what), std::string::npos) << argument << ": " << error;
   };
-  says("-members=0", "must be 1 to 10m members");
-  says("-members=11m", "must be 1 to 10m members");
-  says("-members=1k,x", "parse error");
-  says("-members=2.7", "parse error");
-  says("-members=inf", "parse error");
-  says("-gossip=auto,rumour", "Unknown gossip rule: rumour. It must be auto, count, saturate");
-  says("-gossip=auto:3", "Wrong number in gossip rule auto:3");
-  says("-fanout=5", "-fanout: auto has its own; name other rules with -gossip");
-  says("-loss=5", "write a share as 5% or 0.05");
-  says("-loss=95%", "must be at most 90%");
-  says("-latency=/nowhere", "neither lan, wan, a range like 20ms..120ms, nor a file");
-  says("-latency=5ms..1ms", "the shorter time comes first");
-  says("-latency=5..6", "missing unit");
-  says("-fanout=33", "must be 1 to 32");
-  says("-runs=0", "must be 1 to 100000");
-  says("-bytes=1.5", "parse error");
-  says("-interval=0s", "must be above 0");
-  says("-churn=1000", "-churn: more than half of 1000 members would be away at a time");
+  expect_error("-members=0", "must be 1 to 10m members");
+  expect_error("-members=11m", "must be 1 to 10m members");
+  expect_error("-members=1k,x", "parse error");
+  expect_error("-members=2.7", "parse error");
+  expect_error("-members=inf", "parse error");
+  expect_error("-gossip=auto,bogus",
+               "Unknown gossip rule: bogus. It must be auto, count, saturate");
+  expect_error("-gossip=auto:3", "Invalid number in gossip rule auto:3");
+  expect_error("-fanout=5", "-fanout: auto has a fixed fanout; select other rules with -gossip");
+  expect_error("-loss=5", "write a share as 5% or 0.05");
+  expect_error("-loss=95%", "must be at most 90%");
+  expect_error("-latency=/nowhere", "expected lan, wan, a range such as 20ms..120ms, or a file");
+  expect_error("-latency=5ms..1ms", "the minimum must not exceed the maximum");
+  expect_error("-latency=5..6", "missing unit");
+  expect_error("-fanout=33", "must be 1 to 32");
+  expect_error("-runs=0", "must be 1 to 100000");
+  expect_error("-bytes=1.5", "parse error");
+  expect_error("-interval=0s", "must be greater than 0");
+  expect_error("-churn=1000",
+               "-churn: more than half of 1000 members would be down at the same time");
 }
 
 }  // namespace

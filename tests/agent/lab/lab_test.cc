@@ -10,7 +10,7 @@
 namespace starling::agent::lab {
 namespace {
 
-TEST(Lab, WritesWhatItFound) {
+TEST(Lab, WritesTableJsonAndCsv) {
   const test::TemporaryDirectory directory;
   LabOptions options;
   options.members = {100, 200};
@@ -28,11 +28,11 @@ TEST(Lab, WritesWhatItFound) {
   out.str("");
   const std::string before = directory.read("lab.json");
   EXPECT_EQ(run_lab(options, {.out = out, .progress = progress, .json = true}), true);
-  EXPECT_EQ(out.str(), before) << "the same, and nothing else";
+  EXPECT_EQ(out.str(), before) << "the output must equal the JSON file";
 }
 
-// What `starling lab -check` does at length.
-TEST(Lab, ChecksTheModel) {
+// A short version of `starling lab -check`.
+TEST(Lab, CheckPassesWithAllRules) {
   LabOptions options;
   options.check = true;
   options.members = {64};
@@ -41,10 +41,10 @@ TEST(Lab, ChecksTheModel) {
   options.runs = 20;
   std::ostringstream out, progress;
   EXPECT_EQ(run_lab(options, {.out = out, .progress = progress}), true) << out.str();
-  EXPECT_NE(out.str().find("The model is right"), std::string::npos) << out.str();
+  EXPECT_NE(out.str().find("Check passed"), std::string::npos) << out.str();
 }
 
-TEST(Lab, SaysWhatIsWrongBeforeItBegins) {
+TEST(Lab, UnwritableFileFailsBeforeAnyRun) {
   const test::TemporaryDirectory directory;
   LabOptions options;
   options.rules = all_rules();

@@ -23,7 +23,7 @@ Made made() {
   return result;
 }
 
-TEST(LabReport, HasWhatPicturesNeed) {
+TEST(LabReport, JsonHasSummaryAndCurvePerRule) {
   const Made all = made();
   const auto json = report_json(all.all, all.options);
   EXPECT_EQ(json["schema"], lab_schema);
@@ -41,14 +41,14 @@ TEST(LabReport, HasWhatPicturesNeed) {
   EXPECT_LE(curve[150][1].get<double>(), curve[150][2].get<double>());
   EXPECT_LE(curve[100][2].get<double>(), curve[150][2].get<double>());
 
-  // Ends before everybody has it: so does the curve, and there is no time for the last one.
+  // This rule misses some members, so its curve is shorter and max_s is null.
   const auto& hops = json["results"][1];
   EXPECT_NEAR(hops["missed"].get<double>(), 0.06, 0.02);
-  EXPECT_TRUE(hops["last_s"][1].is_null());
+  EXPECT_TRUE(hops["max_s"][1].is_null());
   EXPECT_LT(hops["curve"].size(), curve_points / 2);
 }
 
-TEST(LabReport, WritesALineForEachRun) {
+TEST(LabReport, CsvHasOneLinePerRun) {
   const Made all = made();
   const std::string csv = report_csv(all.all, all.options);
   EXPECT_EQ(std::ranges::count(csv, '\n'), 1 + 2 * 5);

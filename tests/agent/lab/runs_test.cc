@@ -15,7 +15,7 @@ std::vector<Experiment> some_experiments() {
           {.members = 50}};
 }
 
-TEST(LabRuns, DoNotDependOnThreads) {
+TEST(LabRuns, ResultsDoNotDependOnThreadCount) {
   const auto experiments = some_experiments();
   const auto one =
       run_all(experiments, {.runs = 8, .seed = 3, .threads = 1, .keep = Keep::curves}, {});
@@ -33,7 +33,7 @@ TEST(LabRuns, DoNotDependOnThreads) {
   EXPECT_NE(one[0].runs[0].curve, one[0].runs[1].curve);
 }
 
-TEST(LabRuns, CompareRulesOnTheSameSeeds) {
+TEST(LabRuns, EquivalentRulesGetSameSeeds) {
   const StopRule hops{.kind = StopKind::hops};
   const std::vector<Experiment> two_words{{.rule = hops, .members = 200},
                                           {.rule = completed(hops, 200), .members = 200}};
@@ -44,38 +44,38 @@ TEST(LabRuns, CompareRulesOnTheSameSeeds) {
   }
 }
 
-TEST(LabRuns, KeepTheFiguresOfARun) {
-  sim::lab::Outcome outcome{.judged = 10, .repaired = 1, .copies = 30, .bytes = 3'000};
+TEST(LabRuns, ComputesStatsFromOutcome) {
+  sim::lab::Outcome outcome{.eligible = 10, .repaired = 1, .copies = 30, .bytes = 3'000};
   for (std::uint32_t i = 0; i < 9; ++i) outcome.arrivals_us.push_back(100 * i);
   const RunFigures run = run_of(std::move(outcome), {.members = 10}, Keep::curves);
-  EXPECT_EQ(run.half, microseconds(400));
+  EXPECT_EQ(run.p50, microseconds(400));
   EXPECT_EQ(run.last, std::nullopt);
   EXPECT_DOUBLE_EQ(run.missed(), 0.1);
   EXPECT_DOUBLE_EQ(run.copies, 3);
   EXPECT_DOUBLE_EQ(run.bytes, 300);
-  EXPECT_EQ(run.curve.front(), microseconds(0));   // its sender
-  EXPECT_EQ(run.curve.back(), microseconds(800));  // all but one
+  EXPECT_EQ(run.curve.front(), microseconds(0));   // only the sender has the event
+  EXPECT_EQ(run.curve.back(), microseconds(800));  // all members but one have the event
 }
 
-TEST(LabRuns, TakeQuantilesOfAllRuns) {
+TEST(LabRuns, QuantilesIncludeIncompleteRuns) {
   Series series{.experiment = {}, .runs = std::vector<RunFigures>(4)};
-  for (int i = 0; i < 3; ++i) series.runs[static_cast<std::size_t>(i)].half = microseconds(10 * i);
-  EXPECT_EQ(series.time(&RunFigures::half), microseconds(10));
-  EXPECT_EQ(series.time(&RunFigures::half, 0.75), microseconds(20));
-  EXPECT_EQ(series.time(&RunFigures::half, 0.95), std::nullopt);  // one never got so far
+  for (int i = 0; i < 3; ++i) series.runs[static_cast<std::size_t>(i)].p50 = microseconds(10 * i);
+  EXPECT_EQ(series.time(&RunFigures::p50), microseconds(10));
+  EXPECT_EQ(series.time(&RunFigures::p50, 0.75), microseconds(20));
+  EXPECT_EQ(series.time(&RunFigures::p50, 0.95), std::nullopt);  // one run never reached 50 %
 }
 
-TEST(LabRuns, UseNoMoreThreadsThanFitIntoMemory) {
+TEST(LabRuns, ThreadCountIsLimitedByMemory) {
   const std::vector<Experiment> large{{.members = 10'000'000}};
   EXPECT_EQ(threads_for(large, false, 16, std::uint64_t{8} << 30), 7u);
-  EXPECT_EQ(threads_for(large, false, 16, 0), 16u) << "nobody knows";
+  EXPECT_EQ(threads_for(large, false, 16, 0), 16u) << "available memory is unknown";
   EXPECT_TRUE(
       threads_for(large, false, 16, 1u << 20).error().starts_with("10 000 000 members need about"))
       << threads_for(large, false, 16, 1u << 20).error();
   EXPECT_EQ(threads_for(some_experiments(), false, 16, std::uint64_t{8} << 30), 16u);
 }
 
-TEST(LabRuns, LetTheSameEnginesServeSeveralRules) {
+TEST(LabRuns, EnginesRunSeveralRules) {
   const std::vector<Experiment> experiments{
       {.members = 12},
       {.rule = {.kind = StopKind::hops}, .members = 12},

@@ -10,15 +10,15 @@ namespace {
 using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
-Series series(StopKind kind, Duration most, double bytes) {
+Series series(StopKind kind, Duration p999, double bytes) {
   Series made{.experiment = {.rule = {.kind = kind}, .loss = 0.01},
               .runs = std::vector<RunFigures>(20)};
   for (RunFigures& run : made.runs) {
-    run = {.judged = 1'000,
+    run = {.eligible = 1'000,
            .reached = 1'000,
-           .half = most / 2,
-           .most = most,
-           .last = most * 2,
+           .p50 = p999 / 2,
+           .p999 = p999,
+           .last = p999 * 2,
            .copies = 1.01,
            .bytes = bytes};
   }
@@ -36,7 +36,7 @@ const std::vector<Series> three{series(StopKind::count, milliseconds(925), 2'704
                                 series(StopKind::hops, milliseconds(1), 1'690),
                                 series(StopKind::automatic, milliseconds(53), 644)};
 
-TEST(LabTable, ShowsALineForEachRule) {
+TEST(LabTable, ShowsOneLinePerRule) {
   const std::string text = table(three, options(), false);
   EXPECT_TRUE(text.starts_with(
       "1 000 members, loss 1 %, lan, an event of 100 bytes; 20 runs, seed 1\n\n"
@@ -47,23 +47,22 @@ TEST(LabTable, ShowsALineForEachRule) {
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
 }
 
-TEST(LabTable, PutsTheCheapestInTimeFirst) {
-  LabOptions asked = options();
-  asked.within = milliseconds(500);
-  const std::string text = table(three, asked, false);
+TEST(LabTable, CheapestRuleWithinDeadlineComesFirst) {
+  LabOptions custom = options();
+  custom.within = milliseconds(500);
+  const std::string text = table(three, custom, false);
   const std::size_t automatic = text.find("✓ auto");
   const std::size_t hops = text.find("✓ hops");
   const std::size_t count = text.find("  count");
   EXPECT_LT(automatic, hops);
   EXPECT_LT(hops, count);
-  EXPECT_TRUE(text.ends_with("\nauto costs the least of those that are done within 500 ms.\n"))
-      << text;
-  asked.within = microseconds(100);
-  EXPECT_TRUE(table(three, asked, false)
-                  .ends_with("\nNone of them is done within 0.1 ms; hops comes nearest.\n"));
+  EXPECT_TRUE(text.ends_with("\nauto is the cheapest rule that finishes within 500 ms.\n")) << text;
+  custom.within = microseconds(100);
+  EXPECT_TRUE(table(three, custom, false)
+                  .ends_with("\nNo rule finishes within 0.1 ms; hops is the fastest.\n"));
 }
 
-TEST(LabTable, NeverRoundsToEverybody) {
+TEST(LabTable, NeverRoundsUpTo100Percent) {
   EXPECT_EQ(reached_text(0), "100 %");
   EXPECT_EQ(reached_text(0.061), "93.9 %");
   EXPECT_EQ(reached_text(0.25), "75.0 %");
@@ -71,32 +70,33 @@ TEST(LabTable, NeverRoundsToEverybody) {
   EXPECT_EQ(reached_text(0.0000025), "99.9997 %");
 }
 
-TEST(LabTable, NamesTheRuleThatMissesTheFewestWhereNoneGetsThere) {
+TEST(LabTable, RecommendsFewestMissesIfNoRuleCompletes) {
   std::vector<Series> all = three;
   for (Series& each : all) {
     const bool best = each.experiment.rule.kind == StopKind::automatic;
     for (RunFigures& run : each.runs) {
-      run.most = run.last = std::nullopt;
+      run.p999 = run.last = std::nullopt;
       run.reached = best ? 990 : 900;
     }
   }
-  LabOptions asked = options();
-  asked.within = milliseconds(500);
-  EXPECT_TRUE(table(all, asked, false)
-                  .ends_with("\nNone of them reaches 99.9 % in 95 of 100 runs; auto misses the "
-                             "fewest.\n"));
+  LabOptions custom = options();
+  custom.within = milliseconds(500);
+  EXPECT_TRUE(
+      table(all, custom, false)
+          .ends_with(
+              "\nNo rule reaches 99.9 % in 95 % of the runs; auto misses the fewest members.\n"));
 }
 
-TEST(LabTable, SaysWhatWasTurned) {
-  LabOptions asked = options();
-  asked.interval = milliseconds(50);
-  asked.fanout = 5;
-  EXPECT_NE(table(three, asked, false)
-                .find("an event of 100 bytes, 5 told in a round, gossip every 50 ms; 20 runs"),
+TEST(LabTable, TitleListsNonDefaultOptions) {
+  LabOptions custom = options();
+  custom.interval = milliseconds(50);
+  custom.fanout = 5;
+  EXPECT_NE(table(three, custom, false)
+                .find("an event of 100 bytes, fanout 5, gossip every 50 ms; 20 runs"),
             std::string::npos);
 }
 
-TEST(LabTable, DrawsItsProgressIntoOneLine) {
+TEST(LabTable, ProgressLineHasRequestedWidth) {
   const Experiment newest{.members = 1'000'000};
   const std::string line =
       progress_line({.share = 0.5, .newest = &newest}, milliseconds(1'500), 60);

@@ -19,7 +19,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// `last_words_max`: long, where a machine that is busy must not cost a line.
+// The default `last_words_max` is long, so that a busy machine does not lose lines.
 AsyncOutput::Options quick_output(std::chrono::milliseconds last_words_max = 60s) {
   return {.waiting_bytes_max = 1 << 16,
           .retry_interval = 5ms,
@@ -37,13 +37,13 @@ struct Pipe {
   }
 };
 
-// For an output that is given up: its thread may be so late that it writes after the test, and
-// nobody else must have got that descriptor by then.
+// Leaks the descriptor. A detached thread may write after the test has ended, so the descriptor
+// number must not be reused.
 int never_closed(io::File& file) {
   return file.release();
 }
 
-// Appends what has come; false when nothing does for a minute.
+// Appends the available input. Returns false if none arrives within a minute.
 bool read_more(const io::File& file, std::string& text) {
   pollfd entry{.fd = file.descriptor(), .events = POLLIN, .revents = 0};
   if (poll(&entry, 1, 60'000) != 1) return false;
@@ -53,7 +53,7 @@ bool read_more(const io::File& file, std::string& text) {
   return count > 0;
 }
 
-// Until all writers have gone.
+// Reads until all writers have closed the pipe.
 std::string read_output_to_end(const io::File& file) {
   std::string all;
   std::array<char, 4096> storage;
@@ -64,7 +64,7 @@ std::string read_output_to_end(const io::File& file) {
   return all;
 }
 
-// The numbers of the lines in order, with what was said to be lost between them.
+// Checks that the line numbers are consecutive, allowing for reported drops. Returns the total.
 std::uint64_t count_with_losses(std::string_view text) {
   std::uint64_t next = 0;
   while (!text.empty()) {
@@ -97,9 +97,9 @@ TEST(AsyncOutput, WritesEverythingInOrder) {
   EXPECT_EQ(count_with_losses(text.substr(0, text.size() - 8)), 1000U);
 }
 
-// More than pipe and queue hold, and nobody reads: it neither waits nor ends, and goes on when
-// somebody does. Another program that shares a pipe may have made it one that does not wait.
-TEST(AsyncOutput, GoesOnAndSaysWhatIsMissing) {
+// Writes more than the pipe and the queue can hold, without a reader. The stream must not block or
+// fail, and must resume when reading starts. Another process may make a shared pipe non-blocking.
+TEST(AsyncOutput, ResumesAndReportsDroppedLines) {
   for (const int flags : {0, O_NONBLOCK}) {
     Pipe pipe(flags);
     std::string text;
@@ -109,12 +109,12 @@ TEST(AsyncOutput, GoesOnAndSaysWhatIsMissing) {
       std::ostream out(&buffer);
       while (lines < 100'000) out << lines++ << "\n" << std::flush;
       EXPECT_TRUE(out.good());
-      // Shown or counted, whichever the thread is ready for.
+      // Each line is either written or counted as dropped, depending on the thread's progress.
       while (text.find("lost") == std::string::npos && read_more(pipe.reader, text)) {
         out << lines++ << "\n" << std::flush;
       }
       EXPECT_NE(text.find("lost"), std::string::npos);
-      // When everything has been read nothing waits, and the next line is shown.
+      // Once everything has been read, the queue is empty and the next line is written.
       while (!text.ends_with('\n') || count_with_losses(text) < lines) {
         if (!read_more(pipe.reader, text)) break;
       }
@@ -127,7 +127,7 @@ TEST(AsyncOutput, GoesOnAndSaysWhatIsMissing) {
   }
 }
 
-TEST(AsyncOutput, AFullDiskDoesNotEndIt) {
+TEST(AsyncOutput, ResumesAfterFullDisk) {
   const test::TemporaryDirectory directory;
   const io::File out_file(open("/dev/full", O_WRONLY | O_CLOEXEC));
   {
@@ -137,22 +137,22 @@ TEST(AsyncOutput, AFullDiskDoesNotEndIt) {
     std::this_thread::sleep_for(20ms);
     out << "during\n" << std::flush;
     EXPECT_TRUE(out.good());
-    const io::File storage(
+    const io::File log_file(
         open(directory.path("log").c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    dup2(storage.descriptor(), out_file.descriptor());
+    dup2(log_file.descriptor(), out_file.descriptor());
     out << "after\n" << std::flush;
   }
   EXPECT_EQ(directory.read("log"), "before\nduring\nafter\n");
 }
 
-TEST(AsyncOutput, NobodyWhoNeverReadsKeepsItFromEnding) {
+TEST(AsyncOutput, StalledReaderDoesNotBlockDestructor) {
   Pipe pipe;
   AsyncOutput buffer(never_closed(pipe.writer), quick_output(50ms));
-  std::ostream(&buffer) << std::string(1 << 17, 'x') << std::flush;  // twice what a pipe holds
+  std::ostream(&buffer) << std::string(1 << 17, 'x') << std::flush;  // twice the pipe's capacity
 }
 
-// A dump of many metrics is longer than all that may wait beside other things.
-TEST(AsyncOutput, TakesOneLongTextWhenNothingWaits) {
+// A large metrics dump can exceed the queue limit.
+TEST(AsyncOutput, EmptyQueueAcceptsOversizedFlush) {
   Pipe pipe;
   const std::string text(10 * quick_output().waiting_bytes_max, 'x');
   std::thread writing([&] {
@@ -166,11 +166,11 @@ TEST(AsyncOutput, TakesOneLongTextWhenNothingWaits) {
   writing.join();
 }
 
-// In a process of its own, whose end ends the thread that writes.
-TEST(AsyncOutput, WhoReadsSlowlyGetsTheLastWords) {
+// Runs in a child process, whose exit kills the background thread.
+TEST(AsyncOutput, SlowReaderReceivesFinalOutput) {
   const std::string text(1 << 18, 'x');
   std::size_t count = 0;
-  // Who stands still for too long is given up, and rightly: then all takes longer.
+  // On a busy machine the reader may stall and be abandoned. Retry with longer times.
   for (std::chrono::milliseconds pause = 100ms; pause < 2s && count < text.size(); pause *= 2) {
     Pipe pipe;
     await_end_of_other_threads();
@@ -196,12 +196,12 @@ TEST(AsyncOutput, WhoReadsSlowlyGetsTheLastWords) {
   EXPECT_EQ(count, text.size());
 }
 
-TEST(AsyncOutput, AReaderThatHasGoneIsNoReasonToEnd) {
+TEST(AsyncOutput, ClosedReaderDoesNotFailStream) {
   Pipe pipe;
   pipe.reader.close();
   AsyncOutput buffer(never_closed(pipe.writer), quick_output(50ms));
   std::ostream out(&buffer);
-  out << "nobody hears this\n" << std::flush;
+  out << "no reader\n" << std::flush;
   EXPECT_TRUE(out.good());
 }
 

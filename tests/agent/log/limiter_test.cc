@@ -17,12 +17,12 @@ unsigned admitted(LogLimiter& limiter, std::string_view kind, Instant now, int t
 
 std::map<std::string, std::uint64_t> settled(LogLimiter& limiter) {
   std::map<std::string, std::uint64_t> sums;
-  limiter.settle(
+  limiter.report_suppressed(
       [&](std::string_view kind, std::uint64_t lines) { sums[std::string(kind)] = lines; });
   return sums;
 }
 
-TEST(LogLimiter, BoundsEachKindASecondAndCountsTheRest) {
+TEST(LogLimiter, LimitsEachKindPerSecondAndCountsTheRest) {
   LogLimiter limiter;
   EXPECT_EQ(admitted(limiter, "bad", Instant(10s), 100), LogLimiter::refused_lines_max);
   EXPECT_EQ(admitted(limiter, "other", Instant(10s), 3), 3U);
@@ -32,14 +32,14 @@ TEST(LogLimiter, BoundsEachKindASecondAndCountsTheRest) {
   EXPECT_TRUE(settled(limiter).empty());
 }
 
-TEST(LogLimiter, AKindMayHaveABoundOfItsOwn) {
+TEST(LogLimiter, AcceptsCustomLimit) {
   LogLimiter limiter;
   unsigned count = 0;
-  for (int i = 0; i < 50; ++i) count += limiter.admit("told", Instant(1s), 40) ? 1 : 0;
+  for (int i = 0; i < 50; ++i) count += limiter.admit("routine", Instant(1s), 40) ? 1 : 0;
   EXPECT_EQ(count, 40U);
 }
 
-TEST(LogLimiter, SaysOnceThatSomethingIsOwing) {
+TEST(LogLimiter, CallsBackOncePerReport) {
   int calls = 0;
   LogLimiter limiter([&] { ++calls; });
   admitted(limiter, "bad", Instant(1s), LogLimiter::refused_lines_max);

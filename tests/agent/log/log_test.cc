@@ -14,13 +14,13 @@ struct PrintedLog {
   }
 };
 
-TEST(Log, Format) {
+TEST(Log, FormatsTimeLevelAndText) {
   PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
   log.open_gate();
   log.info("agent: {} and {}", 1, "two");
   ASSERT_EQ(printed.lines.size(), 1U);
-  // Digits of the time as 0.
+  // Replace the digits of the timestamp with 0.
   std::string line = printed.lines[0];
   for (std::size_t i = 0; i < std::min<std::size_t>(line.size(), 19); ++i) {
     if (line[i] >= '0' && line[i] <= '9') line[i] = '0';
@@ -28,7 +28,7 @@ TEST(Log, Format) {
   EXPECT_EQ(line, "0000/00/00 00:00:00 [INFO] agent: 1 and two");
 }
 
-TEST(Log, OneNewlineAtTheEndIsTheLinesOwn) {
+TEST(Log, StripsOneTrailingNewline) {
   PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
   log.open_gate();
@@ -70,7 +70,7 @@ TEST(Log, RingKeepsTheLastLinesOfEveryLevel) {
   EXPECT_EQ(log.ring().front().level, LogLevel::debug);
 }
 
-TEST(Log, ListenersSeeEverythingUntilForgotten) {
+TEST(Log, ListenerReceivesAllLevelsUntilRemoved) {
   Log log(LogLevel::err, [](std::string_view) {});
   int seen = 0;
   const Log::ListenerId id = log.listen([&](const LogLine&) {
@@ -85,7 +85,7 @@ TEST(Log, ListenersSeeEverythingUntilForgotten) {
   EXPECT_EQ(seen, 1);
 }
 
-TEST(Log, LinesThatOutsidersCauseAreLimitedByKind) {
+TEST(Log, RateLimitsLinesByKind) {
   Log log(LogLevel::err, [](std::string_view) {});
   log.refused("no limiter yet").warn("written");
   LogLimiter limiter;
@@ -104,7 +104,7 @@ TEST(Log, LinesThatOutsidersCauseAreLimitedByKind) {
   EXPECT_LE(lines["wrong"], (1 + more_seconds) * LogLimiter::refused_lines_max);
   EXPECT_EQ(lines["other"], 1 + static_cast<int>(5 * LogLimiter::refused_lines_max));
   std::uint64_t left_out = 0;
-  limiter.settle([&](std::string_view kind, std::uint64_t count) {
+  limiter.report_suppressed([&](std::string_view kind, std::uint64_t count) {
     EXPECT_EQ(kind, "wrong");
     left_out += count;
   });
@@ -112,7 +112,7 @@ TEST(Log, LinesThatOutsidersCauseAreLimitedByKind) {
             5 * LogLimiter::refused_lines_max);
 }
 
-TEST(Log, Levels) {
+TEST(Log, ParsesLevelNames) {
   EXPECT_EQ(log_level_from("warn"), LogLevel::warn);
   EXPECT_EQ(log_level_from("TRACE"), LogLevel::trace);
   EXPECT_EQ(log_level_from("ZZZ"), std::nullopt);

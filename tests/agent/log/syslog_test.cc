@@ -11,7 +11,7 @@
 namespace starling::agent {
 namespace {
 
-// A log daemon's socket.
+// Stands in for a syslog daemon's socket.
 class Daemon {
  public:
   explicit Daemon(const std::string& path) : socket_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
@@ -30,7 +30,7 @@ class Daemon {
   io::File socket_;
 };
 
-TEST(Syslog, FacilitiesAndSeverities) {
+TEST(Syslog, MapsFacilitiesAndSeverities) {
   EXPECT_EQ(syslog_facility_from("LOCAL0"), 16);
   EXPECT_EQ(syslog_facility_from("daemon"), 3);
   EXPECT_FALSE(syslog_facility_from("LOCAL8"));
@@ -55,7 +55,7 @@ TEST(Syslog, LinesArriveWithTagAndPriority) {
   EXPECT_EQ(syslog->lost(), 0U);
 }
 
-TEST(Syslog, ADaemonThatIsStartedAnewIsFoundAgain) {
+TEST(Syslog, ReconnectsAfterDaemonRestart) {
   const test::TemporaryDirectory directory;
   auto daemon = std::make_unique<Daemon>(directory.path("log"));
   auto syslog = Syslog::open("USER", {directory.path("log")});
@@ -70,7 +70,7 @@ TEST(Syslog, ADaemonThatIsStartedAnewIsFoundAgain) {
   EXPECT_EQ(syslog->lost(), 1U);
 }
 
-TEST(Syslog, Errors) {
+TEST(Syslog, OpenFailsWithoutDaemonOrValidFacility) {
   EXPECT_EQ(Syslog::open("LOCAL0", {"/nonexistent"}).error(), "Unix syslog delivery error");
   EXPECT_EQ(Syslog::open("X", {}).error(), "invalid syslog facility: X");
 }

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(EventLoop, TimersInOrderAndCancelled) {
+TEST(EventLoop, RunsTimersInOrderUnlessCanceled) {
   EventLoop loop;
   std::string order;
   const Instant start = EventLoop::now();
@@ -24,7 +24,7 @@ TEST(EventLoop, TimersInOrderAndCancelled) {
   EXPECT_EQ(order, "ab");
 }
 
-TEST(EventLoop, DescriptorsUntilForgotten) {
+TEST(EventLoop, WatchesDescriptorUntilRemoved) {
   EventLoop loop;
   const io::File file(eventfd(1, EFD_CLOEXEC | EFD_NONBLOCK));
   int calls = 0;
@@ -36,7 +36,7 @@ TEST(EventLoop, DescriptorsUntilForgotten) {
   EXPECT_EQ(calls, 2);
 }
 
-TEST(EventLoop, InterestCanBeTakenAway) {
+TEST(EventLoop, EmptyEventMaskSuppressesCallback) {
   EventLoop loop;
   const io::File file(eventfd(1, EFD_CLOEXEC | EFD_NONBLOCK));
   int calls = 0;
@@ -46,7 +46,7 @@ TEST(EventLoop, InterestCanBeTakenAway) {
   EXPECT_EQ(calls, 0);
 }
 
-TEST(EventLoop, PostFromAnotherThread) {
+TEST(EventLoop, PostedCallbackRunsOnLoopThread) {
   EventLoop loop;
   std::thread::id ran_on;
   std::thread other([&] {
@@ -60,14 +60,14 @@ TEST(EventLoop, PostFromAnotherThread) {
   EXPECT_EQ(ran_on, std::this_thread::get_id());
 }
 
-TEST(EventLoop, CallbackMayForgetItself) {
+TEST(EventLoop, CallbackMayRemoveItself) {
   EventLoop loop;
   const io::File file(eventfd(1, EFD_CLOEXEC | EFD_NONBLOCK));
   auto kept = std::make_shared<int>(7);
   std::weak_ptr<int> watcher = kept;
   loop.watch(file.descriptor(), POLLIN, [&loop, &file, kept](short) {
     loop.forget(file.descriptor());
-    EXPECT_EQ(*kept, 7);  // what it holds outlives the call
+    EXPECT_EQ(*kept, 7);  // the captures stay alive during the call
   });
   kept.reset();
   loop.turn(1ms);

@@ -7,7 +7,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(Signals, ArriveAsReads) {
+TEST(Signals, TakeReturnsPendingSignals) {
   sigset_t before;
   pthread_sigmask(SIG_SETMASK, nullptr, &before);
   {
@@ -24,7 +24,7 @@ TEST(Signals, ArriveAsReads) {
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
-TEST(Signals, WhatWasInheritedIsUndone) {
+TEST(Signals, ResetsInheritedMaskAndSigchld) {
   sigset_t before, inherited;
   sigemptyset(&inherited);
   sigaddset(&inherited, SIGCHLD);
@@ -41,7 +41,7 @@ TEST(Signals, WhatWasInheritedIsUndone) {
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
-TEST(Signals, GosWords) {
+TEST(Signals, NamesMatchGo) {
   EXPECT_EQ(signal_text(SIGINT), "interrupt");
   EXPECT_EQ(signal_text(SIGTERM), "terminated");
   EXPECT_EQ(signal_text(SIGHUP), "hangup");

@@ -31,9 +31,9 @@ struct AccusationsFixture {
   }
 };
 
-TEST(Accusations, BeginAndEnd) {
+TEST(Accusations, ReportsStartAndEndOfSuspicions) {
   AccusationsFixture f;
-  f.trace(TraceKind::member_alive, "x");  // nobody had suspected it
+  f.trace(TraceKind::member_alive, "x");  // not suspected, so ignored
   f.trace(TraceKind::suspect_started, "x", "a");
   f.trace(TraceKind::suspect_confirmed, "x", "b");
   f.trace(TraceKind::refuted, "x");
@@ -44,7 +44,7 @@ TEST(Accusations, BeginAndEnd) {
   EXPECT_EQ(f.most(), "a2 b1 ");
 }
 
-TEST(Accusations, CountForAnHour) {
+TEST(Accusations, CountsOverSlidingHour) {
   AccusationsFixture f;
   for (int i = 0; i < 10; ++i) f.trace(TraceKind::suspect_started, "x", "a");
   EXPECT_EQ(f.most(), "a10 ");
@@ -54,7 +54,7 @@ TEST(Accusations, CountForAnHour) {
   EXPECT_EQ(f.most(Instant(14h)), "b1 ");
 }
 
-TEST(Accusations, AreBounded) {
+TEST(Accusations, NumberOfAccusersIsBounded) {
   AccusationsFixture f;
   for (int i = 0; i < 10'000; ++i) {
     f.trace(TraceKind::suspect_started, "x" + std::to_string(i), "a" + std::to_string(i));

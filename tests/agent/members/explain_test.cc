@@ -20,11 +20,11 @@ std::string nobody(NameHash) {
   return "";
 }
 
-TEST(Explain, NothingIsKnown) {
+TEST(Explain, UnknownNameGivesEmptyResult) {
   EXPECT_TRUE(explain("a", {.now = now}, nullptr, nobody).empty());
 }
 
-TEST(Explain, ASuspectWithItsAccusers) {
+TEST(Explain, ListsAccusersOfSuspectMember) {
   Explanation suspect{.now = now,
                       .known = true,
                       .listed = true,
@@ -51,7 +51,7 @@ TEST(Explain, ASuspectWithItsAccusers) {
   EXPECT_EQ(said.at("member").at("state"), "suspect");
   EXPECT_EQ(said.at("member").at("address"), "127.0.0.1:7946");
   EXPECT_EQ(said.at("member").at("changed_s"), "2.500");
-  EXPECT_EQ(said.at("member").at("event_ids"), "false");
+  EXPECT_EQ(said.at("member").at("supports_extensions"), "false");
   EXPECT_FALSE(said.at("member").contains("gone_s"));
   EXPECT_EQ(said.at("suspicion"), (Tags{{"accusers", "b, c, ?"},
                                         {"confirmations", "2"},
@@ -67,7 +67,7 @@ TEST(Explain, ASuspectWithItsAccusers) {
   EXPECT_FALSE(said.contains("host") || said.contains("death") || said.contains("intent"));
 }
 
-TEST(Explain, AFailedMemberAHostedOneAndAnIntent) {
+TEST(Explain, DescribesFailedMemberHostedMemberAndIntent) {
   MemberHistory::Member history;
   history.death = MemberHistory::Death{now - 4s, "b", 3};
   const Explanation failed{.now = now,
@@ -77,7 +77,7 @@ TEST(Explain, AFailedMemberAHostedOneAndAnIntent) {
                            .gone_since = now - 4s};
   const Stats said = explain("a", failed, &history, nobody);
   EXPECT_EQ(said.at("member").at("gone_s"), "4.000");
-  EXPECT_EQ(said.at("member").at("listed"), "false");
+  EXPECT_EQ(said.at("member").at("in_node_list"), "false");
   EXPECT_EQ(said.at("death"), (Tags{{"ago_s", "4.000"}, {"by", "b"}, {"incarnation", "3"}}));
 
   const Explanation own{
@@ -90,7 +90,7 @@ TEST(Explain, AFailedMemberAHostedOneAndAnIntent) {
             (Stats{{"intent", {{"kind", "leave"}, {"time", "5"}}}}));
 }
 
-TEST(Explain, HowSoonAFailureIsKnownAndWhoLooksAfterIt) {
+TEST(Explain, DescribesDetectionTimeObserversAndQuorumProbe) {
   Explanation watched{.now = now,
                       .known = true,
                       .detect = {.within = 1s},
@@ -100,28 +100,31 @@ TEST(Explain, HowSoonAFailureIsKnownAndWhoLooksAfterIt) {
                       .longest_silence = 180ms};
   EXPECT_EQ(explain("x", watched, nullptr, nobody, {"a", "k", "r"}).at("detection"),
             (Tags{{"time", "1s"},
-                  {"trial", "false"},
-                  {"watchers", "a, k, r"},
-                  {"answered_s", "0.100"},
+                  {"dry_run", "false"},
+                  {"observers", "a, k, r"},
+                  {"last_ack_ago_s", "0.100"},
                   {"round_trip_ms", "0.300"},
-                  {"longest_silence_ms", "180.000"}}));
+                  {"longest_heartbeat_gap_ms", "180.000"}}));
   watched.verdict = now - 2s;
   watched.voters = 16;
   watched.voters_responded = 15;
   const Tags failed = explain("x", watched, nullptr, nobody).at("detection");
-  EXPECT_EQ(failed.at("verdict_s"), "2.000");
-  EXPECT_EQ(failed.at("jurors"), "16");
-  EXPECT_EQ(failed.at("jurors_there"), "15");
+  EXPECT_EQ(failed.at("decided_ago_s"), "2.000");
+  EXPECT_EQ(failed.at("voters_asked"), "16");
+  EXPECT_EQ(failed.at("voters_responded"), "15");
 }
 
-TEST(ExplanationJson, TypesGoByTheKey) {
-  const Stats answer{{"member", {{"name", "17"}, {"incarnation", "3"}, {"listed", "false"}}},
-                     {"detection", {{"time", "1s"}}},
-                     {"history", {{"01", "2.500 joined"}, {"02", "0.000 suspected by b"}}}};
+TEST(ExplanationJson, KeyDeterminesValueType) {
+  const Stats answer{
+      {"member", {{"name", "17"}, {"incarnation", "3"}, {"in_node_list", "false"}}},
+      {"detection",
+       {{"time", "1s"}, {"dry_run", "true"}, {"voters_asked", "16"}, {"voters_responded", "15"}}},
+      {"history", {{"01", "2.500 joined"}, {"02", "0.000 suspected by b"}}}};
   EXPECT_EQ(explanation_json(answer).dump(),
-            R"({"detection":{"time":"1s"},)"
-            R"("history":[{"ago_s":2.5,"what":"joined"},{"ago_s":0.0,"what":"suspected by b"}],)"
-            R"("member":{"incarnation":3,"listed":false,"name":"17"}})");
+            R"({"detection":{"dry_run":true,"time":"1s","voters_asked":16,"voters_responded":15},)"
+            R"("history":[{"ago_s":2.5,"message":"joined"},)"
+            R"({"ago_s":0.0,"message":"suspected by b"}],)"
+            R"("member":{"in_node_list":false,"incarnation":3,"name":"17"}})");
 }
 
 }  // namespace

@@ -34,13 +34,13 @@ TEST(MemberFilter, EverythingMustMatch) {
   EXPECT_FALSE(matches({.name = "", .status = "", .tags = {{"role", "w"}}}, view_named("a")));
 }
 
-TEST(MemberFilter, EmptyTagExpressionWantsNoTag) {
+TEST(MemberFilter, EmptyTagExpressionMatchesOnlyAbsentTag) {
   EXPECT_FALSE(matches({.name = "", .status = "", .tags = {{"role", ""}}}, view_named("a")));
   EXPECT_TRUE(matches({.name = "", .status = "", .tags = {{"dc", ""}}}, view_named("a")));
 }
 
-// Tags that are looked at again are not decoded again, and none is taken for another.
-TEST(MemberFilter, ManyTagsOneAfterTheOther) {
+// Cached tag sets are not decoded again, and cache collisions do not confuse them.
+TEST(MemberFilter, MatchesCorrectlyWithMoreTagSetsThanCacheSlots) {
   std::vector<std::string> tags;
   for (int i = 0; i < 2000; ++i) tags.push_back(encode_tags({{"n", std::to_string(i)}}));
   auto filter = MemberFilter::from({.name = "", .status = "", .tags = {{"n", "[0-9]*7"}}});
@@ -64,7 +64,7 @@ TEST(MemberFilter, HundredsOfNamesFitAndHundredsOfLargeExpressionsDoNot) {
   EXPECT_FALSE(MemberFilter::from(large));
 }
 
-TEST(MemberFilter, BadExpressions) {
+TEST(MemberFilter, RejectsInvalidExpressions) {
   EXPECT_FALSE(MemberFilter::from({.name = "((", .status = "", .tags = {}}));
   EXPECT_FALSE(MemberFilter::from({.name = "", .status = "[", .tags = {}}));
   EXPECT_FALSE(MemberFilter::from({.name = "", .status = "", .tags = {{"a", "a**"}}}));

@@ -13,7 +13,7 @@ Event trace(TraceKind kind, std::string_view name, std::string_view from = "",
           .what = events::Trace{.kind = kind, .name = name, .from = from, .number = number}};
 }
 
-TEST(MemberHistory, FollowsASuspicionToItsEnd) {
+TEST(MemberHistory, TracksSuspicionThroughDeathAndRecovery) {
   MemberHistory history;
   history.apply(trace(TraceKind::suspect_started, "a", "b", 4));
   history.apply(trace(TraceKind::suspect_confirmed, "a", "c", 1));
@@ -47,7 +47,7 @@ TEST(MemberHistory, KeepsTheLastProbe) {
   ASSERT_TRUE(a->probe);
   EXPECT_EQ(a->probe->result, "acked");
   EXPECT_EQ(a->probe->round_trip, 1'500us);
-  // What happens each second is no news.
+  // Routine acks add no history entry.
   EXPECT_TRUE(a->happenings.empty());
   history.apply(trace(TraceKind::probe_failed, "a"));
   EXPECT_EQ(a->probe->result, "unanswered");
@@ -55,19 +55,19 @@ TEST(MemberHistory, KeepsTheLastProbe) {
   EXPECT_EQ(a->happenings.size(), 1u);
 }
 
-TEST(MemberHistory, NotesWhatSerfSays) {
+TEST(MemberHistory, RecordsLeaveIntentAndLeave) {
   MemberHistory history;
   events::Member event{.status = MemberStatus::leaving, .time = LamportTime{12}, .name = "a"};
   history.apply({.what = event});
   ASSERT_NE(history.find("a"), nullptr);
-  EXPECT_EQ(history.find("a")->happenings.back().text, "said that it leaves, at time 12");
+  EXPECT_EQ(history.find("a")->happenings.back().text, "announced leave intent, Lamport time 12");
   event.change = MemberEventKind::leave;
   event.status = MemberStatus::left;
   history.apply({.what = event});
   EXPECT_EQ(history.find("a")->happenings.back().text, "left");
 }
 
-TEST(MemberHistory, KeepsTheLongestSilencesOfADay) {
+TEST(MemberHistory, KeepsLongestHeartbeatGapsOfLastDay) {
   MemberHistory history;
   const Instant noon = Instant{} + 100h;
   const auto silent = [&](std::string_view name, Duration length, Instant at) {
@@ -103,7 +103,7 @@ TEST(MemberHistory, IsBounded) {
     history.apply(trace(TraceKind::probe_failed, "m" + std::to_string(i)));
   }
   EXPECT_EQ(history.size(), MemberHistory::names_max);
-  // The member that was heard of last stays.
+  // The more recently updated member survives eviction.
   EXPECT_NE(history.find("first"), nullptr);
   EXPECT_EQ(history.find("second"), nullptr);
 }

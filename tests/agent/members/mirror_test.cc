@@ -22,7 +22,7 @@ std::string numbered(std::size_t number) {
   return "member-with-a-long-name-" + std::to_string(number);
 }
 
-TEST(MembersMirror, RowsComeChangeAndGo) {
+TEST(MembersMirror, AddsUpdatesAndRemovesRows) {
   MembersMirror mirror;
   mirror.apply(joined("a"));
   auto found = mirror.find("a");
@@ -43,7 +43,7 @@ TEST(MembersMirror, RowsComeChangeAndGo) {
   EXPECT_EQ(mirror.size(), 1U);
 }
 
-TEST(MembersMirror, TellsOfChangesByRow) {
+TEST(MembersMirror, ReportsChangesWithRowIndex) {
   MembersMirror mirror;
   mirror.apply(joined("a"));
   std::string told;
@@ -62,13 +62,13 @@ TEST(MembersMirror, TellsOfChangesByRow) {
   EXPECT_EQ(told, "b1 a0 a0- c0 ");
 }
 
-TEST(MembersMirror, BareRole) {
+TEST(MembersMirror, BareMetadataBecomesRoleTag) {
   events::Member event = joined("a");
   event.meta = as_bytes("db"sv);
   EXPECT_EQ(member_of(event).tags, (Tags{{"role", "db"}}));
 }
 
-TEST(MembersMirror, IsVisitedInPortions) {
+TEST(MembersMirror, VisitsMembersInBatches) {
   MembersMirror mirror;
   for (std::size_t i = 0; i < 1000; ++i) mirror.apply(joined(numbered(i)));
   for (std::size_t i = 0; i < 1000; i += 3) mirror.apply(reaped(numbered(i)));
@@ -85,7 +85,7 @@ TEST(MembersMirror, IsVisitedInPortions) {
     return more;
   };
   while (visit(64)) {
-    // Others come and go meanwhile, and take the rows of those that went.
+    // Members are reaped and added between batches, and new members reuse the freed rows.
     mirror.apply(reaped(numbered(3 * portions + 1)));
     mirror.apply(joined("new-" + std::to_string(portions++)));
   }
@@ -95,7 +95,7 @@ TEST(MembersMirror, IsVisitedInPortions) {
     EXPECT_GE(seen[numbered(i)], stayed ? 1 : 0) << i;
     EXPECT_LE(seen[numbered(i)], 1) << i;
   }
-  EXPECT_FALSE(visit(64)) << "there is no more";
+  EXPECT_FALSE(visit(64)) << "the scan has ended";
   MembersMirror empty;
   MembersMirror::Walk nothing;
   EXPECT_FALSE(empty.visit_more(nothing, 1, [](const MemberView&) { ADD_FAILURE(); }));
@@ -116,7 +116,7 @@ TEST(MembersMirror, EqualTagsAreShared) {
   EXPECT_EQ(mirror.tag_sets(), 0U);
 }
 
-// Against a plain map, with enough coming and going to fill, empty and grow the index.
+// Compares with std::map under enough churn to fill, empty and grow the index.
 TEST(MembersMirror, AgreesWithAMap) {
   MembersMirror mirror;
   std::map<std::string, MemberStatus> expected;
@@ -150,7 +150,7 @@ TEST(MembersMirror, AgreesWithAMap) {
   }
 }
 
-TEST(MembersMirror, ListsWhatIsWanted) {
+TEST(MembersMirror, ListsMembersMatchingPredicate) {
   MembersMirror mirror;
   for (const char* name : {"c", "a", "d", "b"}) mirror.apply(joined(name));
   EXPECT_EQ(names_listed(mirror.list()), "a b c d");
@@ -158,8 +158,8 @@ TEST(MembersMirror, ListsWhatIsWanted) {
             "c d");
 }
 
-// Each member of the moment comes once, with its name and status of then and its newest tags.
-TEST(MembersMirrorListing, IsOfOneMoment) {
+// Each member appears once, with its name and status at opening time and its latest tags.
+TEST(MembersMirrorListing, KeepsMembershipAndStatusOfOpeningTime) {
   MembersMirror mirror;
   for (const char* name : {"a", "b", "c", "d"}) mirror.apply(joined(name));
   MembersMirror::Listing listing = mirror.list();
@@ -181,9 +181,9 @@ TEST(MembersMirrorListing, IsOfOneMoment) {
   EXPECT_EQ(names_listed(mirror.list()), "b c d e");
 }
 
-TEST(MembersMirrorListing, IsSelectedInPortions) {
+TEST(MembersMirrorListing, SelectsInBatches) {
   MembersMirror mirror;
-  // More than are sorted, fewer of which are wanted.
+  // The list exceeds sorted_max, but the selection does not.
   for (std::size_t i = 0; i < MembersMirror::sorted_max + 1000; ++i)
     mirror.apply(joined(numbered(i)));
   MembersMirror::Listing listing = mirror.list();
@@ -195,7 +195,7 @@ TEST(MembersMirrorListing, IsSelectedInPortions) {
   for (bool more = true; more; ++portions) {
     const std::size_t before = looked_at;
     more = listing.select(wanted, [&] { return looked_at == before + 1000; });
-    // A member that changes or goes meanwhile is selected as in the moment of the list.
+    // A member that changes or is reaped meanwhile is selected by its state at opening time.
     mirror.apply(reaped(numbered(portions * 100 + 77)));
   }
   EXPECT_GT(portions, 10U);
@@ -206,7 +206,7 @@ TEST(MembersMirrorListing, IsSelectedInPortions) {
   EXPECT_TRUE(std::ranges::is_sorted(selected));
 }
 
-TEST(MembersMirrorListing, ReapedRowsGoWithTheLastListing) {
+TEST(MembersMirrorListing, FreesReapedRowsWhenLastListingCloses) {
   MembersMirror mirror;
   events::Member event = joined("a");
   event.meta = as_bytes("db"sv);
@@ -220,14 +220,14 @@ TEST(MembersMirrorListing, ReapedRowsGoWithTheLastListing) {
     EXPECT_EQ(moved.next().name, "a");
     EXPECT_EQ(mirror.tag_sets(), 2U);
     moved = mirror.list();
-    EXPECT_EQ(mirror.tag_sets(), 2U) << "the second still wants it";
+    EXPECT_EQ(mirror.tag_sets(), 2U) << "the second listing still references the row";
     EXPECT_EQ(second.next().name, "a");
   }
   EXPECT_EQ(mirror.tag_sets(), 1U);
 }
 
-// Nobody can make the mirror grow for ever by not reading on.
-TEST(MembersMirrorListing, IsLostWhenTooMuchHasGone) {
+// A stalled reader cannot make the mirror grow without bound.
+TEST(MembersMirrorListing, IsLostAfterTooManyReaps) {
   MembersMirror mirror;
   mirror.apply(joined("stays"));
   MembersMirror::Listing stale = mirror.list();
@@ -240,7 +240,7 @@ TEST(MembersMirrorListing, IsLostWhenTooMuchHasGone) {
   MembersMirror::Listing fresh = mirror.list();
   EXPECT_FALSE(fresh.lost());
   mirror.apply(reaped("stays"));
-  stale = mirror.list();  // the lost one ends: the fresh one still has its row
+  stale = mirror.list();  // closing the lost listing must not free the fresh listing's row
   EXPECT_EQ(names_listed(std::move(fresh)), "stays");
 }
 

@@ -10,7 +10,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(NameSearch, WatchersAreTheStarlingsBeforeAMember) {
+TEST(NameSearch, ObserversAreStarlingPredecessorsOnRing) {
   MembersMirror members;
   std::vector<std::pair<std::uint64_t, std::string>> before;
   const std::uint64_t place = to_number(hash_name("x"));
@@ -24,7 +24,7 @@ TEST(NameSearch, WatchersAreTheStarlingsBeforeAMember) {
     if (starling && i != 10) before.emplace_back(place - to_number(hash_name(name)), name);
   }
   std::ranges::sort(before);
-  const std::array wanted{hash_name("n7"), hash_name("nobody")};
+  const std::array wanted{hash_name("n7"), hash_name("unknown")};
   NameSearch search("x", wanted);
   std::size_t portions = 1;
   while (search.look_on(members, 7)) ++portions;
@@ -33,7 +33,7 @@ TEST(NameSearch, WatchersAreTheStarlingsBeforeAMember) {
             (std::vector<std::string>{before[0].second, before[1].second, before[2].second}));
   EXPECT_EQ(search.name_of(wanted[0]), "n7");
   EXPECT_EQ(search.name_of(wanted[1]), "");
-  EXPECT_EQ(search.name_of(hash_name("n8")), "") << "nobody has asked for it";
+  EXPECT_EQ(search.name_of(hash_name("n8")), "") << "this hash was not requested";
 }
 
 }  // namespace

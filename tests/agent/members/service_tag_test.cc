@@ -9,19 +9,19 @@
 namespace starling::agent {
 namespace {
 
-TEST(ServiceTag, IsANameAndAPort) {
+TEST(ServiceTag, ParsesNameAndPort) {
   EXPECT_EQ(service_of("svc.web", "8080"), (ServiceTag{.name = "web", .port = 8080}));
   EXPECT_EQ(service_of("svc.Web-1", "1"), (ServiceTag{.name = "web-1", .port = 1}));
   EXPECT_EQ(service_of("svc.web", "8080 "), (ServiceTag{.name = "web", .port = 8080}));
 }
 
-TEST(ServiceTag, AWordTakesTheInstanceOut) {
+TEST(ServiceTag, WordAfterPortMarksInstanceDown) {
   const ServiceTag out{.name = "web", .port = 8080, .up = false};
   EXPECT_EQ(service_of("svc.web", "8080 down"), out);
   EXPECT_EQ(service_of("svc.web", "8080 draining"), out);
 }
 
-TEST(ServiceTag, WhatMakesNoSenseIsNone) {
+TEST(ServiceTag, RejectsMalformedTags) {
   for (const std::string value : {"", "0", "65536", "-1", "web", "8080down", " 8080", "+80"}) {
     EXPECT_EQ(service_of("svc.web", value), std::nullopt) << value;
   }
@@ -39,7 +39,7 @@ TEST(ServiceTag, ARoleIsAServiceWithoutAPort) {
   EXPECT_EQ(services_of(encode_tags({{"role", "web server"}}), roles), All());
   EXPECT_EQ(services_of(encode_tags({{"role", "db"}, {"kind", "db"}}), roles),
             (All{{.name = "db"}}));
-  // The port is worth more.
+  // The entry with a port takes precedence.
   EXPECT_EQ(services_of(encode_tags({{"role", "db"}, {"svc.db", "5432 down"}}), roles),
             (All{{.name = "db", .port = 5432, .up = false}}));
   EXPECT_EQ(services_of(encode_tags({{"zrole", "db"}, {"svc.db", "5432"}}), {}),

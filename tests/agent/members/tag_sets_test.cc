@@ -6,7 +6,7 @@
 namespace starling::agent {
 namespace {
 
-TEST(TagSets, EncodedAsAMapThereAndBack) {
+TEST(TagSets, RoundTripsAsMsgpackMap) {
   for (const Tags& tags : {Tags{}, Tags{{"role", "web"}, {"dc", "east"}},
                            Tags{{"", ""}, {"k", std::string(300, 'x')}}}) {
     const std::string encoded = encode_tags(tags);

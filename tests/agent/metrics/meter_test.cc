@@ -16,7 +16,7 @@ struct MeterFixture {
   MeterFixture() {
     metrics.add_sink([this](std::string_view line) { lines.emplace_back(line); }, "host");
   }
-  // The lines of one metric, without prefix and newline.
+  // Returns the lines of one metric, without prefix and newline.
   std::vector<std::string> of(std::string_view name) {
     const std::string start = "serf-agent." + std::string(name) + ":";
     std::vector<std::string> found;
@@ -30,7 +30,7 @@ struct MeterFixture {
 
 using Lines = std::vector<std::string>;
 
-TEST(Meter, TellsWhatHasComeSinceTheLastReading) {
+TEST(Meter, ReportsDeltasSincePreviousReading) {
   MeterFixture f;
   starling::Stats stats;
   stats.counters.queries_seen = 3;
@@ -45,7 +45,7 @@ TEST(Meter, TellsWhatHasComeSinceTheLastReading) {
   EXPECT_EQ(f.of("memberlist.udp.sent"), Lines{"700.000000|c"});
   EXPECT_EQ(f.of("serf.msgs.received"), (Lines{"50.000000|ms", "50.000000|ms"}));
   EXPECT_EQ(f.of("memberlist.probeNode"), Lines{"2.500000|ms"});
-  EXPECT_EQ(f.of("serf.query_acks"), Lines{}) << "nothing has come";
+  EXPECT_EQ(f.of("serf.query_acks"), Lines{}) << "the counter has not changed";
   f.lines.clear();
   stats.counters.queries_seen = 4;
   f.meter.read_engine(stats);
@@ -54,7 +54,7 @@ TEST(Meter, TellsWhatHasComeSinceTheLastReading) {
   EXPECT_EQ(f.of("serf.msgs.received"), Lines{});
 }
 
-TEST(Meter, TellsWhatStandsEveryTime) {
+TEST(Meter, ReportsGaugesOnEveryReading) {
   MeterFixture f;
   starling::Stats stats;
   stats.health_score = 2;
@@ -69,7 +69,7 @@ TEST(Meter, TellsWhatStandsEveryTime) {
   EXPECT_GT(std::stod(resident.front()), 100'000);
 }
 
-TEST(Meter, TellsTheTimesOfTheSnapshotInMilliseconds) {
+TEST(Meter, ReportsSnapshotTimingsInMilliseconds) {
   MeterFixture f;
   f.meter.read_snapshot({.lines = 2, .appending = 3ms, .compactions = 0, .compacting = {}});
   EXPECT_EQ(f.of("serf.snapshot.appendLine"), (Lines{"1.500000|ms", "1.500000|ms"}));

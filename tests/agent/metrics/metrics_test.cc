@@ -15,7 +15,7 @@ struct MetricsFixture {
   Metrics metrics{[this] { return now; }};
 };
 
-TEST(Metrics, DumpsIntervalsThatHaveEnded) {
+TEST(Metrics, DumpsOnlyCompletedIntervals) {
   MetricsFixture f;
   f.metrics.count("serf.events");
   f.metrics.count("serf.events");
@@ -23,7 +23,7 @@ TEST(Metrics, DumpsIntervalsThatHaveEnded) {
   f.metrics.gauge("runtime.sys_bytes", 7);
   f.metrics.sample("serf.queue.Event", 1);
   f.metrics.sample("serf.queue.Event", 3);
-  EXPECT_EQ(f.metrics.dump(), "") << "this one goes on";
+  EXPECT_EQ(f.metrics.dump(), "") << "the current interval is not complete";
   f.now += 10s;
   EXPECT_EQ(f.metrics.dump(),
             "[2027-01-15 08:00:00 +0000 UTC][G] 'serf-agent.runtime.sys_bytes': 7.000\n"
@@ -34,7 +34,7 @@ TEST(Metrics, DumpsIntervalsThatHaveEnded) {
             "+0000 UTC\n");
 }
 
-TEST(Metrics, AMinuteIsKept) {
+TEST(Metrics, KeepsOneMinuteOfIntervals) {
   MetricsFixture f;
   for (int i = 0; i < 20; ++i) {
     f.metrics.count("a");
@@ -44,7 +44,7 @@ TEST(Metrics, AMinuteIsKept) {
   EXPECT_EQ(std::ranges::count(dump, '\n'), 6);
 }
 
-TEST(Metrics, SinksGetStatsdLines) {
+TEST(Metrics, SinksReceiveStatsdLines) {
   MetricsFixture f;
   std::string sent;
   f.metrics.add_sink([&](std::string_view line) { sent += line; }, "host");
@@ -77,7 +77,7 @@ TEST(Metrics, SumsAreSentWithTheirCountAndMean) {
   EXPECT_TRUE(dump.contains("msgs.sent': Count: 4 Min: 10.000 Mean: 25.000 Max: 30.000")) << dump;
 }
 
-TEST(Metrics, SumsOfManyAreSentAsAFewWithARate) {
+TEST(Metrics, LargeSumsAreSentWithSampleRate) {
   MetricsFixture f;
   std::vector<std::string> lines;
   f.metrics.add_sink([&](std::string_view line) { lines.emplace_back(line); }, "host");

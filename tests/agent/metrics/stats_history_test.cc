@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(StatsHistory, KeepTwoAndAPointEveryTenSeconds) {
+TEST(StatsHistory, KeepsTwoReadingsAndOnePointPerTenSeconds) {
   StatsHistory readings;
   int told = 0;
   const CallbackHandle seat = readings.news().add([&](const auto&) { ++told; });
@@ -27,7 +27,7 @@ TEST(StatsHistory, KeepTwoAndAPointEveryTenSeconds) {
   EXPECT_EQ(readings.last_point_at(), Instant(130s));
 }
 
-TEST(StatsHistory, ForgetWhatIsOlderThanSixHours) {
+TEST(StatsHistory, DropsPointsOlderThanSixHours) {
   StatsHistory readings;
   for (int i = 0; i < 3000; ++i) readings.add(Instant(i * 10s), {});
   EXPECT_EQ(readings.points().size(), StatsHistory::points_max);

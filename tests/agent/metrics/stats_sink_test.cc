@@ -48,7 +48,7 @@ struct StatsSinkFixture {
   }
 };
 
-TEST(StatsSink, PacketsOfWholeLines) {
+TEST(StatsSink, UdpPacketsContainWholeLines) {
   StatsSinkFixture f;
   std::uint16_t port = 0;
   const io::File socket = server(SOCK_DGRAM, port);
@@ -74,7 +74,7 @@ TEST(StatsSink, PacketsOfWholeLines) {
   EXPECT_EQ(got, all);
 }
 
-TEST(StatsSink, AStreamComesBackWithAWholeLine) {
+TEST(StatsSink, TcpReconnectStartsWithWholeLine) {
   StatsSinkFixture f;
   std::uint16_t port = 0;
   io::File listener = server(SOCK_STREAM, port);
@@ -106,7 +106,7 @@ TEST(StatsSink, AStreamComesBackWithAWholeLine) {
   EXPECT_TRUE(lines_come("b:1|c\n")) << got;
 }
 
-TEST(StatsSink, WithoutAServerLinesAreBounded) {
+TEST(StatsSink, BufferIsBoundedWithoutServer) {
   StatsSinkFixture f;
   StatsSink sink(f.loop, f.resolver, f.log,
                  {.kind = StatsSink::Kind::statsite, .address = "127.0.0.1:1"});
@@ -114,7 +114,8 @@ TEST(StatsSink, WithoutAServerLinesAreBounded) {
   for (std::size_t i = 0; i < StatsSink::lines_bytes_max / 100 + 10; ++i) sink.add(line);
   EXPECT_GE(sink.dropped(), 9U);
   ASSERT_TRUE(f.run_until([&] { return !f.log.ring().empty(); }));
-  EXPECT_NE(f.log.ring().back().text.find("metrics to 127.0.0.1:1: connection refused"),
+  EXPECT_NE(f.log.ring().back().text.find(
+                "Failed to send metrics: address=127.0.0.1:1 error=connection refused"),
             std::string::npos)
       << f.log.ring().back().text;
 }

@@ -17,17 +17,17 @@ Stats counted(int pings, int bytes_out) {
             {"leaving", "1"}}}};
 }
 
-TEST(TopStats, RatesAreSinceTheLookBefore) {
+TEST(TopStats, RatesCoverTimeSincePreviousSample) {
   const TopStats first = top_stats(counted(100, 5000), std::nullopt, Duration{});
   EXPECT_EQ(first.probes, 0);
   const TopStats second = top_stats(counted(130, 9000), counted(100, 5000), 2s);
   EXPECT_EQ(second.probes, 15);
   EXPECT_EQ(second.bytes_out, 2000);
-  // An agent that was started again counts from zero.
+  // A restarted agent counts from zero.
   EXPECT_EQ(top_stats(counted(1, 1), counted(100, 5000), 2s).probes, 0);
 }
 
-TEST(TopStats, MembersByState) {
+TEST(TopStats, CountsMembersByStatus) {
   const TopStats figures = top_stats(counted(0, 0), std::nullopt, Duration{});
   EXPECT_EQ(figures.node, "a");
   EXPECT_EQ(figures.members, 10u);
@@ -39,7 +39,7 @@ TEST(TopStats, MembersByState) {
   EXPECT_EQ(figures.health, 1);
 }
 
-TEST(TopStats, NothingIsNeededOfAnAnswer) {
+TEST(TopStats, MissingValuesCountAsZero) {
   const TopStats figures = top_stats({}, Stats{}, 1s);
   EXPECT_EQ(figures.members, 0u);
   EXPECT_EQ(top_json(figures)["members"]["alive"], 0);

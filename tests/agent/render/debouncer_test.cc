@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Debouncer, RestsAfterQuietOrAfterTheLongestWait) {
+TEST(Debouncer, FiresAfterQuietPeriodOrMaximumWait) {
   const Instant start = Instant{} + 1h;
   Debouncer settling({.quiet = 2s, .most = 10s});
   EXPECT_FALSE(settling.rests(start + 1h));
@@ -24,7 +24,7 @@ TEST(Debouncer, RestsAfterQuietOrAfterTheLongestWait) {
   EXPECT_TRUE(settling.rests(start + 10s));
 }
 
-TEST(Debouncer, ReadsItsTimes) {
+TEST(Debouncer, ParsesMinAndMaxWait) {
   const auto times = SettlingTimes::from("100ms:1m");
   ASSERT_TRUE(times);
   EXPECT_EQ(times->quiet, 100ms);

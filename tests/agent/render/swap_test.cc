@@ -24,13 +24,13 @@ class SwapTest : public ::testing::Test {
   }
 
   const std::string directory = ::testing::TempDir() + "swap-" + std::to_string(getpid());
-  // The check wants a content that begins well; a reload takes a copy.
+  // The check requires content that starts with "good"; the reload copies the file.
   const FileSwap file{.path = directory + "/web.conf",
                       .check = "grep -q ^good " + directory + "/web.conf",
                       .reload = "cp " + directory + "/web.conf " + directory + "/read"};
 };
 
-TEST_F(SwapTest, MakesAFileAndHasItRead) {
+TEST_F(SwapTest, WritesFileAndReloadsOnlyOnChange) {
   EXPECT_EQ(swap_file(file, "good 1"), Swapped::yes);
   EXPECT_EQ(text("web.conf"), "good 1");
   EXPECT_EQ(text("read"), "good 1");
@@ -40,7 +40,7 @@ TEST_F(SwapTest, MakesAFileAndHasItRead) {
   EXPECT_EQ(text("read"), "(none)");
 }
 
-TEST_F(SwapTest, AFileThatTheCheckRefusesIsPutBack) {
+TEST_F(SwapTest, RestoresOldFileIfCheckFails) {
   const auto first = swap_file(file, "bad 0");
   ASSERT_FALSE(first);
   EXPECT_NE(first.error().find("exit status 1"), std::string::npos) << first.error();
@@ -64,16 +64,16 @@ TEST_F(SwapTest, AFailedReloadIsTriedAgain) {
   EXPECT_EQ(swap_file(failing, "good 1"), Swapped::as_it_was);
 }
 
-// Killed while the check ran: the new file is in its place, unproven.
-TEST_F(SwapTest, BeginsAnewAfterACrash) {
+// Simulates a kill during the check: the unvalidated new file is installed.
+TEST_F(SwapTest, RestoresOldFileAfterCrash) {
   std::ofstream(file.path) << "bad 2";
   std::ofstream(directory + "/.web.conf.old") << "good 1";
   EXPECT_FALSE(swap_file(file, "bad 2"));
   EXPECT_EQ(text("web.conf"), "good 1");
 }
 
-// Killed when the old file had its second name, and the new one was not in its place yet.
-TEST_F(SwapTest, GoesOnWhereTheOldFileHasTwoNames) {
+// Simulates a kill after the backup link was made but before the new file was installed.
+TEST_F(SwapTest, RecoversWhenBackupIsHardLinkToFile) {
   std::ofstream(file.path) << "good 1";
   std::filesystem::create_hard_link(file.path, directory + "/.web.conf.old");
   EXPECT_EQ(swap_file(file, "good 2"), Swapped::yes);
@@ -81,8 +81,8 @@ TEST_F(SwapTest, GoesOnWhereTheOldFileHasTwoNames) {
   EXPECT_EQ(files(), 2U);
 }
 
-// "include sites-enabled/*" must not find two files, and people have copies of their own.
-TEST_F(SwapTest, LeavesCopiesOfOthersAloneAndHidesItsOwn) {
+// "include sites-enabled/*" must not match two files, and users keep their own copies.
+TEST_F(SwapTest, UsesHiddenTemporariesAndKeepsUserCopies) {
   std::ofstream(file.path) << "good 1";
   std::ofstream(file.path + ".old") << "mine";
   std::ofstream(file.path + ".new") << "mine, too";
@@ -94,7 +94,7 @@ TEST_F(SwapTest, LeavesCopiesOfOthersAloneAndHidesItsOwn) {
   EXPECT_EQ(text("web.conf.new"), "mine, too");
 }
 
-TEST_F(SwapTest, WritesThroughNobodysLink) {
+TEST_F(SwapTest, DoesNotFollowSymlinkAtTemporaryPath) {
   std::ofstream(directory + "/precious") << "precious";
   std::filesystem::create_symlink(directory + "/precious", directory + "/.web.conf.new");
   EXPECT_EQ(swap_file(file, "good 1"), Swapped::yes);
@@ -103,7 +103,7 @@ TEST_F(SwapTest, WritesThroughNobodysLink) {
 }
 
 TEST_F(SwapTest, KeepsTheOwner) {
-  if (getuid() != 0) GTEST_SKIP() << "only root can give files away";
+  if (getuid() != 0) GTEST_SKIP() << "changing a file's owner requires root";
   std::ofstream(file.path) << "good 1";
   constexpr uid_t owner = 4711, group = 4712;
   ASSERT_EQ(chown(file.path.c_str(), owner, group), 0);
@@ -118,15 +118,15 @@ TEST_F(SwapTest, KeepsTheOwner) {
 }
 
 // As root -out /dev/null would replace the device.
-TEST_F(SwapTest, ReplacesOnlyPlainFiles) {
+TEST_F(SwapTest, ReplacesOnlyRegularFiles) {
   ASSERT_EQ(mkfifo(file.path.c_str(), 0600), 0);
   const auto swapped = swap_file(file, "good 1");
   ASSERT_FALSE(swapped);
-  EXPECT_EQ(swapped.error(), file.path + " is no plain file");
+  EXPECT_EQ(swapped.error(), file.path + " is not a regular file");
   EXPECT_EQ(files(), 1U);
 }
 
-TEST_F(SwapTest, SaysWhereItCannotWrite) {
+TEST_F(SwapTest, ReportsWriteError) {
   const auto swapped =
       swap_file({.path = directory + "/none/web.conf", .check = {}, .reload = {}}, "x");
   ASSERT_FALSE(swapped);

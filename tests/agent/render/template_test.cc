@@ -23,11 +23,11 @@ TEST(Template, ListsInstances) {
   EXPECT_EQ(
       render_template("{{#instances}}{{tags.zone}}{{tags.svc_web}} {{/instances}}", "web", two),
       "x8080  ");
-  EXPECT_EQ(render_template("{{^instances}}nobody{{/instances}}", "web", {}), "nobody");
+  EXPECT_EQ(render_template("{{^instances}}none{{/instances}}", "web", {}), "none");
 }
 
-// A member may be called anything, and the file is a program's configuration.
-TEST(Template, StrangersWriteNoDirectives) {
+// Member names are arbitrary, and the output is a program's configuration.
+TEST(Template, UntrustedNamesCannotInjectDirectives) {
   const std::string hostile = "a;}\n server 6.6.6.6; {{service}} \"'$`\\#&\xff";
   const ServedInstance instance{
       .name = hostile, .address = "10.0.0.1", .tags = {{"zone", hostile}}};
@@ -41,7 +41,7 @@ TEST(Template, StrangersWriteNoDirectives) {
   EXPECT_EQ(harmless("web-1.example_2"), "web-1.example_2");
 }
 
-TEST(Template, SaysWhatIsWrong) {
+TEST(Template, ReportsInvalidTemplate) {
   const auto text = render_template("{{#instances}}", "web", two);
   ASSERT_FALSE(text);
   EXPECT_NE(text.error(), "");

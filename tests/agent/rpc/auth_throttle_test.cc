@@ -16,20 +16,20 @@ IpAddress v6(std::uint8_t network, std::uint8_t host) {
   return IpAddress(raw);
 }
 
-// The last source before this one came is the oldest of the table.
+// A distinct IPv4 address for each number.
 IpAddress numbered_address(std::size_t number) {
   return IpAddress::v4(10, static_cast<std::uint8_t>(number >> 16),
                        static_cast<std::uint8_t>(number >> 8), static_cast<std::uint8_t>(number));
 }
 
-TEST(AuthThrottle, OnlyTheWholeTokenIsTheSame) {
+TEST(AuthThrottle, SameTokenRequiresExactMatch) {
   EXPECT_TRUE(same_token("secret", "secret"));
   for (const char* const wrong : {"", "secre", "secrets", "Secret", "secreT"}) {
     EXPECT_FALSE(same_token(wrong, "secret")) << wrong;
   }
 }
 
-TEST(AuthThrottle, WaitsDoubleUpToTheLongest) {
+TEST(AuthThrottle, DelayDoublesUpToMaximum) {
   AuthThrottle guesses;
   Instant now{};
   std::vector<Duration> waits;
@@ -39,10 +39,10 @@ TEST(AuthThrottle, WaitsDoubleUpToTheLongest) {
   }
   EXPECT_EQ(waits,
             (std::vector<Duration>{0ms, 100ms, 200ms, 400ms, 800ms, 1600ms, 3200ms, 4s, 4s, 4s}));
-  EXPECT_EQ(guesses.came(other, now), 0ms) << "somebody else";
+  EXPECT_EQ(guesses.came(other, now), 0ms) << "another source is not delayed";
 }
 
-TEST(AuthThrottle, TheRightTokenCostsNothingAndForgivesNothing) {
+TEST(AuthThrottle, CorrectTokenNeitherAddsNorClearsFailures) {
   AuthThrottle guesses;
   for (int i = 0; i < 1000; ++i) {
     EXPECT_EQ(guesses.came(guesser, Instant{}), 0ms);
@@ -50,36 +50,36 @@ TEST(AuthThrottle, TheRightTokenCostsNothingAndForgivesNothing) {
   }
   EXPECT_EQ(guesses.sources(), 0u);
   for (int i = 0; i < 3; ++i) guesses.came(guesser, Instant{});
-  EXPECT_EQ(guesses.came(guesser, Instant{}), 400ms) << "as long as for a wrong one";
+  EXPECT_EQ(guesses.came(guesser, Instant{}), 400ms) << "delayed like a wrong token";
   guesses.right(guesser);
-  EXPECT_EQ(guesses.came(guesser, Instant{}), 400ms) << "the three wrong ones are still known";
+  EXPECT_EQ(guesses.came(guesser, Instant{}), 400ms) << "the three failures still count";
 }
 
-// Else a thousand connections at once were a thousand free tries.
-TEST(AuthThrottle, ThoseThatWaitCountAsWrong) {
+// Otherwise a thousand parallel connections would get a thousand undelayed attempts.
+TEST(AuthThrottle, PendingAttemptsCountAsFailures) {
   AuthThrottle guesses;
   Duration sum{};
   for (int i = 0; i < 64; ++i) sum += guesses.came(guesser, Instant{});
   EXPECT_GT(sum, 56 * AuthThrottle::longest_wait);
 }
 
-TEST(AuthThrottle, AreForgottenOneByOne) {
+TEST(AuthThrottle, FailuresExpireOneAtATime) {
   AuthThrottle guesses;
   for (int i = 0; i < 4; ++i) guesses.came(guesser, Instant{});
-  EXPECT_EQ(guesses.came(guesser, Instant{} + 25s), 200ms) << "of four, two are forgotten";
-  EXPECT_EQ(guesses.came(guesser, Instant{} + 35s), 200ms) << "of three, one more";
+  EXPECT_EQ(guesses.came(guesser, Instant{} + 25s), 200ms) << "two of four failures have expired";
+  EXPECT_EQ(guesses.came(guesser, Instant{} + 35s), 200ms) << "one more of three has expired";
   EXPECT_EQ(guesses.came(guesser, Instant{} + 24h), 0ms);
 }
 
-TEST(AuthThrottle, WaitsKeepToTheServersBound) {
+TEST(AuthThrottle, DelayRespectsConfiguredMaximum) {
   AuthThrottle guesses(1s);
   Duration longest{};
   for (int i = 0; i < 20; ++i) longest = std::max(longest, guesses.came(guesser, Instant{}));
   EXPECT_EQ(longest, 1s);
 }
 
-// One machine can have 2^64 IPv6 addresses; and an IPv4 address may come mapped.
-TEST(AuthThrottle, ASourceIsANetworkOfOneMachine) {
+// One machine can have 2^64 IPv6 addresses, and an IPv4 address may be IPv4-mapped.
+TEST(AuthThrottle, GroupsAddressesOfOneMachine) {
   AuthThrottle guesses;
   EXPECT_EQ(guesses.came(v6(1, 1), Instant{}), 0ms);
   EXPECT_EQ(guesses.came(v6(1, 2), Instant{}), 100ms);
@@ -91,19 +91,19 @@ TEST(AuthThrottle, ASourceIsANetworkOfOneMachine) {
   EXPECT_EQ(guesses.came(IpAddress(mapped), Instant{}), 100ms);
 }
 
-TEST(AuthThrottle, TheTableIsBounded) {
+TEST(AuthThrottle, SourceTableIsBounded) {
   AuthThrottle guesses;
   Instant now{};
   guesses.came(guesser, now);
   for (std::size_t i = 0; i < 2 * AuthThrottle::sources_max; ++i) {
     now += 1ms;
     guesses.came(numbered_address(i), now);
-    EXPECT_EQ(guesses.came(other, now) == 0ms, i == 0) << "who goes on is not forgotten";
+    EXPECT_EQ(guesses.came(other, now) == 0ms, i == 0) << "an active source is not evicted";
   }
   EXPECT_EQ(guesses.sources(), AuthThrottle::sources_max);
-  EXPECT_EQ(guesses.came(guesser, now), 0ms) << "the one that was quiet for longest is";
+  EXPECT_EQ(guesses.came(guesser, now), 0ms) << "the least recently seen source is evicted";
   guesses.came(numbered_address(1'000'000), now + 10min);
-  EXPECT_EQ(guesses.sources(), 1u) << "all others are forgotten by time";
+  EXPECT_EQ(guesses.sources(), 1u) << "all other sources have expired";
 }
 
 }  // namespace

@@ -52,21 +52,21 @@ TEST(Fields, AreWrittenSortedByKey) {
             "Weight\x01"s);
 }
 
-TEST(Fields, AreReadByKeyOrInTheOrderOfTheirDeclaration) {
+TEST(Fields, AreReadByKeyOrInDeclarationOrder) {
   const auto by_key =
       decode_as<Crate>(as_bytes("\x82\xa5"
                                 "Label\xa1x\xa5"
                                 "Other\x93\x01\x02\x03"s));
   ASSERT_TRUE(by_key);
   EXPECT_EQ(by_key->label, "x");
-  EXPECT_EQ(by_key->weight, 7) << "what is missing stays as it was";
+  EXPECT_EQ(by_key->weight, 7) << "an absent field keeps its value";
   const auto in_order = decode_as<Crate>(as_bytes("\x92\x05\xa1y"s));
   ASSERT_TRUE(in_order);
   EXPECT_EQ(in_order->weight, 5);
   EXPECT_EQ(in_order->label, "y");
 }
 
-TEST(Fields, MessagesStandInMessages) {
+TEST(Fields, NestedMessagesRoundTrip) {
   const Truck truck{.crates = {{.label = "a", .weight = 1, .bytes = "", .parts = {"p", "q"}}, {}},
                     .stops = {{"east", 1}, {"west", 2}}};
   const std::string bytes = written(truck);
@@ -78,7 +78,7 @@ TEST(Fields, MessagesStandInMessages) {
   EXPECT_EQ(again->stops, truck.stops);
 }
 
-TEST(Fields, ErrorsSayWhatAndWhere) {
+TEST(Fields, ErrorsNameFormAndField) {
   const auto wrong =
       decode_as<Crate>(as_bytes("\x81\xa5"
                                 "Label\x05"s));
@@ -92,8 +92,8 @@ TEST(Fields, ErrorsSayWhatAndWhere) {
   EXPECT_EQ(large.error().fault, WireFault::out_of_range);
 }
 
-// A list that announces more than there is costs what there is.
-TEST(Fields, WhatIsAnnouncedIsNotBelieved) {
+// Memory use depends on the actual input, not on a list's declared length.
+TEST(Fields, DeclaredLengthIsNotTrusted) {
   EXPECT_FALSE(decode_as<Truck>(as_bytes("\x91\xdd\xff\xff\xff\xff"s)));
   EXPECT_FALSE(decode_as<Truck>(as_bytes("\x92\x90\xdf\xff\xff\xff\xff\xa1x\x01"s)));
 }

@@ -19,7 +19,7 @@ Outcome feed(std::string_view body, std::size_t piece) {
   MembersDecoder decoder;
   Outcome outcome;
   while (!body.empty() && outcome.good && !decoder.complete()) {
-    const std::string copy(body.substr(0, piece));  // nothing may point into it later
+    const std::string copy(body.substr(0, piece));  // the decoder must not keep pointers into it
     Bytes chunk = as_bytes(copy);
     outcome.good =
         decoder
@@ -48,7 +48,7 @@ std::string body_of(std::size_t members) {
   return body;
 }
 
-TEST(MembersDecoder, AnyCutGivesTheSame) {
+TEST(MembersDecoder, ResultIsIndependentOfChunkSize) {
   for (const std::size_t count : {0, 1, 3, 15, 16, 40, 70'000}) {
     const std::string body = body_of(count) + "next";
     for (const std::size_t piece : {1, 2, 7, 1000, 1 << 24}) {
@@ -64,7 +64,7 @@ TEST(MembersDecoder, AnyCutGivesTheSame) {
   }
 }
 
-TEST(MembersDecoder, OtherKeysAndNil) {
+TEST(MembersDecoder, AcceptsOtherKeysAndNil) {
   using namespace std::string_literals;
   for (const std::string& body :
        {"\x80"s, "\xc0"s, "\x81\xa7Members\xc0"s, "\x82\xa5Other\x93\x01\x02\x03\xa7Members\x90"s,
@@ -76,14 +76,14 @@ TEST(MembersDecoder, OtherKeysAndNil) {
   }
 }
 
-TEST(MembersDecoder, RefusesWhatIsNoList) {
+TEST(MembersDecoder, RejectsMalformedLists) {
   using namespace std::string_literals;
   for (const std::string& body : {"\x05"s, "\xc1"s, "\x81\x05\x90"s, "\x81\xa7Members\x05"s,
                                   "\x81\xa7Members\x91\x05"s, "\x81\xa7Members\x91\xc1"s}) {
     EXPECT_FALSE(feed(body, 1).good) << body;
     EXPECT_FALSE(feed(body, 100).good) << body;
   }
-  // Four billion members are announced: nothing is reserved for them, and one too long is an error.
+  // Four billion members are declared: nothing is reserved, and an oversized member is an error.
   const std::string longest(MembersDecoder::value_bytes_max + 1, 'x');
   EXPECT_FALSE(
       feed("\x81\xa7Members\xdd\xff\xff\xff\xff\xdb\x00\x02\x00\x00"s + longest, 9999).good);

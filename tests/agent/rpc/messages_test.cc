@@ -15,7 +15,7 @@ namespace {
 
 using cli::from_hex;
 
-// The values of a stream, cut where they end.
+// Splits a stream into its msgpack values.
 std::vector<std::string> values_of(std::string_view stream) {
   std::vector<std::string> values;
   while (!stream.empty()) {
@@ -45,8 +45,8 @@ void expect_round_trip(const std::string& bytes) {
   EXPECT_EQ(nlohmann::json::from_msgpack(encoded(request)), nlohmann::json::from_msgpack(bytes));
 }
 
-// Every request that a real CLI sent is decoded and written again with the same content.
-TEST(RpcMessages, RecordedRequestsThereAndBack) {
+// Every request recorded from Serf's CLI is decoded and re-encoded with the same content.
+TEST(RpcMessages, RecordedRequestsRoundTrip) {
   std::ifstream file(STARLING_SOURCE_DIR "/tests/vectors/serf-rpc.json");
   const nlohmann::json all = nlohmann::json::parse(file);
   std::map<std::string, int> seen;
@@ -97,8 +97,8 @@ TEST(RpcMessages, RecordedRequestsThereAndBack) {
   }
 }
 
-// Member lists and statistics of real agents are decoded and written again.
-TEST(RpcMessages, RecordedBodiesThereAndBack) {
+// Member lists and statistics recorded from Serf agents are decoded and re-encoded.
+TEST(RpcMessages, RecordedResponseBodiesRoundTrip) {
   std::ifstream file(STARLING_SOURCE_DIR "/tests/vectors/serf-rpc.json");
   const nlohmann::json all = nlohmann::json::parse(file);
   int lists = 0;
@@ -152,8 +152,8 @@ TEST(RpcMessages, RecordedBodiesThereAndBack) {
   EXPECT_GT(outcomes, 5);
 }
 
-// What clients and agents of any release send each other, to the byte.
-TEST(RpcMessages, BytesStayAsTheyAre) {
+// Pins the encoding, which clients and agents of all releases must share.
+TEST(RpcMessages, EncodingIsStable) {
   const std::vector<std::pair<std::string, std::string>> all{
       {encoded(RequestHeader{.command = "stop", .sequence = 300}),
        "82a7436f6d6d616e64a473746f70a3536571cd012c"},
@@ -245,8 +245,7 @@ TEST(RpcMessages, BytesStayAsTheyAre) {
   for (const auto& [message, bytes] : all) EXPECT_EQ(message, from_hex(bytes)) << bytes;
 }
 
-// A list that is written member by member is the same as the list of an event record.
-TEST(RpcMessages, ListsAreWrittenInPieces) {
+TEST(RpcMessages, IncrementalListMatchesRecordList) {
   const Tags tags{{"role", "web"}, {"dc", "east"}};
   const std::string encoded_tags = encode_tags(tags);
   const Endpoint endpoint{IpAddress::v4(127, 0, 0, 1), 7946};
@@ -270,7 +269,7 @@ TEST(RpcMessages, ListsAreWrittenInPieces) {
             nlohmann::json::from_msgpack(encoded(record))["Members"]);
 }
 
-TEST(RpcMessages, RequestsOfOurOwnThereAndBack) {
+TEST(RpcMessages, ExtensionRequestsRoundTrip) {
   const HostMemberRequest host{.name = "n", .tags = {{"a", "b"}}, .advertise = "10.0.0.1"};
   HostMemberRequest host_again;
   ASSERT_TRUE(decode_into(as_bytes(encoded(host)), host_again));
@@ -289,7 +288,7 @@ TEST(RpcMessages, RequestsOfOurOwnThereAndBack) {
   EXPECT_FALSE(decode_into(as_bytes("\x81\xa4Name\x05"), unhost));
 }
 
-TEST(RpcMessages, HeaderKeepsWhatIsMissing) {
+TEST(RpcMessages, HeaderKeepsAbsentFields) {
   RequestHeader header{.command = "members", .sequence = 77};
   ASSERT_TRUE(decode_into(as_bytes("\x81\xa5"
                                    "Extra\x01"),

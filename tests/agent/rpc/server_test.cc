@@ -18,7 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Sends events after a while, if told so.
+// Optionally delays the completion of send_event().
 struct SlowBackend : SmallBackend {
   EventLoop& loop;
   Duration event_takes{};
@@ -30,12 +30,12 @@ struct SlowBackend : SmallBackend {
   }
 };
 
-// Cuts off nobody: a test may stand still for a while. Those that are about a bound set it.
+// Disables all timeouts, because a test may be descheduled. Tests of a timeout set it explicitly.
 RpcOptions patient(const RpcAccess& access = {}) {
   return {.access = access, .handshake_timeout = {}, .request_timeout = {}, .stall_timeout = {}};
 }
 
-// A server on a loop of its own thread.
+// A server with its event loop on a separate thread.
 struct RpcServerFixture {
   EventLoop loop;
   SlowBackend backend{loop};
@@ -64,12 +64,12 @@ struct RpcServerFixture {
     loop.post([&] { result.set_value(call()); });
     return result.get_future().get();
   }
-  // What was sent to the server before has been read, and answered if it need not wait.
+  // Waits until the server has read earlier input and responded, unless the response is delayed.
   void settle() {
     for (int i = 0; i < 20; ++i) on_loop([] { return true; });
   }
-  // What `look` finds once so much time has passed for the loop. Its timers run in the order of
-  // their times, however late it is: what was due before has been done, and nothing else.
+  // Evaluates `look` on the loop after `time`. Timers run in deadline order even when the loop is
+  // late, so exactly the earlier timers have run by then.
   std::future<std::size_t> look_after(Duration time, std::function<std::size_t()> look) {
     const auto found = std::make_shared<std::promise<std::size_t>>();
     on_loop([&] { return loop.after(time, [look, found] { found->set_value(look()); }); });
@@ -101,7 +101,7 @@ int dial(const RpcServerFixture& f, std::uint32_t source = INADDR_LOOPBACK) {
   return socket;
 }
 
-TEST(RpcServer, ServesClientsSideBySide) {
+TEST(RpcServer, ServesClientsConcurrently) {
   RpcServerFixture f;
   auto first = cli::RpcClient::connect(f.address, "");
   auto second = cli::RpcClient::connect(f.address, "");
@@ -147,7 +147,7 @@ TEST(RpcServer, PublishesToStreams) {
   EXPECT_NE((*record)->body.find("deploy"), std::string::npos);
 }
 
-// So many bytes, or what comes until the server closes.
+// Reads `bytes` bytes, or until the server closes the connection.
 std::string read_some(int socket, std::size_t bytes) {
   timeval most{.tv_sec = 60, .tv_usec = 0};
   setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most);
@@ -161,7 +161,7 @@ std::string read_some(int socket, std::size_t bytes) {
   return got;
 }
 
-TEST(RpcServer, AnswersBeforeItCloses) {
+TEST(RpcServer, RespondsBeforeClosing) {
   RpcServerFixture f;
   const int socket = dial(f);
   const std::string request = cli::from_hex("82a7436f6d6d616e64a76d656d62657273a353657107");
@@ -172,9 +172,9 @@ TEST(RpcServer, AnswersBeforeItCloses) {
             cli::from_hex("82a54572726f72b248616e647368616b65207265717569726564a353657107"));
 }
 
-// As `nc -N` and shell scripts do it: everything is sent and the sending side shut before an answer
-// is read.
-TEST(RpcServer, AnswersAClientThatHalfCloses) {
+// Like `nc -N` and shell scripts, the client sends everything and shuts down its sending side
+// before it reads.
+TEST(RpcServer, RespondsToHalfClosedClient) {
   RpcServerFixture f;
   f.on_loop([&] {
     f.backend.event_takes = 20ms;
@@ -195,7 +195,7 @@ TEST(RpcServer, AnswersAClientThatHalfCloses) {
   EXPECT_EQ(read_some(socket.descriptor(), SIZE_MAX), answers);
 }
 
-TEST(RpcServer, NoticesClientsThatVanish) {
+TEST(RpcServer, EnablesTcpKeepalive) {
   RpcServerFixture f;
   const io::File socket(dial(f));
   int client = -1;
@@ -260,8 +260,8 @@ void send_text(int socket, std::string_view bytes) {
   static_cast<void>(send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL));
 }
 
-// Says this and hears that; the socket. Anew, if the server cuts it off: whoever is held up for
-// longer than that waits has not introduced itself in time.
+// Connects, sends `request` and expects `response`. Returns the socket. Retries if the server
+// disconnects, because a descheduled test can miss the handshake timeout.
 int introduce(const RpcServerFixture& f, const std::string& says, const std::string& hears) {
   for (int tries = 0; tries < 10; ++tries) {
     const int socket = dial(f);
@@ -269,11 +269,11 @@ int introduce(const RpcServerFixture& f, const std::string& says, const std::str
     if (read_some(socket, hears.size()) == hears) return socket;
     close(socket);
   }
-  ADD_FAILURE() << "it is always cut off";
+  ADD_FAILURE() << "the server disconnected every attempt";
   return -1;
 }
 
-TEST(RpcServer, CutsOffWhoDoesNotIntroduceItself) {
+TEST(RpcServer, DisconnectsClientWithoutHandshake) {
   RpcServerFixture f({.handshake_timeout = 300ms});
   std::string welcome;
   append(welcome, ResponseHeader{.error = "", .sequence = 1});
@@ -286,7 +286,7 @@ TEST(RpcServer, CutsOffWhoDoesNotIntroduceItself) {
 
 const RpcAccess with_token{.token = "secret"};
 
-// What a client says that shakes hands and shows a token, and what it hears, in Serf's words.
+// The handshake and auth requests of a client, and the responses as Serf words them.
 std::string showing(std::string_view token) {
   std::string bytes = greeting();
   append(bytes, RequestHeader{.command = "auth", .sequence = 2});
@@ -302,7 +302,7 @@ std::string answers_to_token(std::string_view error) {
 const std::string token_refused = answers_to_token("Invalid authentication token");
 const std::string let_in = answers_to_token("");
 
-TEST(RpcServer, WithATokenAHandshakeIsNotEnough) {
+TEST(RpcServer, DisconnectsUnauthenticatedClientIfTokenIsRequired) {
   RpcServerFixture f({.access = with_token, .handshake_timeout = 300ms});
   const int greeted = dial(f);
   send_text(greeted, greeting());
@@ -313,7 +313,7 @@ TEST(RpcServer, WithATokenAHandshakeIsNotEnough) {
   close(shown);
 }
 
-// From `source`; the socket.
+// Connects from `source` and sends the token. Returns the socket.
 int show(const RpcServerFixture& f, std::string_view token,
          std::uint32_t source = INADDR_LOOPBACK) {
   const int socket = dial(f, source);
@@ -321,11 +321,11 @@ int show(const RpcServerFixture& f, std::string_view token,
   return socket;
 }
 
-TEST(RpcServer, GuessesOfTokensAreSlowed) {
+TEST(RpcServer, WrongTokensAreThrottled) {
   RpcServerFixture f(patient(with_token));
   f.count_wrong_tokens();
   const Instant begun = EventLoop::now();
-  // Whoever was held up for so long that a guess was forgotten may have waited less.
+  // If the test was descheduled until a failure expired, the delay may be shorter.
   const auto waited = [&](Instant since, Duration least) {
     const Instant now = EventLoop::now();
     return now - since >= least || now - begun >= AuthThrottle::forgotten_after;
@@ -338,11 +338,11 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
     auto compared = f.look_after(wait, [&] { return f.wrong_tokens; });
     EXPECT_EQ(read_some(socket, token_refused.size()), token_refused);
     EXPECT_TRUE(waited(start, wait));
-    EXPECT_EQ(compared.get(), ++guesses) << "it waits no longer either";
+    EXPECT_EQ(compared.get(), ++guesses) << "the delay is no longer than expected";
     close(socket);
   }
-  // The loop does not wait, and another source does not either: it is let in before the guess is
-  // refused. Unless something held it up for as long as that takes.
+  // Neither the loop nor other sources are delayed: another source is authenticated before the
+  // guess is rejected. Retries in case the test was descheduled.
   bool at_once = false;
   for (int tries = 0; tries < 5 && !at_once; ++tries) {
     const int guess = show(f, "guess"), good = show(f, "secret", INADDR_LOOPBACK + 1);
@@ -354,7 +354,7 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
     close(good);
   }
   EXPECT_TRUE(at_once);
-  // Nor is the right token from there refused: it waits as long as a guess.
+  // A correct token from the throttled source is accepted, after the same delay.
   const Instant start = EventLoop::now();
   const int late = show(f, "secret");
   EXPECT_EQ(read_some(late, let_in.size()), let_in);
@@ -362,9 +362,9 @@ TEST(RpcServer, GuessesOfTokensAreSlowed) {
   close(late);
 }
 
-// The token of a client that does not wait for the answer is not compared, and its next connection
-// waits longer; a client that dials often at once waits in all of them.
-TEST(RpcServer, NeitherHangingUpNorManyConnectionsMakeGuessesFaster) {
+// If a client disconnects early, its token is not compared and its next attempt is delayed further.
+// Parallel connections are all delayed.
+TEST(RpcServer, ReconnectsAndParallelConnectionsDoNotBypassThrottle) {
   RpcServerFixture f(patient(with_token));
   f.count_wrong_tokens();
   auto compared = f.look_after(2s, [&] { return f.wrong_tokens; });
@@ -382,12 +382,11 @@ TEST(RpcServer, NeitherHangingUpNorManyConnectionsMakeGuessesFaster) {
   EXPECT_LE(compared.get(), 7u) << "0, 0.1, 0.2, 0.4, 0.8 and 1.6 s";
   f.settle();
   EXPECT_LE(f.on_loop([&] { return f.server->clients(); }), held.size())
-      << "those that hung up hold no places";
+      << "disconnected clients do not count toward the limit";
   for (const int socket : held) close(socket);
 }
 
-// The time to introduce oneself is longer than any wait.
-TEST(RpcServer, WaitsForTokensKeepToTheTimeForHandshakes) {
+TEST(RpcServer, ThrottleDelayStaysWithinHandshakeTimeout) {
   RpcServerFixture f({.access = with_token, .handshake_timeout = 600ms});
   std::vector<int> sockets;
   for (int i = 0; i < 8; ++i) sockets.push_back(show(f, "guess"));
@@ -398,14 +397,14 @@ TEST(RpcServer, WaitsForTokensKeepToTheTimeForHandshakes) {
   for (const int socket : sockets) close(socket);
 }
 
-// A byte now and then does not help: the whole request has one time.
-TEST(RpcServer, CutsOffARequestThatDripsIn) {
+// The timeout covers the whole request, so trickling bytes does not extend it.
+TEST(RpcServer, DisconnectsClientThatTricklesARequest) {
   RpcServerFixture f({.handshake_timeout = {}, .request_timeout = 400ms});
   const int slow = dial(f);
   send_text(slow, greeting());
   std::string request;
   append(request, RequestHeader{.command = "event", .sequence = 2});
-  // It would take a minute.
+  // Sending it would take a minute.
   append(request, EventRequest{.name = "x", .payload = std::string(600, 'x'), .coalesce = false});
   bool closed = false;
   for (std::size_t i = 0; i + 1 < request.size() && !closed; ++i) {
@@ -416,8 +415,8 @@ TEST(RpcServer, CutsOffARequestThatDripsIn) {
   close(slow);
 }
 
-// Is always in the middle of some request for a second and a half, but finishes each in a tenth of
-// one; false: the server closed the connection.
+// Keeps some request incomplete for 1.5 s, but completes each within 100 ms. Returns false if the
+// server closed the connection.
 bool talks_steadily(const RpcServerFixture& f) {
   const int steady = dial(f);
   std::string request;
@@ -434,15 +433,15 @@ bool talks_steadily(const RpcServerFixture& f) {
   return !closed;
 }
 
-TEST(RpcServer, ASteadyClientIsNeverInTheMiddleForLong) {
+TEST(RpcServer, RequestTimeoutRestartsForEachRequest) {
   RpcServerFixture f({.handshake_timeout = {}, .request_timeout = 800ms});
-  // One that is held up for longer than that is cut off, and rightly so.
+  // Retries, because a descheduled client is correctly disconnected.
   bool left_alone = false;
   for (int tries = 0; tries < 5 && !left_alone; ++tries) left_alone = talks_steadily(f);
   EXPECT_TRUE(left_alone);
 }
 
-TEST(RpcServer, CutsOffWhoTakesNothing) {
+TEST(RpcServer, DisconnectsClientThatDoesNotRead) {
   RpcServerFixture f({.handshake_timeout = {}, .request_timeout = {}, .stall_timeout = 500ms});
   f.on_loop([&] {
     for (std::size_t i = 0; i < 100'000; ++i) {
@@ -459,7 +458,7 @@ TEST(RpcServer, CutsOffWhoTakesNothing) {
   close(stalled);
 }
 
-TEST(RpcServer, ZeroIsNever) {
+TEST(RpcServer, ZeroDisablesTimeouts) {
   RpcServerFixture f(patient());
   const int silent = dial(f);
   send_text(silent, greeting().substr(0, 5));
@@ -467,7 +466,7 @@ TEST(RpcServer, ZeroIsNever) {
   close(silent);
 }
 
-TEST(RpcServer, ListenErrorsSayWhere) {
+TEST(RpcServer, ListenErrorsIncludeAddress) {
   RpcServerFixture f;
   EventLoop loop;
   EXPECT_EQ(RpcServer::listen(f.address, loop, f.backend, {}).error(),

@@ -14,8 +14,8 @@ namespace {
 
 using cli::from_hex;
 
-// Raw conversations with a real agent whose answers do not depend on its members.
-TEST(RpcSession, RecordedConversations) {
+// Exchanges recorded from a Serf agent, whose responses do not depend on its members.
+TEST(RpcSession, MatchesRecordedSerfExchanges) {
   std::ifstream file(STARLING_SOURCE_DIR "/tests/vectors/serf-rpc.json");
   const nlohmann::json all = nlohmann::json::parse(file);
   int played = 0;
@@ -46,8 +46,8 @@ TEST(RpcSession, RecordedConversations) {
   EXPECT_EQ(played, 11);
 }
 
-// The outcome of a change of keys follows beside an error, too.
-TEST(RpcSession, KeysOfTheCluster) {
+// The outcome of a key change is sent even with an error.
+TEST(RpcSession, KeyCommandsReturnOutcome) {
   RpcSessionFixture f;
   f.greet();
   std::uint64_t sequence = 5;
@@ -69,8 +69,8 @@ TEST(RpcSession, KeysOfTheCluster) {
   EXPECT_EQ(f.ask(request), answer);
 }
 
-// The same bytes one at a time give the same answers.
-TEST(RpcSession, HalfRequestsWait) {
+// Sending one byte at a time produces the same responses.
+TEST(RpcSession, PartialRequestsAreBuffered) {
   RpcSessionFixture f;
   std::string bytes;
   append(bytes, RequestHeader{.command = "handshake", .sequence = 1});
@@ -83,7 +83,7 @@ TEST(RpcSession, HalfRequestsWait) {
   EXPECT_EQ(f.asked, std::vector<std::string>{"event x"});
 }
 
-TEST(RpcSession, CoordinatesAreThereOrNot) {
+TEST(RpcSession, GetCoordinateHandlesKnownAndUnknownMembers) {
   RpcSessionFixture f;
   f.greet();
   std::string known, unknown;
@@ -93,7 +93,7 @@ TEST(RpcSession, CoordinatesAreThereOrNot) {
   EXPECT_EQ(f.request("get-coordinate", CoordinateRequest{.node = "x"}), header("", 9) + unknown);
 }
 
-TEST(RpcSession, ExplainsAMemberOrSaysWhyNot) {
+TEST(RpcSession, ExplainReturnsDetailsOrError) {
   RpcSessionFixture f;
   f.greet();
   std::string known, unknown;
@@ -104,7 +104,7 @@ TEST(RpcSession, ExplainsAMemberOrSaysWhyNot) {
             header("no such member", 9) + unknown);
 }
 
-TEST(RpcSession, TracesAnEventOrSaysWhyNot) {
+TEST(RpcSession, TraceEventReturnsTraceOrError) {
   RpcSessionFixture f;
   f.greet();
   std::string known, unknown;
@@ -116,7 +116,7 @@ TEST(RpcSession, TracesAnEventOrSaysWhyNot) {
             header("no such event", 9) + unknown);
 }
 
-TEST(RpcSession, ReadsTheMapOrSaysWhyNot) {
+TEST(RpcSession, KvGetReturnsEntryOrError) {
   RpcSessionFixture f;
   f.greet();
   std::string known, unknown;
@@ -152,13 +152,13 @@ TEST(RpcSession, RequestsWaitForThePendingOne) {
   std::string expected = header("", 1);
   append(expected, JoinAnswer{1});
   EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"})
-      << "who brings an answer must not get the next request inside the same call";
+      << "the next request must not start inside the completion callback";
   EXPECT_EQ(f.take(), expected);
   EXPECT_EQ(f.take(), header("", 2));
   EXPECT_EQ(f.asked.back(), "event e");
 }
 
-TEST(RpcSession, AnswersWhatWasAskedBeforeTheClientStoppedSending) {
+TEST(RpcSession, CompletesRequestsAfterInputEnds) {
   RpcSessionFixture f;
   f.greet();
   f.request("join", JoinRequest{.existing = {"a"}, .replay = false}, 1);
@@ -172,7 +172,7 @@ TEST(RpcSession, AnswersWhatWasAskedBeforeTheClientStoppedSending) {
   EXPECT_TRUE(f.session->closing());
 }
 
-TEST(RpcSession, ClientMayGoBeforeItsAnswer) {
+TEST(RpcSession, ClientMayDisconnectBeforeResponse) {
   RpcSessionFixture f;
   f.greet();
   f.request("join", JoinRequest{.existing = {"a"}, .replay = false});
@@ -180,8 +180,8 @@ TEST(RpcSession, ClientMayGoBeforeItsAnswer) {
   f.pending.at(0)();
 }
 
-// A refused request's body is read as a header: two answers, as from a real agent.
-TEST(RpcSession, Authentication) {
+// A rejected request's body is read as a header, which yields two responses, as in Serf.
+TEST(RpcSession, RequiresValidTokenBeforeCommands) {
   RpcSessionFixture f;
   f.access.token = "secret";
   f.greet();
@@ -195,7 +195,7 @@ TEST(RpcSession, Authentication) {
             header("", 9));
 }
 
-TEST(RpcSession, Streams) {
+TEST(RpcSession, StreamDeliversMatchingEventsUntilStopped) {
   RpcSessionFixture f;
   f.greet();
   EXPECT_EQ(f.request("stream", StreamRequest{.type = "nonsense"}),
@@ -230,7 +230,7 @@ std::string query_record(const QueryRecord& record, std::uint64_t sequence) {
   return bytes;
 }
 
-TEST(RpcSession, QueriesBringRecordsUntilTheyAreDone) {
+TEST(RpcSession, QuerySendsRecordsUntilDone) {
   RpcSessionFixture f;
   f.greet();
   EXPECT_EQ(
@@ -249,7 +249,7 @@ TEST(RpcSession, QueriesBringRecordsUntilTheyAreDone) {
   EXPECT_EQ(f.asked, (std::vector<std::string>{"query load", "query refused"}));
 }
 
-TEST(RpcSession, QueriesOfAClientThatGoesAreForgotten) {
+TEST(RpcSession, DisconnectCancelsOpenQueries) {
   RpcSessionFixture f;
   f.greet();
   f.request("query", QueryRequest{.name = "load", .payload = {}, .nodes = {}, .tags = {}}, 5);
@@ -259,7 +259,7 @@ TEST(RpcSession, QueriesOfAClientThatGoesAreForgotten) {
   f.queries[0].on_done();
 }
 
-TEST(RpcSession, QueriesInStreamsMayBeAnsweredUntilTheirDeadline) {
+TEST(RpcSession, StreamedQueryAcceptsResponsesUntilDeadline) {
   RpcSessionFixture f;
   f.greet();
   f.request("stream", StreamRequest{.type = "query:load"}, 10);
@@ -271,7 +271,7 @@ TEST(RpcSession, QueriesInStreamsMayBeAnsweredUntilTheirDeadline) {
   event.query = 41;
   event.deadline = EventLoop::now() + std::chrono::minutes(1);
   f.session->publish(event, false);
-  // As recorded of a real agent, but for the name.
+  // As recorded from a Serf agent, except for the name.
   EXPECT_EQ(f.take(), header("", 10) + from_hex("85a54576656e74a57175657279a2494401a54c54696d6509a4"
                                                 "4e616d65a46c6f6164a75061796c6f6164c402713f"));
   EXPECT_EQ(f.request("respond", RespondRequest{.id = 1, .payload = "0.4"}, 11), header("", 11));
@@ -288,7 +288,7 @@ TEST(RpcSession, QueriesInStreamsMayBeAnsweredUntilTheirDeadline) {
   EXPECT_EQ(f.take(), "");
 }
 
-TEST(RpcSession, Monitor) {
+TEST(RpcSession, MonitorStreamsLogLinesUntilStopped) {
   RpcSessionFixture f;
   f.greet();
   f.log.info("early");
@@ -320,10 +320,10 @@ TEST(RpcSession, SlowConsumersLoseRecords) {
   EXPECT_TRUE(f.session->busy());
   f.take();
   EXPECT_FALSE(f.session->busy());
-  EXPECT_NE(f.log.ring().back().text.find("records were dropped"), std::string::npos);
+  EXPECT_NE(f.log.ring().back().text.find("Dropped records for slow client"), std::string::npos);
 }
 
-TEST(RpcSession, HostingCommands) {
+TEST(RpcSession, ForwardsHostingCommandsToBackend) {
   RpcSessionFixture f;
   f.greet();
   EXPECT_EQ(
@@ -383,7 +383,7 @@ TEST(RpcSession, StreamsAreBounded) {
   EXPECT_EQ(f.request("stream", StreamRequest{.type = filters}), header("Invalid event filter", 9));
 }
 
-TEST(RpcSession, AFloodOfWrongTokensIsLoggedAFewTimes) {
+TEST(RpcSession, WrongTokenLogLinesAreRateLimited) {
   RpcSessionFixture f;
   LogLimiter limiter;
   f.log.limit_by(&limiter);
@@ -401,7 +401,7 @@ TEST(RpcSession, AFloodOfWrongTokensIsLoggedAFewTimes) {
   EXPECT_LE(f.log.ring().size() - before, (1 + more_seconds) * LogLimiter::refused_lines_max);
 }
 
-TEST(RpcSession, KnowsWhetherARequestIsHalf) {
+TEST(RpcSession, DetectsPartialRequests) {
   RpcSessionFixture f;
   EXPECT_FALSE(f.session->introduced());
   f.greet();
@@ -422,7 +422,7 @@ TEST(RpcSession, KnowsWhetherARequestIsHalf) {
   EXPECT_EQ(f.session->requests_taken(), taken + 1);
 }
 
-TEST(RpcSession, Stats) {
+TEST(RpcSession, StatsReturnsBackendStatistics) {
   RpcSessionFixture f;
   f.greet();
   std::string bytes;

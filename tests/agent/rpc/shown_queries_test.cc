@@ -7,19 +7,19 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(ShownQueries, AreAnsweredUntilTheirDeadline) {
+TEST(ShownQueries, AreFoundUntilTheirDeadline) {
   ShownQueries shown;
   const Instant start{};
   const std::uint64_t first = shown.add(41, start + 1s, start);
   const std::uint64_t again = shown.add(41, start + 1s, start);
-  EXPECT_NE(first, again) << "each stream has a number of its own";
+  EXPECT_NE(first, again) << "each stream assigns its own id";
   EXPECT_EQ(shown.find(first, start + 1s), 41U);
   EXPECT_EQ(shown.find(again, start + 1s), 41U);
   EXPECT_EQ(shown.find(first, start + 2s), std::nullopt);
   EXPECT_EQ(shown.find(99, start), std::nullopt);
 }
 
-TEST(ShownQueries, TheLastAreRemembered) {
+TEST(ShownQueries, OldestIsEvictedAtLimit) {
   ShownQueries shown;
   const Instant start{};
   const std::uint64_t first = shown.add(1, start + 1s, start);

@@ -26,7 +26,7 @@ HandlerEvent ordered_event(std::string topic) {
   return event;
 }
 
-TEST(RpcStreams, ShowTheSameEventAsItWasAskedFor) {
+TEST(RpcStreams, RecordFormatDependsOnFilter) {
   StreamsFixture f;
   EXPECT_EQ(f.streams.open(1, parse_event_filters("user")), "");
   EXPECT_EQ(f.streams.open(2, parse_event_filters("ordered:web")), "");
@@ -44,11 +44,11 @@ TEST(RpcStreams, ShowTheSameEventAsItWasAskedFor) {
   EXPECT_EQ(f.shown, std::vector<std::string>{"2 gap"});
 }
 
-TEST(RpcStreams, ShowChangesOfTheMapBelowAPrefix) {
+TEST(RpcStreams, DeliverKvChangesUnderPrefix) {
   StreamsFixture f;
   EXPECT_EQ(f.streams.open(1, parse_event_filters("kv:web/")), "");
   EXPECT_EQ(f.streams.open(2, parse_event_filters("kv")), "");
-  EXPECT_EQ(f.streams.open(3, parse_event_filters("*")), "") << "Serf's events";
+  EXPECT_EQ(f.streams.open(3, parse_event_filters("*")), "") << "matches only Serf's events";
   f.streams.publish(KvChange{.key = "web/limit", .value = "20", .writer = "a", .id = 5});
   EXPECT_EQ(f.shown, (std::vector<std::string>{"1 kv", "2 kv"}));
   f.shown.clear();
@@ -56,8 +56,8 @@ TEST(RpcStreams, ShowChangesOfTheMapBelowAPrefix) {
   EXPECT_EQ(f.shown, std::vector<std::string>{"2 kv"});
 }
 
-// Serf's own streams drop what finds no room; who follows a topic would not notice.
-TEST(RpcStreams, KnowWhenSomebodyHasMissedWhatHeReliesOn) {
+// Serf's streams drop records silently when full, which a topic subscriber must not suffer.
+TEST(RpcStreams, ReportGapsOnlyForOrderedStreams) {
   StreamsFixture f;
   f.has_space = false;
   f.streams.open(1, parse_event_filters("user"));
@@ -68,14 +68,14 @@ TEST(RpcStreams, KnowWhenSomebodyHasMissedWhatHeReliesOn) {
   EXPECT_TRUE(f.streams.has_gaps());
 }
 
-TEST(RpcStreams, RefuseInSerfsWords) {
+TEST(RpcStreams, RejectWithSerfErrorTexts) {
   StreamsFixture f;
   EXPECT_EQ(f.streams.open(1, parse_event_filters("nonsense")), "Invalid event filter");
   EXPECT_EQ(f.streams.open(1, parse_event_filters("*")), "");
   EXPECT_EQ(f.streams.open(1, parse_event_filters("*")), "Stream with given sequence exists");
 }
 
-TEST(RpcStreams, RememberTheQueriesThatTheyHaveShown) {
+TEST(RpcStreams, MapStreamedQueryIds) {
   StreamsFixture f;
   f.streams.open(1, parse_event_filters("query"));
   HandlerEvent query;

@@ -12,7 +12,7 @@
 namespace starling::agent {
 namespace {
 
-// While it lives no file may grow beyond `bytes`: every write further fails, as on a full disk.
+// While in scope, writes that would grow a file beyond `bytes` fail, as on a full disk.
 class FileSizeLimit {
  public:
   explicit FileSizeLimit(rlim_t bytes) {
@@ -52,8 +52,8 @@ TEST(SnapshotFile, IsCreatedAndAppendedTo) {
   EXPECT_EQ(refused.error(), "open " + directory.path("no/such") + ": no such file or directory");
 }
 
-// After a crash at any byte the file goes on with whole lines.
-TEST(SnapshotFile, CutAtAnyByteGoesOn) {
+// After a crash at any byte, the file continues with complete lines.
+TEST(SnapshotFile, AppendsCleanlyAfterTruncationAtAnyByte) {
   const test::TemporaryDirectory directory;
   const std::string text =
       "alive: a 10.0.0.1:7946\nclock: 12\nalive: b 10.0.0.2:7946\nclock: 3456\n";
@@ -68,7 +68,7 @@ TEST(SnapshotFile, CutAtAnyByteGoesOn) {
   }
 }
 
-// What is no snapshot at all is not cut to pieces.
+// A file that is not a snapshot is not truncated.
 TEST(SnapshotFile, LeavesALongLineAlone) {
   const test::TemporaryDirectory directory;
   const std::string line(10'000, 'x');
@@ -77,14 +77,15 @@ TEST(SnapshotFile, LeavesALongLineAlone) {
   EXPECT_EQ(directory.read("s"), line + "\nclock: 5\n");
 }
 
-TEST(SnapshotFile, IsReplacedInOneStep) {
+TEST(SnapshotFile, CompactionReplacesFileAtomically) {
   const test::TemporaryDirectory directory;
   SnapshotFile file = opened(directory.path("s"));
   ASSERT_TRUE(file.append("old\n"));
   ASSERT_TRUE(file.begin_compaction());
   ASSERT_TRUE(file.append_compacted("alive: a 1.1.1.1:1\n"));
   ASSERT_TRUE(file.append("not-alive: b\n"));
-  EXPECT_EQ(directory.read("s"), "old\nnot-alive: b\n") << "the old one until the end";
+  EXPECT_EQ(directory.read("s"), "old\nnot-alive: b\n")
+      << "the old file stays until compaction finishes";
   ASSERT_TRUE(file.finish_compaction());
   EXPECT_EQ(directory.read("s"), "alive: a 1.1.1.1:1\nnot-alive: b\n");
   EXPECT_EQ(file.bytes(), directory.read("s").size());
@@ -98,7 +99,7 @@ TEST(SnapshotFile, IsReplacedInOneStep) {
   EXPECT_FALSE(std::filesystem::exists(directory.path("s.compact")));
 }
 
-TEST(SnapshotFile, AFailedAppendLeavesNothingBehind) {
+TEST(SnapshotFile, FailedAppendIsRolledBack) {
   const test::TemporaryDirectory directory;
   SnapshotFile file = opened(directory.path("s"));
   ASSERT_TRUE(file.append("alive: a 10.0.0.1:7946\n"));
@@ -108,7 +109,7 @@ TEST(SnapshotFile, AFailedAppendLeavesNothingBehind) {
     ASSERT_FALSE(failed);
     EXPECT_EQ(failed.error(), "write " + directory.path("s") + ": file too large");
     EXPECT_EQ(directory.read("s"), "alive: a 10.0.0.1:7946\n");
-    EXPECT_TRUE(file.append("clock: 7\n")) << "what fits is written";
+    EXPECT_TRUE(file.append("clock: 7\n")) << "a line that fits is written";
   }
   EXPECT_TRUE(file.append("clock: 8888888888888888888\n"));
   EXPECT_EQ(directory.read("s"), "alive: a 10.0.0.1:7946\nclock: 7\nclock: 8888888888888888888\n");
@@ -135,7 +136,7 @@ TEST(SnapshotFile, AFailedCompactionLeavesTheOldFile) {
   EXPECT_EQ(directory.read("s"), "clock: 1\nclock: 2\nclock: 3\n");
 }
 
-TEST(SnapshotFile, ALinkStaysALink) {
+TEST(SnapshotFile, CompactionPreservesSymlink) {
   const test::TemporaryDirectory directory;
   directory.write("real", "old\n");
   std::filesystem::create_symlink("real", directory.path("s"));
@@ -152,7 +153,7 @@ TEST(SnapshotFile, AMountedFileIsOverwritten) {
   const std::string path = directory.write("s", "");
   const std::string volume = directory.write("volume", "");
   if (mount(volume.c_str(), path.c_str(), nullptr, MS_BIND, nullptr) != 0) {
-    GTEST_SKIP() << "no right to mount a file";
+    GTEST_SKIP() << "no permission to bind-mount a file";
   }
   {
     SnapshotFile file = opened(path);
@@ -169,13 +170,13 @@ TEST(SnapshotFile, AMountedFileIsOverwritten) {
   EXPECT_FALSE(std::filesystem::exists(path + ".compact"));
 }
 
-// A disk that is really full, where the test may mount one.
-TEST(SnapshotFile, OnAFullDisk) {
+// Uses a real full file system, if the test may mount one.
+TEST(SnapshotFile, StaysValidOnFullDisk) {
   const test::TemporaryDirectory directory;
   const std::string disk = directory.path("disk");
   std::filesystem::create_directory(disk);
   if (mount("starling", disk.c_str(), "tmpfs", 0, "size=64k") != 0) {
-    GTEST_SKIP() << "no right to mount a small file system";
+    GTEST_SKIP() << "no permission to mount a tmpfs";
   }
   {
     SnapshotFile file = opened(disk + "/s");
@@ -187,7 +188,7 @@ TEST(SnapshotFile, OnAFullDisk) {
     const auto failed = file.append(line);
     ASSERT_FALSE(failed);
     EXPECT_EQ(failed.error(), "write " + disk + "/s: no space left on device");
-    // No room for a new one either; the old one stays whole.
+    // There is no space for a new file either; the old one stays intact.
     if (file.begin_compaction()) {
       EXPECT_FALSE(file.append_compacted(std::string(8192, 'x') + "\n"));
     }

@@ -13,8 +13,8 @@ namespace {
 
 using Nodes = std::map<std::string, std::string>;
 
-// What Serf itself recovered from these files.
-TEST(Recovery, AsSerfDoes) {
+// The vectors record Serf's own recovery of these files.
+TEST(Recovery, MatchesSerf) {
   const nlohmann::json& vectors = test::load_vectors("serf.json")["snapshot_recovery"];
   EXPECT_GE(vectors.size(), 10U);
   for (const nlohmann::json& each : vectors) {
@@ -28,7 +28,7 @@ TEST(Recovery, AsSerfDoes) {
   }
 }
 
-TEST(Recovery, OfRealFiles) {
+TEST(Recovery, ReadsFilesWrittenBySerf) {
   const std::string directory = std::string(STARLING_SOURCE_DIR) + "/tests/vectors/";
   auto left = recover_file(directory + "real_a_after_leave.snap", {});
   ASSERT_TRUE(left) << left.error();
@@ -43,7 +43,7 @@ TEST(Recovery, OfRealFiles) {
   EXPECT_TRUE(all_the_same->warnings.empty());
 }
 
-TEST(Recovery, OfNoFileSaysNothing) {
+TEST(Recovery, MissingFileGivesEmptyResult) {
   const test::TemporaryDirectory directory;
   const auto recovered = recover_file(directory.path("none"), {});
   ASSERT_TRUE(recovered);
@@ -53,17 +53,17 @@ TEST(Recovery, OfNoFileSaysNothing) {
   EXPECT_NE(refused.error().find("is a directory"), std::string::npos);
 }
 
-TEST(Recovery, KeepsOurIncarnationOverALeave) {
+TEST(Recovery, KeepsIncarnationAcrossLeave) {
   EXPECT_EQ(recover_text("# starling incarnation: 70\nleave\n").incarnation, 70U);
   EXPECT_EQ(recover_text("# starling incarnation: 70\n# starling incarnation: 6").incarnation, 70U);
-  // Above the half nothing would be left for refutations.
+  // A value above half the range would leave no headroom for refutations.
   const Recovered absurd = recover_text("# starling incarnation: 4294967295\n");
   EXPECT_EQ(absurd.incarnation, 0U);
   EXPECT_EQ(absurd.warnings.size(), 1U);
 }
 
-// A broken disk leaves whole blocks of zeros; each would be four characters of a log line.
-TEST(Recovery, WarnsOfRubbishInShort) {
+// A failing disk leaves blocks of zeros, each of which takes four characters in a log line.
+TEST(Recovery, TruncatesGarbageInWarnings) {
   const Recovered recovered = recover_text(std::string(4000, '\0') + "\nclock: 7\n");
   EXPECT_EQ(recovered.clock, 7U);
   ASSERT_EQ(recovered.warnings.size(), 1U);
@@ -71,10 +71,10 @@ TEST(Recovery, WarnsOfRubbishInShort) {
   EXPECT_TRUE(recovered.warnings[0].ends_with(" and 3936 bytes more")) << recovered.warnings[0];
 }
 
-TEST(Recovery, WarnsOfWhatItSkipsWithinBounds) {
+TEST(Recovery, LimitsWarningsAboutSkippedLines) {
   std::string text = "alive: x\nclock: 1x\nwhat\n";
   EXPECT_EQ(recover_text(text).warnings,
-            (std::vector<std::string>{"no address: \"x\"", "no clock: \"1x\"",
+            (std::vector<std::string>{"missing address: \"x\"", "invalid clock: \"1x\"",
                                       "unrecognized line: \"what\""}));
   for (int i = 0; i < 100; ++i) text += "\n";
   const Recovered many = recover_text(text);
@@ -87,8 +87,8 @@ TEST(Recovery, WarnsOfWhatItSkipsWithinBounds) {
   EXPECT_EQ(recovered.warnings, std::vector<std::string>{"line at byte 0 is too long"});
 }
 
-// A crash may cut the file anywhere: whole lines count, the last one without its end does not.
-TEST(Recovery, OfAFileCutAtAnyByte) {
+// A crash may truncate the file anywhere. Complete lines count; an unterminated one does not.
+TEST(Recovery, IgnoresUnterminatedLineAtAnyCut) {
   const std::string text =
       "alive: node a 10.0.0.1:7946\nclock: 12\nalive: b [fd00::1]:7946\nevent-clock: 345\n"
       "not-alive: node a\n# starling incarnation: 128\nquery-clock: 9\nleave\nclock: 77\n";
@@ -109,14 +109,14 @@ TEST(Recovery, OfAFileCutAtAnyByte) {
   }
 }
 
-TEST(Recovery, ChoosesAmongMany) {
+TEST(Recovery, SamplesMembersUniformly) {
   std::string text;
   for (int i = 0; i < 5000; ++i) {
     text += "alive: node-" + std::to_string(i) + " 10.0.0.1:" + std::to_string(1 + i) + "\n";
   }
   const Recovered recovered = recover_text(text, {.nodes_max = 100, .seed = 3});
   EXPECT_EQ(recovered.alive, 5000U);
-  ASSERT_EQ(nodes_of(recovered).size(), 100U) << "each once";
+  ASSERT_EQ(nodes_of(recovered).size(), 100U) << "no member is sampled twice";
   int late = 0;
   for (const auto& [name, address] : nodes_of(recovered)) {
     const int number = std::stoi(name.substr(5));

@@ -27,10 +27,10 @@ TEST(SnapshotRejoin, TriesUntilOneAnswers) {
   EngineFixture other("b");
   RejoinFixture f("a");
   const std::string address = format_endpoint(other.engine->transport().bound());
-  f.start({{"a", "127.0.0.1:1"},  // ourselves
+  f.start({{"a", "127.0.0.1:1"},  // the local member
            {"hosted", format_endpoint(f.engine->transport().bound())},
            {"odd", "127.0.0.1:7946\r"},  // not an address
-           {"gone", "127.0.0.1:1"},      // nobody listens
+           {"gone", "127.0.0.1:1"},      // no listener
            {"b", address},
            {"never tried", "127.0.0.1:2"}});
   EXPECT_TRUE(f.run_until([&] { return f.reached && f.joined.size() == 2; }));
@@ -45,7 +45,7 @@ TEST(SnapshotRejoin, TriesUntilOneAnswers) {
   EXPECT_EQ(logged.find("hosted"), std::string::npos);
 }
 
-TEST(SnapshotRejoin, SaysThatNobodyAnswered) {
+TEST(SnapshotRejoin, LogsFailureIfNoMemberResponds) {
   RejoinFixture f("a");
   f.start({{"gone", "127.0.0.1:1"}, {"odd", "nonsense"}});
   EXPECT_TRUE(f.run_until([&] { return f.reached.has_value(); }));
@@ -54,14 +54,14 @@ TEST(SnapshotRejoin, SaysThatNobodyAnswered) {
             std::string::npos);
 }
 
-// A damaged file may have any number of them; the stack must not grow with it.
-TEST(SnapshotRejoin, PassesOverAnyNumberOfThingsThatAreNoAddress) {
+// A corrupt file may contain any number of them; skipping must not grow the stack.
+TEST(SnapshotRejoin, SkipsManyInvalidAddresses) {
   RejoinFixture f("a");
   f.start(std::vector<SnapshotNode>(300'000, {"odd", "nonsense"}));
   EXPECT_EQ(f.reached, false);
 }
 
-TEST(SnapshotRejoin, OfNobodyIsNothing) {
+TEST(SnapshotRejoin, DoesNothingWithoutCandidates) {
   RejoinFixture f("a");
   f.start({{"a", "127.0.0.1:1"}});
   EXPECT_FALSE(f.reached);

@@ -58,7 +58,7 @@ struct SnapshotFixture {
   }
 };
 
-TEST(Snapshot, WritesWhatSerfWrites) {
+TEST(Snapshot, WritesSameLinesAsSerf) {
   SnapshotFixture f;
   f.open();
   f.member(joined("a"));
@@ -78,8 +78,8 @@ TEST(Snapshot, WritesWhatSerfWrites) {
             "clock: 5\nquery-clock: 9\n");
 }
 
-// The numbers come twice a second; what was handled since then must not be handled again.
-TEST(Snapshot, NotesAQueryAtOnce) {
+// Clocks are sampled only twice per second; a query handled since then must not be handled again.
+TEST(Snapshot, RecordsQueryTimeImmediately) {
   SnapshotFixture f;
   f.open();
   f.snapshot->on_query(4);
@@ -88,7 +88,7 @@ TEST(Snapshot, NotesAQueryAtOnce) {
   EXPECT_EQ(f.text(), "# starling incarnation: 64\nquery-clock: 4\n");
 }
 
-TEST(Snapshot, GoesOnWhereItStopped) {
+TEST(Snapshot, ContinuesExistingFile) {
   SnapshotFixture f;
   f.directory.write("s", "alive: x 10.0.0.1:7946\nclock: 5\nevent-clock: 7\nquery-clock: 2\nclo");
   f.open();
@@ -102,8 +102,8 @@ TEST(Snapshot, GoesOnWhereItStopped) {
             "# starling incarnation: 64\n");
 }
 
-// A file of Serf's, and back: what we add to it says nothing to Serf.
-TEST(Snapshot, OfSerfsOwnFileStaysReadableForSerf) {
+// The lines that starling adds to a Serf snapshot are comments or standard records.
+TEST(Snapshot, KeepsSerfFileReadableBySerf) {
   SnapshotFixture f;
   const test::ByteVector real = test::load_vector_file("real_snapshot_rejoin.snap");
   f.directory.write("s", std::string(as_text(real)));
@@ -117,7 +117,7 @@ TEST(Snapshot, OfSerfsOwnFileStaysReadableForSerf) {
   EXPECT_EQ(added, "# starling incarnation: 64\nalive: s1 127.0.0.1:7946\n");
 }
 
-TEST(Snapshot, AfterALeaveOnlyTheClockGoesOn) {
+TEST(Snapshot, WritesOnlyMemberClockAfterLeave) {
   SnapshotFixture f;
   f.open();
   f.member(joined("a"));
@@ -144,12 +144,13 @@ TEST(Snapshot, KeepsABoundAboveEveryIncarnation) {
       f.snapshot->on_numbers(f.numbers);
     }
     f.close();
-    EXPECT_GE(f.recovered().incarnation, highest - 16) << "the next life begins beyond the last";
+    EXPECT_GE(f.recovered().incarnation, highest - 16)
+        << "the next run must start above the previous one";
     EXPECT_LE(f.recovered().incarnation, highest + 128);
   }
 }
 
-TEST(Snapshot, KeepsThePlaceInEachTopic) {
+TEST(Snapshot, StoresPositionOfEachTopic) {
   SnapshotFixture f;
   f.open();
   f.snapshot->on_ordered("web", 7);
@@ -169,7 +170,7 @@ TEST(Snapshot, KeepsThePlaceInEachTopic) {
   EXPECT_EQ(recover_text("# starling topic: x web\n# starling topic: 5\n", {}).warnings.size(), 2u);
 }
 
-TEST(Snapshot, IsWrittenAnewWhenItHasGrownLong) {
+TEST(Snapshot, CompactsWhenFileGrowsTooLarge) {
   SnapshotFixture f;
   f.options.compaction_bytes_min = 2000;
   f.open();
@@ -181,7 +182,7 @@ TEST(Snapshot, IsWrittenAnewWhenItHasGrownLong) {
   }
   f.snapshot->on_user_event(12);
   EXPECT_TRUE(f.wait_for([&] {
-    const std::string text = f.text();  // once: the writer goes on meanwhile
+    const std::string text = f.text();  // read once, because the writer is still running
     return text.size() < 2000 && !f.snapshot->compacting() &&
            text.find("event-clock: 12") != std::string::npos;
   }));
@@ -190,14 +191,15 @@ TEST(Snapshot, IsWrittenAnewWhenItHasGrownLong) {
   EXPECT_EQ(f.recovered().clock, 5U);
   EXPECT_EQ(f.recovered().event_clock, 12U);
   EXPECT_EQ(f.recovered().incarnation, 64U);
-  EXPECT_NE(f.text().find("query-clock: 0"), std::string::npos) << "always all three";
+  EXPECT_NE(f.text().find("query-clock: 0"), std::string::npos)
+      << "compaction writes all three clocks";
 }
 
-// Thousands of rows go in parts; what happens between two parts is right afterwards.
-TEST(Snapshot, StaysRightWhileItIsWrittenAnew) {
+// Thousands of rows are written in batches; changes between batches must be preserved.
+TEST(Snapshot, PreservesChangesMadeDuringCompaction) {
   SnapshotFixture f;
   f.options.compaction_bytes_min = 1;
-  f.options.turn_interval = 1h;  // turns are ours
+  f.options.turn_interval = 1h;  // no ticks while the file is being filled
   f.open();
   Nodes expected;
   std::vector<std::string> names;
@@ -231,14 +233,14 @@ TEST(Snapshot, StaysRightWhileItIsWrittenAnew) {
     }
     return step > 3 && !f.snapshot->compacting();
   }));
-  EXPECT_GT(turns_while_compacting, 3U) << "in parts";
+  EXPECT_GT(turns_while_compacting, 3U) << "compaction must take several batches";
   f.close();
   RecoveryOptions all;
   all.nodes_max = 20'000;
   EXPECT_EQ(nodes_of(recover_text(f.text(), all)), expected);
 }
 
-// Until one of them is reached, the members of the earlier life are not forgotten.
+// Members from the previous run are kept until one of them is reached.
 TEST(Snapshot, KeepsTheEarlierMembersUntilOneIsReached) {
   for (const bool reached : {false, true}) {
     SnapshotFixture f;
@@ -256,7 +258,7 @@ TEST(Snapshot, KeepsTheEarlierMembersUntilOneIsReached) {
   }
 }
 
-// Lines that a full disk has swallowed come back when there is room again.
+// Lines lost to a full disk are restored once space is available.
 TEST(Snapshot, IsRepairedAfterAFullDisk) {
   SnapshotFixture f;
   std::signal(SIGXFSZ, SIG_IGN);
@@ -275,9 +277,9 @@ TEST(Snapshot, IsRepairedAfterAFullDisk) {
   };
   EXPECT_TRUE(
       f.wait_for([&] { return complaints("[ERR] serf: Failed to update snapshot: write ") > 0; }));
-  // It tries on, though nothing new is lost.
+  // Compaction is retried even though no further lines are lost.
   EXPECT_TRUE(f.wait_for([&] { return complaints("Failed to compact snapshot") >= 3; }));
-  EXPECT_EQ(nodes_of(f.recovered()).size(), 1U) << "the file is whole all the while";
+  EXPECT_EQ(nodes_of(f.recovered()).size(), 1U) << "the file must stay valid throughout";
   EXPECT_TRUE(f.recovered().warnings.empty());
   setrlimit(RLIMIT_FSIZE, &before);
   EXPECT_TRUE(f.wait_for([&] { return nodes_of(f.recovered()).size() == 2; }));
@@ -285,7 +287,7 @@ TEST(Snapshot, IsRepairedAfterAFullDisk) {
   f.close();
 }
 
-TEST(Snapshot, ANameThatWouldBreakTheLinesIsLeftOut) {
+TEST(Snapshot, OmitsNamesContainingNewline) {
   SnapshotFixture f;
   f.open();
   f.member(joined("two\nlines"));
@@ -295,16 +297,16 @@ TEST(Snapshot, ANameThatWouldBreakTheLinesIsLeftOut) {
   EXPECT_TRUE(f.recovered().warnings.empty());
 }
 
-// A compaction would put a file in its place.
-TEST(Snapshot, IsNoDevice) {
+// A compaction would replace the device with a file.
+TEST(Snapshot, RejectsDeviceFile) {
   SnapshotFixture f;
   f.options.path = "/dev/zero";
   const auto opened = Snapshot::open(f.loop, f.log, f.members, f.options);
   ASSERT_FALSE(opened);
-  EXPECT_EQ(opened.error(), "failed to open snapshot: /dev/zero is no plain file");
+  EXPECT_EQ(opened.error(), "failed to open snapshot: /dev/zero is not a regular file");
 }
 
-TEST(Snapshot, ForgetsTheQuietestOfTooManyTopics) {
+TEST(Snapshot, EvictsLeastRecentlyActiveTopicAtLimit) {
   SnapshotFixture f;
   f.open();
   for (std::uint64_t id = 1; id <= snapshot_topics_max; ++id) {
@@ -323,7 +325,7 @@ TEST(Snapshot, ForgetsTheQuietestOfTooManyTopics) {
   EXPECT_EQ(kept["new"], 5'001u);
 }
 
-TEST(Snapshot, CannotBeOpened) {
+TEST(Snapshot, ReportsOpenError) {
   SnapshotFixture f;
   f.options.path = f.directory.path("no/such/directory");
   const auto opened = Snapshot::open(f.loop, f.log, f.members, f.options);

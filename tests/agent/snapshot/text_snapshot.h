@@ -1,4 +1,4 @@
-// A snapshot that lies in memory, for tests.
+// An in-memory snapshot for tests.
 #pragma once
 
 #include <algorithm>

@@ -33,7 +33,7 @@ struct WriterFixture {
 
 using Kind = SnapshotReport::Kind;
 
-TEST(SnapshotWriter, CarriesOutInOrderAndBeforeItEnds) {
+TEST(SnapshotWriter, ExecutesAllOperationsInOrderBeforeStopping) {
   WriterFixture f;
   EXPECT_TRUE(f.writer->append("clock: 1\n"));
   EXPECT_TRUE(f.writer->append("clock: 2\n", true));
@@ -55,9 +55,10 @@ TEST(SnapshotWriter, CarriesOutInOrderAndBeforeItEnds) {
   EXPECT_GT(timings.compacting, Duration::zero());
 }
 
-TEST(SnapshotWriter, SaysThatACompactionFailedOnce) {
+TEST(SnapshotWriter, ReportsCompactionFailureOnce) {
   WriterFixture f;
-  std::filesystem::create_directory(f.directory.path("s.compact"));  // in the new file's way
+  // blocks creation of the new file
+  std::filesystem::create_directory(f.directory.path("s.compact"));
   f.writer->begin_compaction();
   f.writer->compact_part("alive: a 1.1.1.1:1\n");
   f.writer->finish_compaction();
@@ -79,7 +80,7 @@ TEST(SnapshotWriter, AbandonsACompaction) {
   EXPECT_FALSE(std::filesystem::exists(f.directory.path("s.compact")));
 }
 
-TEST(SnapshotWriter, RefusesMoreThanItsQueueHolds) {
+TEST(SnapshotWriter, RejectsAppendLargerThanQueue) {
   WriterFixture f;
   EXPECT_FALSE(f.writer->append(std::string(SnapshotWriter::waiting_bytes_max + 1, '#')));
   EXPECT_TRUE(f.writer->append("clock: 1\n"));

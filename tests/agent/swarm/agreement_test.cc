@@ -13,7 +13,7 @@ Snapshot sees(std::uint32_t alive, std::uint32_t failed, int at_ms = 0) {
   return snapshot;
 }
 
-TEST(Agreement, OneView) {
+TEST(Agreement, EqualViewsAgree) {
   const std::vector<Snapshot> engines = {sees(9, 1, 30), sees(9, 1, 10), sees(9, 1, 20)};
   const Agreement all = agreement(engines);
   EXPECT_TRUE(all.agreed());
@@ -23,7 +23,7 @@ TEST(Agreement, OneView) {
   EXPECT_EQ(all.oldest, Instant{} + std::chrono::milliseconds(10));
 }
 
-TEST(Agreement, TheMostCommonView) {
+TEST(Agreement, DisagreementReportsMostCommonView) {
   const std::vector<Snapshot> engines = {sees(10, 0), sees(9, 1), sees(9, 1), sees(8, 2)};
   const Agreement some = agreement(engines);
   EXPECT_FALSE(some.agreed());
@@ -32,7 +32,7 @@ TEST(Agreement, TheMostCommonView) {
   EXPECT_EQ(some.alive, 9u);
 }
 
-TEST(Agreement, TheEndedDoNotCount) {
+TEST(Agreement, IgnoresStoppedEngines) {
   std::vector<Snapshot> engines = {sees(9, 1), sees(10, 0)};
   engines[1].ended = true;
   EXPECT_TRUE(agreement(engines).agreed());
@@ -41,7 +41,7 @@ TEST(Agreement, TheEndedDoNotCount) {
   EXPECT_FALSE(agreement({}).agreed());
 }
 
-TEST(Agreement, LeftIsNotFailed) {
+TEST(Agreement, DistinguishesLeftFromFailed) {
   std::vector<Snapshot> engines = {sees(9, 1), sees(9, 0)};
   engines[1].stats.members_left = 1;
   EXPECT_FALSE(agreement(engines).agreed());

@@ -10,58 +10,62 @@ namespace {
 using Waited = SwarmController::Waited;
 using std::chrono::milliseconds;
 
-TEST(SwarmController, WaitsForWhatIsDoneOrLate) {
+TEST(SwarmController, WaitEndsWhenDoneOrTimedOut) {
   SmallSwarm swarm(small_options());
-  unsigned asked = 0;
-  EXPECT_EQ(swarm.stage().wait({"count", std::chrono::minutes(1)}, [&] { return ++asked == 3; }),
-            Waited::done);
-  EXPECT_EQ(asked, 3u);
+  unsigned calls = 0;
+  EXPECT_EQ(
+      swarm.controller().wait({"count", std::chrono::minutes(1)}, [&] { return ++calls == 3; }),
+      Waited::done);
+  EXPECT_EQ(calls, 3u);
   EXPECT_EQ(swarm.last_doing(), "count");
-  EXPECT_EQ(swarm.stage().wait({"never", milliseconds(1)}, [] { return false; }), Waited::late);
+  EXPECT_EQ(swarm.controller().wait({"never", milliseconds(1)}, [] { return false; }),
+            Waited::timed_out);
   EXPECT_GE(swarm.ticks(), 4u);
 }
 
-TEST(SwarmController, EndsWhenInterrupted) {
+TEST(SwarmController, WaitEndsWhenInterrupted) {
   SmallSwarm swarm(small_options());
   swarm.interrupt();
-  EXPECT_EQ(swarm.stage().wait({"x", std::chrono::hours(1)}, [] { return false; }),
+  EXPECT_EQ(swarm.controller().wait({"x", std::chrono::hours(1)}, [] { return false; }),
             Waited::interrupted);
   EXPECT_TRUE(swarm.result().interrupted);
-  EXPECT_EQ(swarm.stage().wait({"x", std::chrono::hours(1)}, [] { return true; }),
+  EXPECT_EQ(swarm.controller().wait({"x", std::chrono::hours(1)}, [] { return true; }),
             Waited::interrupted);
 }
 
-TEST(SwarmController, EndsWithTheWholeRun) {
+TEST(SwarmController, WaitEndsAtRunTimeout) {
   SwarmOptions options = small_options();
   options.timeout = milliseconds(1);
   SmallSwarm swarm(options);
-  EXPECT_EQ(swarm.stage().wait({"x", std::chrono::hours(1)}, [] { return false; }), Waited::late);
+  EXPECT_EQ(swarm.controller().wait({"x", std::chrono::hours(1)}, [] { return false; }),
+            Waited::timed_out);
 }
 
-TEST(SwarmController, ChoosesLivingMembers) {
+TEST(SwarmController, SamplesDistinctLiveMembers) {
   SmallSwarm swarm(small_options());
-  SwarmController& stage = swarm.stage();
-  const auto some = stage.choose_living(10);
+  SwarmController& controller = swarm.controller();
+  const auto some = controller.choose_living(10);
   EXPECT_EQ(std::set(some.begin(), some.end()).size(), 10u);
   for (const std::uint32_t member : some) {
-    stage.bury(member);
-    stage.bury(member);
+    controller.bury(member);
+    controller.bury(member);
   }
-  EXPECT_EQ(stage.living_count(), 50u);
-  const auto rest = stage.choose_living(1'000);
+  EXPECT_EQ(controller.living_count(), 50u);
+  const auto rest = controller.choose_living(1'000);
   EXPECT_EQ(rest.size(), 50u);
-  for (const std::uint32_t member : rest) EXPECT_TRUE(stage.living(member));
+  for (const std::uint32_t member : rest) EXPECT_TRUE(controller.living(member));
 }
 
-TEST(SwarmController, EndsAnEngine) {
+TEST(SwarmController, StoppingEngineRemovesItsMembers) {
   SmallSwarm swarm(small_options());
-  SwarmController& stage = swarm.stage();
-  stage.end_engine(1);
-  EXPECT_FALSE(stage.running()[1]);
-  EXPECT_EQ(stage.living_count(), 40u);
-  EXPECT_EQ(stage.wait({"end", std::chrono::minutes(1)}, [&] { return stage.engines()[1].ended; }),
+  SwarmController& controller = swarm.controller();
+  controller.end_engine(1);
+  EXPECT_FALSE(controller.running()[1]);
+  EXPECT_EQ(controller.living_count(), 40u);
+  EXPECT_EQ(controller.wait({"end", std::chrono::minutes(1)},
+                            [&] { return controller.engines()[1].ended; }),
             Waited::done);
-  EXPECT_EQ(stage.agreement().engines, 2u);
+  EXPECT_EQ(controller.agreement().engines, 2u);
 }
 
 }  // namespace

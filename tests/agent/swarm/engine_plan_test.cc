@@ -17,12 +17,12 @@ SwarmOptions million() {
 }
 
 EngineOptions plan_of(const SwarmOptions& options, std::uint32_t index) {
-  const Duration period = std::chrono::seconds(5);
-  return engine_options(options, swim_options(options.profile, period, options.size()),
-                        serf_options(options.profile, period), index);
+  const Duration probe_interval = std::chrono::seconds(5);
+  return engine_options(options, swim_options(options.profile, probe_interval, options.size()),
+                        serf_options(options.profile, probe_interval), index);
 }
 
-TEST(EnginePlan, EnginesDifferAndCanRun) {
+TEST(EnginePlan, EngineOptionsAreValidAndDistinct) {
   for (SwarmOptions options : {SwarmOptions{}, million()}) {
     options.encrypt = true;
     const EngineOptions first = plan_of(options, 0);
@@ -34,16 +34,16 @@ TEST(EnginePlan, EnginesDifferAndCanRun) {
     EXPECT_NE(first.advertise, last.advertise);
     EXPECT_NE(first.seed, last.seed);
     ASSERT_FALSE(first.keyring.empty());
-    EXPECT_TRUE(last.keyring.contains(first.keyring.primary())) << "one key for all";
+    EXPECT_TRUE(last.keyring.contains(first.keyring.primary())) << "all engines share one key";
     EXPECT_GE(first.capacity.members_max, options.members);
     EXPECT_GE(first.capacity.hosted_max, options.members / options.engines);
     EXPECT_EQ(first.traces, EventTally::traces);
   }
 }
 
-TEST(EnginePlan, PortsAreWhereTheEngineSaysItIs) {
+TEST(EnginePlan, TransportBindsAdvertisedAddress) {
   SwarmOptions options;
-  options.port = SwarmTransport::uring;
+  options.transport = SwarmTransport::uring;
   const EngineOptions engine = plan_of(options, 3);
   const io::TransportOptions transport = transport_options(options, engine);
   EXPECT_EQ(transport.bind, engine.advertise);
@@ -51,14 +51,14 @@ TEST(EnginePlan, PortsAreWhereTheEngineSaysItIs) {
   EXPECT_GE(transport.tx_buffer_bytes, engine.tx_buffer_bytes());
 }
 
-TEST(EnginePlan, QueuesHaveRoomForTheLargestAct) {
+TEST(EnginePlan, QueueFitsLargestStep) {
   SwarmOptions options = million();
-  const std::size_t least = plan_of(options, 0).capacity.queue_slab_bytes;
+  const std::size_t smallest = plan_of(options, 0).capacity.queue_slab_bytes;
   options.acts.push_back({.kind = StepKind::kill, .count = 10'000});
   EXPECT_GE(plan_of(options, 0).capacity.queue_slab_bytes, 10'000u * 100);
   options.acts.push_back({.kind = StepKind::update, .count = 1'000'000});
-  EXPECT_LE(plan_of(options, 0).capacity.queue_slab_bytes, 8u << 20) << "it is bounded";
-  EXPECT_LT(least, 1u << 20);
+  EXPECT_LE(plan_of(options, 0).capacity.queue_slab_bytes, 8u << 20) << "the queue size is capped";
+  EXPECT_LT(smallest, 1u << 20);
 }
 
 TEST(EnginePlan, MemoryGrowsWithTables) {
@@ -67,11 +67,11 @@ TEST(EnginePlan, MemoryGrowsWithTables) {
   EXPECT_GT(needed, 32ull * 1'000'000 * 150);
   options.engines = 16;
   EXPECT_LT(memory_needed(options), needed);
-  // The reservation covers the need, or the need is counted wrong.
+  // The estimate must be below the memory that an engine reserves.
   EXPECT_GT(Engine::footprint(plan_of(options, 0)), memory_needed(options) / options.engines);
 }
 
-TEST(EnginePlan, RefusesWhatDoesNotFit) {
+TEST(EnginePlan, RejectsSwarmThatExceedsMemory) {
   SwarmOptions options = million();
   EXPECT_EQ(memory_problem(options, 1ull << 40), std::nullopt);
   const auto free = memory_problem(options, 1ull << 30);
@@ -82,7 +82,7 @@ TEST(EnginePlan, RefusesWhatDoesNotFit) {
   const auto given = memory_problem(options, 1ull << 40);
   ASSERT_TRUE(given);
   EXPECT_NE(given->find("-limit-memory allows 2.0 GiB"), std::string::npos) << *given;
-  EXPECT_EQ(memory_problem(SwarmOptions{}, 0), std::nullopt) << "nothing is known";
+  EXPECT_EQ(memory_problem(SwarmOptions{}, 0), std::nullopt) << "available memory is unknown";
 }
 
 }  // namespace

@@ -7,32 +7,32 @@ namespace {
 
 class Transports : public testing::TestWithParam<SwarmTransport> {};
 
-TEST_P(Transports, CarryAPoolOfEngines) {
+TEST_P(Transports, EnginesStartAndAddHostedMembers) {
 #ifndef STARLING_DPDK
   if (GetParam() == SwarmTransport::rings) GTEST_SKIP() << "this build has no DPDK";
 #endif
   SwarmOptions options = small_options();
-  options.port = GetParam();
+  options.transport = GetParam();
   SmallSwarm swarm(options);
   EXPECT_EQ(swarm.pool().port_name(), to_text(GetParam()));
-  EXPECT_EQ(swarm.stage().wait({"populate", std::chrono::minutes(1)},
-                               [&] {
-                                 return std::ranges::all_of(
-                                     swarm.stage().engines(),
-                                     [](const Snapshot& engine) { return engine.populated; });
-                               }),
+  EXPECT_EQ(swarm.controller().wait({"populate", std::chrono::minutes(1)},
+                                    [&] {
+                                      return std::ranges::all_of(
+                                          swarm.controller().engines(),
+                                          [](const Snapshot& engine) { return engine.populated; });
+                                    }),
             SwarmController::Waited::done);
   swarm.pool().stop();
-  swarm.pool().stop();  // once more does nothing
+  swarm.pool().stop();  // stop() is idempotent
 }
 INSTANTIATE_TEST_SUITE_P(EnginePool, Transports,
                          testing::Values(SwarmTransport::memory, SwarmTransport::sockets,
                                          SwarmTransport::rings),
                          [](const auto& each) { return std::string(to_text(each.param)); });
 
-TEST(EnginePool, SaysWhichEngineCannotBe) {
+TEST(EnginePool, CreateErrorNamesFailedEngine) {
   SwarmOptions options = small_options();
-  options.port = SwarmTransport::sockets;
+  options.transport = SwarmTransport::sockets;
   const SwarmPlan plan = make_plan(options, 2);
   const Population population(options.members, options.engines);
   const auto first = create_pool(plan, population);

@@ -21,7 +21,7 @@ class Watching : public testing::Test {
   EventTally event_tally_{population_, 2};
 };
 
-TEST_F(Watching, CountsFailuresAmongOtherKinds) {
+TEST_F(Watching, CountsOnlyFailedEventsAsFailures) {
   for (const MemberEventKind kind :
        {MemberEventKind::join, MemberEventKind::failed, MemberEventKind::leave,
         MemberEventKind::update, MemberEventKind::reap}) {
@@ -33,7 +33,7 @@ TEST_F(Watching, CountsFailuresAmongOtherKinds) {
   EXPECT_EQ(seen.failed, 1u);
 }
 
-TEST_F(Watching, TellsFalseFailuresFromExcusedOnes) {
+TEST_F(Watching, ExpectedFailuresAreNotFalsePositives) {
   population_.excuse(7, true);
   event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
   event_tally_.on_event(suspicion("m0000007"));
@@ -47,25 +47,25 @@ TEST_F(Watching, TellsFalseFailuresFromExcusedOnes) {
   EXPECT_EQ(event_tally_.sightings().failed, 3u);
 }
 
-TEST_F(Watching, NotesInTheWatch) {
-  auto watch = std::make_shared<StepTracker>(
+TEST_F(Watching, ForwardsEventsToTracker) {
+  auto tracker = std::make_shared<StepTracker>(
       StepTracker::Setting{.expected = MemberEventKind::failed, .members = 100, .engines = 4},
       std::vector<std::uint32_t>{7});
-  watch->happened(7, Instant{} + std::chrono::seconds(1));
-  event_tally_.watch(watch);
+  tracker->applied(7, Instant{} + std::chrono::seconds(1));
+  event_tally_.set_tracker(tracker);
   event_tally_.on_event(suspicion("m0000007"));
   event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
-  EXPECT_EQ(watch->reported_count(2), 1u);
-  EXPECT_EQ(watch->reported_count(1), 0u);
-  EXPECT_EQ(watch->result({false, false, true, false}).suspicion.count(), 1u);
-  event_tally_.watch(nullptr);
+  EXPECT_EQ(tracker->reported_count(2), 1u);
+  EXPECT_EQ(tracker->reported_count(1), 0u);
+  EXPECT_EQ(tracker->result({false, false, true, false}).suspicion.count(), 1u);
+  event_tally_.set_tracker(nullptr);
   event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
 }
 
-TEST_F(Watching, IgnoresStrangersAndOtherEvents) {
-  event_tally_.on_event(member_event("somebody", MemberEventKind::failed));
-  event_tally_.on_event(member_event("m0000100", MemberEventKind::failed));  // one too many
-  EXPECT_EQ(event_tally_.sightings().strangers, 2u);
+TEST_F(Watching, IgnoresUnknownMembersAndOtherEvents) {
+  event_tally_.on_event(member_event("outsider", MemberEventKind::failed));
+  event_tally_.on_event(member_event("m0000100", MemberEventKind::failed));  // out of range
+  EXPECT_EQ(event_tally_.sightings().unknown_members, 2u);
   EXPECT_EQ(event_tally_.sightings().failed, 0u);
   event_tally_.on_event({.what = events::User{.name = "deploy"}});
   EXPECT_EQ(event_tally_.sightings().events, 3u);

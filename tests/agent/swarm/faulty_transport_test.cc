@@ -8,7 +8,7 @@
 namespace starling::agent::swarm {
 namespace {
 
-struct Heard final : io::StreamTransport::Sink {
+struct RecordingSink final : io::StreamTransport::Sink {
   void on_event(const StreamEvent& event) override { events.push_back(event); }
   std::vector<StreamEvent> events;
 };
@@ -24,7 +24,7 @@ class TwoEngines : public testing::Test {
           FaultyTransport::Options{.engine = engine, .seed = engine + 1}));
     }
   }
-  // Sends `count` datagrams from the first to the second; how many arrive.
+  // Sends `count` datagrams from engine 0 to engine 1. Returns the number received.
   std::size_t pass(std::size_t count) {
     std::size_t arrived = 0;
     for (std::size_t i = 0; i < count; ++i) {
@@ -46,13 +46,13 @@ class TwoEngines : public testing::Test {
                       .to = engine_endpoint(1),
                       .bytes = {}};
     transport_[0]->streams().submit(std::span(&op, 1));
-    Heard heard;
-    transport_[0]->streams().deliver(heard);
-    return heard.events;
+    RecordingSink sink;
+    transport_[0]->streams().deliver(sink);
+    return sink.events;
   }
 
   io::MemoryNetwork network_;
-  Cuts cuts_;
+  NetworkFaults cuts_;
   std::vector<std::unique_ptr<FaultyTransport>> transport_;
 };
 
@@ -62,7 +62,7 @@ TEST_F(TwoEngines, NothingIsLostWithoutFaults) {
   EXPECT_EQ(connect().at(0).kind, StreamEvent::Kind::connected);
 }
 
-TEST_F(TwoEngines, ACutSeparatesTheSides) {
+TEST_F(TwoEngines, PartitionDropsDatagramsAndFailsConnects) {
   cuts_.split(1);
   EXPECT_EQ(pass(1'000), 0u);
   EXPECT_EQ(transport_[0]->lost(), 1'000u);
@@ -70,13 +70,13 @@ TEST_F(TwoEngines, ACutSeparatesTheSides) {
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].kind, StreamEvent::Kind::failed);
   EXPECT_EQ(events[0].error_number, ENETUNREACH);
-  cuts_.split(2);  // both on one side
+  cuts_.split(2);  // both engines are on the same side
   EXPECT_EQ(pass(10), 10u);
   cuts_.split(0);
   EXPECT_EQ(pass(10), 10u);
 }
 
-TEST_F(TwoEngines, ARefusedStreamThatIsGivenUpSaysNothing) {
+TEST_F(TwoEngines, ClosingRefusedStreamCancelsFailureEvent) {
   cuts_.split(1);
   StreamOp op{.kind = StreamOp::Kind::connect,
               .stream = StreamId{1},
@@ -85,27 +85,27 @@ TEST_F(TwoEngines, ARefusedStreamThatIsGivenUpSaysNothing) {
   transport_[0]->streams().submit(std::span(&op, 1));
   op.kind = StreamOp::Kind::close;
   transport_[0]->streams().submit(std::span(&op, 1));
-  Heard heard;
-  EXPECT_EQ(transport_[0]->streams().deliver(heard), 0u);
+  RecordingSink sink;
+  EXPECT_EQ(transport_[0]->streams().deliver(sink), 0u);
 }
 
-TEST_F(TwoEngines, LossIsAsLikelyAsAskedFor) {
+TEST_F(TwoEngines, LossRateMatchesProbability) {
   cuts_.lose(0.25);
   const std::size_t arrived = pass(10'000);
-  EXPECT_NEAR(static_cast<double>(arrived), 7'500, 250);  // more than five deviations
+  EXPECT_NEAR(static_cast<double>(arrived), 7'500, 250);  // more than five standard deviations
   cuts_.lose(0);
   EXPECT_FALSE(cuts_.active());
   EXPECT_EQ(pass(100), 100u);
 }
 
-TEST(Cuts, JudgeByTheAddress) {
-  Cuts cuts;
-  cuts.split(3);
+TEST(NetworkFaults, PartitionSideFollowsFromAddress) {
+  NetworkFaults faults;
+  faults.split(3);
   for (std::uint32_t from = 0; from < 6; ++from) {
     for (std::uint32_t to = 0; to < 6; ++to) {
-      EXPECT_EQ(cuts.between(from, engine_endpoint(to)), (from < 3) != (to < 3));
+      EXPECT_EQ(faults.between(from, engine_endpoint(to)), (from < 3) != (to < 3));
     }
-    EXPECT_FALSE(cuts.between(from, {IpAddress::v4(10, 0, 0, 1), 7946}));
+    EXPECT_FALSE(faults.between(from, {IpAddress::v4(10, 0, 0, 1), 7946}));
   }
 }
 

@@ -15,7 +15,7 @@ Duration us(std::uint64_t value) {
   return microseconds(value);
 }
 
-TEST(Histogram, IsEmptyAtFirst) {
+TEST(Histogram, EmptyHistogramReturnsZero) {
   const Histogram empty;
   EXPECT_EQ(empty.count(), 0u);
   EXPECT_EQ(empty.percentile(0.5), Duration::zero());
@@ -31,8 +31,8 @@ TEST(Histogram, SmallValuesAreExact) {
   }
 }
 
-// One value of any size comes back within 1 part in 128, never too small.
-TEST(Histogram, EverySizeIsPrecise) {
+// A percentile is never below the recorded value, and at most 1/128 above it.
+TEST(Histogram, ErrorIsBoundedAtEveryMagnitude) {
   for (unsigned bits = 0; bits < 36; ++bits) {
     for (const std::uint64_t low :
          {std::uint64_t{0}, std::uint64_t{1}, (std::uint64_t{1} << bits) / 3}) {
@@ -47,7 +47,7 @@ TEST(Histogram, EverySizeIsPrecise) {
   }
 }
 
-TEST(Histogram, KeepsItsEnds) {
+TEST(Histogram, ClampsOutOfRangeValues) {
   Histogram histogram;
   histogram.record(us(0) - us(5));
   histogram.record(Histogram::longest + std::chrono::hours(1));

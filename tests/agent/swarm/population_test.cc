@@ -5,7 +5,7 @@
 namespace starling::agent::swarm {
 namespace {
 
-TEST(MemberNames, ReadBack) {
+TEST(MemberName, RoundTripsAndRejectsMalformedNames) {
   EXPECT_EQ(MemberName(123).text(), "m0000123");
   EXPECT_EQ(MemberName(9'999'999).text(), "m9999999");
   for (const std::uint32_t number : {0u, 1u, 99u, 1'000'000u, 9'999'999u}) {
@@ -16,7 +16,7 @@ TEST(MemberNames, ReadBack) {
   }
 }
 
-TEST(EngineEndpoints, ReadBackAndDiffer) {
+TEST(EngineEndpoints, RoundTripAndAreDistinct) {
   Endpoint before;
   for (std::uint32_t engine = 0; engine < engines_limit; ++engine) {
     const Endpoint endpoint = engine_endpoint(engine);
@@ -31,7 +31,7 @@ TEST(EngineEndpoints, ReadBackAndDiffer) {
   EXPECT_EQ(engine_at({}), std::nullopt);
 }
 
-TEST(Population, SharesAreEvenAndWhole) {
+TEST(Population, EnginesGetEvenSharesThatCoverAllMembers) {
   for (const std::uint32_t engines : {1u, 2u, 3u, 7u, 16u}) {
     for (const std::uint32_t members : {16u, 17u, 100u, 1'001u}) {
       const Population population(members, engines);
@@ -50,7 +50,7 @@ TEST(Population, SharesAreEvenAndWhole) {
   }
 }
 
-TEST(Population, Excuses) {
+TEST(Population, ExcusesOneMemberOrAll) {
   Population population(10, 2);
   population.excuse(3, true);
   EXPECT_TRUE(population.excused(3));

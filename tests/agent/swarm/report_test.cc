@@ -12,15 +12,15 @@ class Reporting : public testing::Test {
  protected:
   Reporting() : plan_(make_plan(small_options("kill 3; kill-engine"), 2)) {
     result_.build_up = {.converged = true, .took = std::chrono::seconds(2), .exchanges = 5};
-    StepResult kill{.act = plan_.options.acts[0],
+    StepResult kill{.step = plan_.options.acts[0],
                     .subjects = 3,
                     .passed = true,
                     .verdict = "all known",
                     .bound = std::chrono::seconds(60)};
-    kill.times.happened = kill.times.reported_by_all = 3;
+    kill.times.applied = kill.times.reported_by_all = 3;
     kill.times.detection.record(std::chrono::milliseconds(900));
     result_.acts.push_back(kill);
-    result_.acts.push_back({.act = plan_.options.acts[1], .engine = 2, .passed = true});
+    result_.acts.push_back({.step = plan_.options.acts[1], .engine = 2, .passed = true});
     result_.engines.resize(3);
     for (Snapshot& engine : result_.engines) {
       engine.stats.members_alive = 37;
@@ -33,40 +33,40 @@ class Reporting : public testing::Test {
   RunResult result_;
 };
 
-TEST_F(Reporting, Json) {
+TEST_F(Reporting, JsonHasOptionsStepsAndCounters) {
   const auto json = report_json(plan_, result_);
   EXPECT_EQ(json["schema"], report_schema);
   EXPECT_EQ(json["passed"], true);
   EXPECT_EQ(json["options"]["members"], 60);
-  EXPECT_EQ(json["build_up"]["converged_s"], 2.0);
-  ASSERT_EQ(json["acts"].size(), 2u);
-  EXPECT_EQ(json["acts"][0]["act"], "kill 3");
-  EXPECT_EQ(json["acts"][0]["first_report"]["count"], 1);
-  EXPECT_EQ(json["acts"][0]["first_report"]["max_s"], 0.9);
-  EXPECT_EQ(json["acts"][0]["first_report"]["distribution"][0][1], 1.0);
-  EXPECT_EQ(json["acts"][1]["engine"], 2);
-  EXPECT_FALSE(json["acts"][1].contains("first_report")) << "nothing was measured";
+  EXPECT_EQ(json["bootstrap"]["converged_s"], 2.0);
+  ASSERT_EQ(json["steps"].size(), 2u);
+  EXPECT_EQ(json["steps"][0]["step"], "kill 3");
+  EXPECT_EQ(json["steps"][0]["first_report"]["count"], 1);
+  EXPECT_EQ(json["steps"][0]["first_report"]["max_s"], 0.9);
+  EXPECT_EQ(json["steps"][0]["first_report"]["distribution"][0][1], 1.0);
+  EXPECT_EQ(json["steps"][1]["engine"], 2);
+  EXPECT_FALSE(json["steps"][1].contains("first_report")) << "nothing was measured";
   EXPECT_EQ(json["agreement"]["alive"], 37);
   EXPECT_EQ(json["counters"]["probes_sent"], 300);
   EXPECT_EQ(json["counters"].size(), counter_count);
   EXPECT_EQ(json["timeline"].size(), 1u);
 }
 
-TEST_F(Reporting, SummaryAndVerdict) {
+TEST_F(Reporting, SummaryShowsBootstrapStepsAndVerdict) {
   const std::string text = summary(plan_, result_, false);
   for (const std::string_view part : {"60 members", "after 2.00 s: 5 exchanges", "✓ kill 3",
-                                      "all known", "900 ms", "passed: 2 of 2 acts"}) {
+                                      "all known", "900 ms", "passed: 2 of 2 steps"}) {
     EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
   }
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
 }
 
-TEST_F(Reporting, OnlyAWholeSuccessIsOne) {
+TEST_F(Reporting, RunFailsIfAnyConditionFails) {
   EXPECT_TRUE(result_.passed());
   RunResult other = result_;
   other.acts[0].passed = false;
   EXPECT_FALSE(other.passed());
-  EXPECT_NE(summary(plan_, other, false).find("FAILED: 1 of 2 acts"), std::string::npos);
+  EXPECT_NE(summary(plan_, other, false).find("FAILED: 1 of 2 steps"), std::string::npos);
   other = result_;
   other.build_up.converged = false;
   EXPECT_FALSE(other.passed());

@@ -7,7 +7,7 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(Scenario, EveryKind) {
+TEST(Scenario, ParsesEveryStepKind) {
   const auto acts = parse_scenario(
       " kill 1000 ; wait 10s; partition 1m;churn 2.5/s:20s; loss 5%:30s; loss 0.25;"
       "update 7;leave 3; kill-engine;starve 50%:5m;");
@@ -37,43 +37,47 @@ TEST(Scenario, EveryKind) {
   EXPECT_EQ(a[9].length, std::chrono::minutes(5));
 }
 
-TEST(Scenario, NamesTheOneAtFault) {
+TEST(Scenario, ErrorNamesInvalidStep) {
   const auto error_of = [](std::string_view script) {
     const auto acts = parse_scenario(script);
     return acts ? "none: " + std::string(script) : acts.error();
   };
-  EXPECT_EQ(error_of("kill 1; dance"), "act \"dance\": no such act");
+  EXPECT_EQ(error_of("kill 1; dance"), "step \"dance\": unknown step");
   for (const std::string_view bad :
        {"kill", "kill 0", "kill -1", "kill 1x", "kill 1 2", "update", "leave 99999999999"}) {
-    EXPECT_EQ(error_of(bad), "act \"" + std::string(bad) + "\": needs a number of members above 0");
+    EXPECT_EQ(error_of(bad),
+              "step \"" + std::string(bad) + "\": expected a member count greater than 0");
   }
-  EXPECT_EQ(error_of("kill-engine 1"), "act \"kill-engine 1\": takes no argument");
-  EXPECT_EQ(error_of("churn 5:10s"), "act \"churn 5:10s\": needs RATE/s:TIME");
-  EXPECT_EQ(error_of("churn 5/s"), "act \"churn 5/s\": needs RATE/s:TIME");
+  EXPECT_EQ(error_of("kill-engine 1"), "step \"kill-engine 1\": takes no argument");
+  EXPECT_EQ(error_of("churn 5:10s"), "step \"churn 5:10s\": expected RATE/s:TIME");
+  EXPECT_EQ(error_of("churn 5/s"), "step \"churn 5/s\": expected RATE/s:TIME");
   EXPECT_EQ(error_of("churn 0/s:1s"),
-            "act \"churn 0/s:1s\": the rate must be above 0 and at most 1e6/s");
+            "step \"churn 0/s:1s\": rate must be greater than 0 and at most 1e6/s");
   for (const std::string_view bad : {"loss 0", "loss 100%", "loss nan", "loss -1%", "loss"}) {
     EXPECT_EQ(error_of(bad),
-              "act \"" + std::string(bad) + "\": needs a probability between 0 and 1");
+              "step \"" + std::string(bad) + "\": expected a probability between 0 and 1");
   }
-  EXPECT_EQ(error_of("starve 50%"), "act \"starve 50%\": needs SHARE%:TIME");
-  EXPECT_EQ(error_of("starve 100%:1s"), "act \"starve 100%:1s\": needs a share between 0 and 100%");
-  EXPECT_EQ(error_of("wait 0s"), "act \"wait 0s\": the time must be above 0 and at most 24h");
-  EXPECT_EQ(error_of("wait 25h"), "act \"wait 25h\": the time must be above 0 and at most 24h");
+  EXPECT_EQ(error_of("starve 50%"), "step \"starve 50%\": expected SHARE%:TIME");
+  EXPECT_EQ(error_of("starve 100%:1s"),
+            "step \"starve 100%:1s\": expected a share between 0 and 100%");
+  EXPECT_EQ(error_of("wait 0s"),
+            "step \"wait 0s\": duration must be greater than 0 and at most 24h");
+  EXPECT_EQ(error_of("wait 25h"),
+            "step \"wait 25h\": duration must be greater than 0 and at most 24h");
   EXPECT_NE(error_of("partition").find("invalid duration"), std::string::npos);
 }
 
-TEST(Scenario, NotTooMany) {
+TEST(Scenario, RejectsTooManySteps) {
   std::string script;
   for (std::size_t i = 0; i < acts_max; ++i) script += "kill 1;";
   EXPECT_TRUE(parse_scenario(script));
   script += "kill 1";
   ASSERT_FALSE(parse_scenario(script));
-  EXPECT_EQ(parse_scenario(script).error(), "more than 64 acts");
+  EXPECT_EQ(parse_scenario(script).error(), "scenario has more than 64 steps");
   EXPECT_TRUE(parse_scenario("")->empty());
 }
 
-TEST(Scenario, NamesReadBack) {
+TEST(Scenario, EveryStepKindHasAName) {
   for (const StepKind kind :
        {StepKind::kill, StepKind::kill_engine, StepKind::partition, StepKind::churn, StepKind::loss,
         StepKind::update, StepKind::leave, StepKind::wait, StepKind::starve, StepKind::event}) {

@@ -1,4 +1,4 @@
-// A real swarm of a few engines with fast timing, for the tests of those who lead it.
+// Test fixture: a real swarm of a few engines with short intervals.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -17,21 +17,21 @@ inline SwarmOptions small_options(std::string_view acts = "") {
   options.engines = 3;
   options.threads = 2;
   // Long enough for a machine that is busy with other tests.
-  options.period = std::chrono::milliseconds(200);
+  options.probe_interval = std::chrono::milliseconds(200);
   auto parsed = parse_scenario(acts);
   EXPECT_TRUE(parsed) << acts;
   options.acts = std::move(*parsed);
   return options;
 }
 
-// The addresses of a swarm are always the same: another one on this machine may have them just now.
+// All swarms use the same addresses, so retry while another swarm on this machine holds them.
 inline std::expected<std::unique_ptr<EnginePool>, std::string> create_pool(
     const SwarmPlan& plan, const Population& population) {
   const auto create = [&] {
     return EnginePool::create(plan.options, plan.swim, plan.serf, plan.threads, population);
   };
   auto pool = create();
-  // Each try takes a second.
+  // Each attempt takes one second.
   for (int tries = 1; tries < 60 && !pool && pool.error().ends_with("in use"); ++tries) {
     pool = create();
   }
@@ -46,15 +46,15 @@ class SmallSwarm {
     EXPECT_TRUE(pool) << pool.error();
     pool_ = std::move(*pool);
     EXPECT_EQ(pool_->start(), std::nullopt);
-    stage_.emplace(plan_, population_, *pool_, result_, [this](const Picture& picture) {
+    controller_.emplace(plan_, population_, *pool_, result_, [this](const Picture& picture) {
       last_doing_ = picture.doing;
       ++ticks_;
-      look_for_silence(picture.so_far->engines);
+      look_for_silence(picture.result->engines);
       return !interrupt_;
     });
   }
 
-  SwarmController& stage() { return *stage_; }
+  SwarmController& controller() { return *controller_; }
   RunResult& result() { return result_; }
   EnginePool& pool() { return *pool_; }
   Population& population() { return population_; }
@@ -62,8 +62,8 @@ class SmallSwarm {
   void interrupt() { interrupt_ = true; }
   unsigned ticks() const { return ticks_; }
   const std::string& last_doing() const { return last_doing_; }
-  // Whether an engine, or who leads them, has got no processor for so long that others may have
-  // taken its members for dead, and rightly.
+  // True if an engine or the controller got no CPU time for so long that other engines may
+  // correctly have declared its members dead.
   bool stood_still() const { return stood_still_; }
 
  private:
@@ -89,16 +89,16 @@ class SmallSwarm {
   std::string last_doing_;
   Instant last_tick_{};
   bool stood_still_ = false;
-  std::optional<SwarmController> stage_;
+  std::optional<SwarmController> controller_;
 };
 
-// Makes `swarm` and builds it up; anew if the machine was so busy that the result says nothing.
+// Creates and bootstraps `swarm`. Retries if a stall on a busy machine invalidated the result.
 inline Bootstrap build_up_undisturbed(std::optional<SmallSwarm>& swarm,
                                       const SwarmOptions& options) {
   Bootstrap built;
   for (int tries = 0; tries < 5; ++tries) {
     swarm.emplace(options);
-    built = build_up(swarm->stage());
+    built = build_up(swarm->controller());
     if (!swarm->stood_still()) break;
   }
   return built;

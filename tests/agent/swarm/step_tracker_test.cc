@@ -18,20 +18,20 @@ StepTracker three_engines(std::vector<std::uint32_t> subjects) {
                      std::move(subjects));
 }
 
-TEST(StepTracker, MeasuresFromTheEventToEachEngine) {
-  StepTracker watch = three_engines({7, 50});
-  watch.happened(7, at(10));
-  watch.suspected(7, at(40));
-  watch.suspected(7, at(30));
-  watch.suspected(7, at(60));
-  watch.reported(1, 7, failed, at(110));
-  watch.reported(0, 7, failed, at(130));
-  watch.reported(2, 7, failed, at(160));
-  EXPECT_EQ(watch.happened_count(), 1u);
-  EXPECT_EQ(watch.reported_count(1), 1u);
+TEST(StepTracker, MeasuresLatencyFromChangeToEachReport) {
+  StepTracker tracker = three_engines({7, 50});
+  tracker.applied(7, at(10));
+  tracker.suspected(7, at(40));
+  tracker.suspected(7, at(30));
+  tracker.suspected(7, at(60));
+  tracker.reported(1, 7, failed, at(110));
+  tracker.reported(0, 7, failed, at(130));
+  tracker.reported(2, 7, failed, at(160));
+  EXPECT_EQ(tracker.happened_count(), 1u);
+  EXPECT_EQ(tracker.reported_count(1), 1u);
 
-  const StepTracker::Result result = watch.result({true, true, true});
-  EXPECT_EQ(result.happened, 1u);
+  const StepTracker::Result result = tracker.result({true, true, true});
+  EXPECT_EQ(result.applied, 1u);
   EXPECT_EQ(result.reported_by_all, 1u);
   EXPECT_EQ(result.suspicion.max(), milliseconds(20));
   EXPECT_EQ(result.detection.max(), milliseconds(100));
@@ -41,35 +41,35 @@ TEST(StepTracker, MeasuresFromTheEventToEachEngine) {
   EXPECT_EQ(result.last.max(), milliseconds(150));
 }
 
-TEST(StepTracker, IgnoresWhatWasNotAskedFor) {
-  StepTracker watch = three_engines({7});
-  watch.reported(0, 7, failed, at(5));  // before it happened
-  watch.happened(8, at(10));
-  watch.happened(99'999, at(10));
-  watch.happened(7, at(20));
-  watch.happened(7, at(90));  // only the first counts
-  watch.reported(0, 7, MemberEventKind::update, at(30));
-  watch.reported(0, 8, failed, at(30));
-  watch.suspected(8, at(30));
-  EXPECT_EQ(watch.happened_count(), 1u);
-  EXPECT_EQ(watch.reported_count(0), 0u);
-  watch.reported(0, 7, failed, at(40));
-  watch.reported(0, 7, failed, at(70));
-  EXPECT_EQ(watch.reported_count(0), 1u);
-  EXPECT_EQ(watch.result({true, false, false}).detection.max(), milliseconds(20));
+TEST(StepTracker, IgnoresUnexpectedAndDuplicateReports) {
+  StepTracker tracker = three_engines({7});
+  tracker.reported(0, 7, failed, at(5));  // precedes the change
+  tracker.applied(8, at(10));
+  tracker.applied(99'999, at(10));
+  tracker.applied(7, at(20));
+  tracker.applied(7, at(90));  // only the first counts
+  tracker.reported(0, 7, MemberEventKind::update, at(30));
+  tracker.reported(0, 8, failed, at(30));
+  tracker.suspected(8, at(30));
+  EXPECT_EQ(tracker.happened_count(), 1u);
+  EXPECT_EQ(tracker.reported_count(0), 0u);
+  tracker.reported(0, 7, failed, at(40));
+  tracker.reported(0, 7, failed, at(70));
+  EXPECT_EQ(tracker.reported_count(0), 1u);
+  EXPECT_EQ(tracker.result({true, false, false}).detection.max(), milliseconds(20));
 }
 
-TEST(StepTracker, CountsWhatIsMissing) {
-  StepTracker watch = three_engines({1, 2, 3});
-  for (const std::uint32_t member : {1u, 2u, 3u}) watch.happened(member, at(0));
-  for (const std::uint32_t engine : {0u, 1u}) watch.reported(engine, 1, failed, at(10));
-  watch.reported(0, 2, failed, at(10));
-  const StepTracker::Result of_all = watch.result({true, true, true});
+TEST(StepTracker, CountsMissingReports) {
+  StepTracker tracker = three_engines({1, 2, 3});
+  for (const std::uint32_t member : {1u, 2u, 3u}) tracker.applied(member, at(0));
+  for (const std::uint32_t engine : {0u, 1u}) tracker.reported(engine, 1, failed, at(10));
+  tracker.reported(0, 2, failed, at(10));
+  const StepTracker::Result of_all = tracker.result({true, true, true});
   EXPECT_EQ(of_all.reported_by_all, 0u);
   EXPECT_EQ(of_all.reported_by_none, 1u);
   EXPECT_EQ(of_all.last.count(), 0u);
-  // An engine that has ended is not asked.
-  EXPECT_EQ(watch.result({true, true, false}).reported_by_all, 1u);
+  // A stopped engine is not required to report.
+  EXPECT_EQ(tracker.result({true, true, false}).reported_by_all, 1u);
 }
 
 }  // namespace

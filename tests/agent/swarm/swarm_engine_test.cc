@@ -10,7 +10,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// Two engines on one network, turned by hand with a clock of our own.
+// Two engines on one memory network, polled by the test under a virtual clock.
 class Turning : public testing::Test {
  protected:
   Turning() : population_(20, 2) {
@@ -30,7 +30,7 @@ class Turning : public testing::Test {
   }
   void run(Duration length) {
     for (const Instant end = now_ + length; now_ < end; now_ += milliseconds(1)) {
-      for (const auto& engine : engines_) engine->turn(now_);
+      for (const auto& engine : engines_) engine->poll(now_);
     }
   }
 
@@ -40,7 +40,7 @@ class Turning : public testing::Test {
   std::vector<std::unique_ptr<SwarmEngine>> engines_;
 };
 
-TEST_F(Turning, TakesItsShareIn) {
+TEST_F(Turning, AddsAllHostedMembers) {
   run(milliseconds(500));
   for (const auto& engine : engines_) {
     const Snapshot snapshot = engine->snapshot();
@@ -51,54 +51,55 @@ TEST_F(Turning, TakesItsShareIn) {
   }
 }
 
-TEST_F(Turning, JoinsAndPerformsOrders) {
+TEST_F(Turning, JoinsAndExecutesCommands) {
   run(milliseconds(50));
-  engines_[0]->order({.kind = Order::Kind::join, .to = engine_endpoint(1)});
+  engines_[0]->submit({.kind = SwarmCommand::Kind::join, .to = engine_endpoint(1)});
   run(milliseconds(1'000));
   EXPECT_EQ(engines_[0]->snapshot().joins_done, 1u);
   EXPECT_EQ(engines_[0]->snapshot().stats.members_alive, 20u);
 
-  auto watch = std::make_shared<StepTracker>(
+  auto tracker = std::make_shared<StepTracker>(
       StepTracker::Setting{
           .expected = MemberEventKind::update, .members = 20, .engines = 2, .start = now_},
       std::vector<std::uint32_t>{3});
   for (const auto& engine : engines_) {
-    engine->order({.kind = Order::Kind::watch, .watch = watch});
+    engine->submit({.kind = SwarmCommand::Kind::track, .tracker = tracker});
   }
-  engines_[0]->order({.kind = Order::Kind::set_meta, .member = 3, .meta = "\xff\x81\xa1g\xa1x"});
+  engines_[0]->submit(
+      {.kind = SwarmCommand::Kind::set_meta, .member = 3, .meta = "\xff\x81\xa1g\xa1x"});
   run(milliseconds(1'000));
-  EXPECT_EQ(watch->happened_count(), 1u);
-  EXPECT_EQ(watch->reported_count(1), 1u);
+  EXPECT_EQ(tracker->happened_count(), 1u);
+  EXPECT_EQ(tracker->reported_count(1), 1u);
 
-  engines_[0]->order({.kind = Order::Kind::abandon, .member = 4});
-  engines_[0]->order({.kind = Order::Kind::leave, .member = 5});
+  engines_[0]->submit({.kind = SwarmCommand::Kind::abandon, .member = 4});
+  engines_[0]->submit({.kind = SwarmCommand::Kind::leave, .member = 5});
   run(milliseconds(500));
   EXPECT_EQ(engines_[0]->snapshot().orders_refused, 0u);
-  engines_[0]->order({.kind = Order::Kind::abandon, .member = 4});  // is not there any more
+  engines_[0]->submit({.kind = SwarmCommand::Kind::abandon, .member = 4});  // no longer hosted
   run(milliseconds(500));
   EXPECT_EQ(engines_[0]->snapshot().orders_refused, 1u);
   EXPECT_FALSE(engines_[0]->snapshot().last_problem.empty());
 }
 
-TEST_F(Turning, AFailedJoinIsCounted) {
+TEST_F(Turning, FailedJoinIsCounted) {
   run(milliseconds(50));
-  engines_[0]->order({.kind = Order::Kind::join, .to = engine_endpoint(7)});
+  engines_[0]->submit({.kind = SwarmCommand::Kind::join, .to = engine_endpoint(7)});
   run(milliseconds(500));
   EXPECT_EQ(engines_[0]->snapshot().joins_failed, 1u);
 }
 
-TEST_F(Turning, AnEndedEngineIsGone) {
+TEST_F(Turning, StoppedEngineReleasesItsAddress) {
   run(milliseconds(300));
-  auto watch = std::make_shared<StepTracker>(
+  auto tracker = std::make_shared<StepTracker>(
       StepTracker::Setting{.expected = MemberEventKind::failed, .members = 20, .engines = 2},
       std::vector<std::uint32_t>{10, 11});
-  engines_[1]->order({.kind = Order::Kind::watch, .watch = watch});
-  engines_[1]->order({.kind = Order::Kind::end});
+  engines_[1]->submit({.kind = SwarmCommand::Kind::track, .tracker = tracker});
+  engines_[1]->submit({.kind = SwarmCommand::Kind::end});
   run(milliseconds(300));
   EXPECT_TRUE(engines_[1]->snapshot().ended);
-  EXPECT_EQ(watch->happened_count(), 2u);
-  EXPECT_EQ(engines_[1]->turn(now_).next_due, Instant::max());
-  // Its address is free: nobody listens there.
+  EXPECT_EQ(tracker->happened_count(), 2u);
+  EXPECT_EQ(engines_[1]->poll(now_).next_due, Instant::max());
+  // The stopped engine's address can be bound again.
   io::TransportOptions options;
   options.bind = engine_endpoint(1);
   EXPECT_TRUE(network_.open(options));

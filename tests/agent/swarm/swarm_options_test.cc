@@ -10,27 +10,27 @@ namespace {
 constexpr auto read = read_options<SwarmFlags>;
 constexpr auto error_of = error_of_options<SwarmFlags>;
 
-TEST(SwarmOptions, Defaults) {
+TEST(SwarmOptions, NoFlagsGiveDefaults) {
   const auto options = read({});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->members, 1'000u);
   EXPECT_EQ(options->engines, 16u);
-  EXPECT_EQ(options->port, SwarmTransport::memory);
+  EXPECT_EQ(options->transport, SwarmTransport::memory);
   EXPECT_TRUE(options->acts.empty());
   EXPECT_TRUE(options->view);
 }
 
-TEST(SwarmOptions, EveryFlag) {
+TEST(SwarmOptions, ParsesEveryFlag) {
   const auto options =
-      read({"--members", "100000", "--engines=32", "--threads=4", "--port=sockets", "--period=2s",
-            "--profile=wan", "--encrypt", "--compress", "--seed=9", "--json", "out.json",
-            "--no-view", "--limit-memory=1.5", "--timeout=10m"});
+      read({"--members", "100000", "--engines=32", "--threads=4", "--transport=sockets",
+            "--probe-interval=2s", "--profile=wan", "--encrypt", "--compress", "--seed=9", "--json",
+            "out.json", "--no-view", "--limit-memory=1.5", "--timeout=10m"});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->members, 100'000u);
   EXPECT_EQ(options->engines, 32u);
   EXPECT_EQ(options->threads, 4u);
-  EXPECT_EQ(options->port, SwarmTransport::sockets);
-  EXPECT_EQ(options->period, std::chrono::seconds(2));
+  EXPECT_EQ(options->transport, SwarmTransport::sockets);
+  EXPECT_EQ(options->probe_interval, std::chrono::seconds(2));
   EXPECT_EQ(options->profile, Profile::wan);
   EXPECT_TRUE(options->encrypt);
   EXPECT_TRUE(options->compress);
@@ -41,39 +41,46 @@ TEST(SwarmOptions, EveryFlag) {
   EXPECT_EQ(options->timeout, std::chrono::minutes(10));
 }
 
-TEST(SwarmOptions, ActsInOrder) {
-  const auto options = read({"--acts", "kill 3; kill-engine; loss 5%"});
+TEST(SwarmOptions, ScenarioKeepsStepOrder) {
+  const auto options = read({"--scenario", "kill 3; kill-engine; loss 5%"});
   ASSERT_TRUE(options) << options.error();
   std::vector<std::string> texts;
-  for (const ScenarioStep& act : options->acts) texts.push_back(act.text);
+  for (const ScenarioStep& step : options->acts) texts.push_back(step.text);
   EXPECT_EQ(texts, (std::vector<std::string>{"kill 3", "kill-engine", "loss 5%"}));
 }
 
-TEST(SwarmOptions, RefusesWhatCannotBe) {
-  EXPECT_NE(error_of({"--engines=1"}).find("engines is 1, it must be at least 2"),
+TEST(SwarmOptions, RejectsInvalidValues) {
+  EXPECT_NE(error_of({"--engines=1"}).find("engines must be between 2 and 4096, got 1"),
             std::string::npos);
-  EXPECT_NE(error_of({"--members=5"}).find("members is 5"), std::string::npos);
-  EXPECT_NE(error_of({"--members=10000001"}).find("members is 10000001"), std::string::npos);
-  EXPECT_NE(error_of({"--threads=1000"}).find("threads is 1000"), std::string::npos);
-  EXPECT_NE(error_of({"--period=1ms"}).find("period is below 10ms"), std::string::npos);
-  EXPECT_NE(error_of({"--acts=kill 501"}).find("more than half"), std::string::npos);
-  EXPECT_NE(error_of({"--acts=kill 300; leave 201"}).find("leave 201"), std::string::npos);
-  EXPECT_NE(error_of({"--acts=update 1001"}).find("not so many"), std::string::npos);
-  EXPECT_NE(error_of({"--engines=2", "--acts=kill-engine;kill-engine"}).find("more than half"),
+  EXPECT_NE(error_of({"--members=5"})
+                .find("members must be between the number of engines and 10000000, got 5"),
             std::string::npos);
-  EXPECT_NE(error_of({"--acts=kill x"}).find("act \"kill x\""), std::string::npos);
+  EXPECT_NE(error_of({"--members=10000001"})
+                .find("members must be between the number of engines and 10000000, got 10000001"),
+            std::string::npos);
+  EXPECT_NE(error_of({"--threads=1000"}).find("threads must be at most 256, got 1000"),
+            std::string::npos);
+  EXPECT_NE(error_of({"--probe-interval=1ms"}).find("probe-interval must be at least 10ms"),
+            std::string::npos);
+  EXPECT_NE(error_of({"--scenario=kill 501"}).find("more than half"), std::string::npos);
+  EXPECT_NE(error_of({"--scenario=kill 300; leave 201"}).find("leave 201"), std::string::npos);
+  EXPECT_NE(error_of({"--scenario=update 1001"}).find("exceeds the number of members"),
+            std::string::npos);
+  EXPECT_NE(error_of({"--engines=2", "--scenario=kill-engine;kill-engine"}).find("more than half"),
+            std::string::npos);
+  EXPECT_NE(error_of({"--scenario=kill x"}).find("step \"kill x\""), std::string::npos);
   for (const std::string flag :
-       {"--members=x", "--members=-1", "--port=dpdk", "--profile=x", "--period=0s", "--period=5",
-        "--limit-memory=0", "--seed=99999999999999999999", "--timeout=-1s"}) {
+       {"--members=x", "--members=-1", "--transport=dpdk", "--profile=x", "--probe-interval=0s",
+        "--probe-interval=5", "--limit-memory=0", "--seed=99999999999999999999", "--timeout=-1s"}) {
     EXPECT_NE(error_of({flag}).find("invalid value"), std::string::npos) << flag;
   }
-  EXPECT_EQ(error_of({"--acts=kill 500"}), "none");
+  EXPECT_EQ(error_of({"--scenario=kill 500"}), "none");
 }
 
-TEST(SwarmOptions, PortNamesReadBack) {
-  for (const SwarmTransport port :
+TEST(SwarmOptions, TransportNamesRoundTrip) {
+  for (const SwarmTransport transport :
        {SwarmTransport::memory, SwarmTransport::uring, SwarmTransport::sockets}) {
-    EXPECT_EQ(swarm_transport_from(to_text(port)), port);
+    EXPECT_EQ(swarm_transport_from(to_text(transport)), transport);
   }
 }
 

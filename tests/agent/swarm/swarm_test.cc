@@ -1,4 +1,4 @@
-// The whole of it: a small swarm from options to exit status.
+// End-to-end tests of run_swarm() with a small swarm.
 #include "agent/swarm/swarm.h"
 
 #include <fstream>
@@ -12,7 +12,7 @@
 namespace starling::agent::swarm {
 namespace {
 
-TEST(Swarm, FormsLosesTwoMembersAndPasses) {
+TEST(Swarm, KillScenarioPassesAndWritesJson) {
   const test::TemporaryDirectory directory;
   SwarmOptions options = small_options("kill 2");
   options.encrypt = true;
@@ -21,7 +21,7 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
   SwarmConsole console{.out = out};
   std::expected<bool, std::string> passed = false;
   nlohmann::json json;
-  // An engine that stands still for too long is taken for dead, and rightly: then once more.
+  // Retry after a stall, because the members of a stalled engine are correctly declared dead.
   for (int tries = 0; tries < 5 && passed == false; ++tries) {
     out.str("");
     passed = run_swarm(options, console);
@@ -30,16 +30,16 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
     if (json["counters"]["overload_episodes"] == 0) break;
   }
   EXPECT_EQ(passed, true) << out.str();
-  EXPECT_NE(out.str().find("passed: 1 of 1 acts"), std::string::npos) << out.str();
+  EXPECT_NE(out.str().find("passed: 1 of 1 steps"), std::string::npos) << out.str();
 
-  // What docs/reference/swarm-json.md promises.
-  EXPECT_EQ(json["schema"], 2);
-  for (const std::string key : {"passed", "interrupted", "took_s", "options", "bounds", "build_up",
-                                "acts", "agreement", "counters", "timeline"}) {
+  // The fields documented in docs/reference/swarm-json.md.
+  EXPECT_EQ(json["schema"], 3);
+  for (const std::string key : {"passed", "interrupted", "took_s", "options", "bounds", "bootstrap",
+                                "steps", "agreement", "counters", "timeline"}) {
     EXPECT_TRUE(json.contains(key)) << key;
   }
-  EXPECT_EQ(json["acts"][0]["reported_by_all"], 2);
-  EXPECT_EQ(json["acts"][0]["false_failures"], 0);
+  EXPECT_EQ(json["steps"][0]["reported_by_all"], 2);
+  EXPECT_EQ(json["steps"][0]["false_failures"], 0);
   EXPECT_EQ(json["agreement"]["alive"], 58);
   EXPECT_EQ(json["agreement"]["failed"], 2);
   EXPECT_GT(json["counters"]["probes_sent"], 0);
@@ -47,26 +47,27 @@ TEST(Swarm, FormsLosesTwoMembersAndPasses) {
   EXPECT_EQ(json["counters"]["packets_dropped"], 0) << "all engines have the key";
 }
 
-TEST(Swarm, MeasuresWhatAProbeCosts) {
+TEST(Swarm, MeasuredProbeCostSetsProbeInterval) {
   SwarmOptions options;
   options.members = 1'000'000;
   options.engines = 2;
   Duration cost{};
   for (int tries = 0; tries < 5 && cost == Duration{}; ++tries) cost = rehearse(options, 1);
   EXPECT_GT(cost, std::chrono::nanoseconds(100));
-  EXPECT_GE(make_plan(options, 2, cost).period.period, cost * options.members);
+  EXPECT_GE(make_plan(options, 2, cost).probe_interval.interval, cost * options.members);
 }
 
-TEST(Swarm, FailsWhenTimeIsUp) {
+TEST(Swarm, FailsOnTimeout) {
   SwarmOptions options = small_options("wait 1m");
   options.timeout = std::chrono::milliseconds(300);
   std::ostringstream out;
   SwarmConsole console{.out = out, .json = true};
   EXPECT_EQ(run_swarm(options, console), false);
-  EXPECT_EQ(nlohmann::json::parse(out.str())["passed"], false) << "nothing but the report";
+  EXPECT_EQ(nlohmann::json::parse(out.str())["passed"], false)
+      << "the output must be only the JSON report";
 }
 
-TEST(Swarm, EndsWhenInterrupted) {
+TEST(Swarm, StopsWhenInterrupted) {
   SwarmOptions options = small_options("wait 1h");
   std::ostringstream out;
   int ticks = 0;
@@ -75,7 +76,7 @@ TEST(Swarm, EndsWhenInterrupted) {
   EXPECT_TRUE(out.str().ends_with("interrupted\n")) << out.str();
 }
 
-TEST(Swarm, SaysWhatIsWrong) {
+TEST(Swarm, InvalidOptionsFailBeforeStart) {
   std::ostringstream out;
   SwarmConsole console{.out = out};
   const auto error_of = [&](const SwarmOptions& options) -> std::string {
@@ -84,29 +85,31 @@ TEST(Swarm, SaysWhatIsWrong) {
   };
   SwarmOptions options = small_options();
   options.engines = 1;
-  EXPECT_TRUE(error_of(options).starts_with("engines is 1")) << error_of(options);
+  EXPECT_TRUE(error_of(options).starts_with("engines must be between 2 and 4096, got 1"))
+      << error_of(options);
   options = small_options();
   options.memory_bytes_max = 1;
   EXPECT_TRUE(error_of(options).starts_with("60 members on 3 engines need")) << error_of(options);
   options = small_options();
   options.json_path = "/nowhere/at/all.json";
   EXPECT_EQ(error_of(options), "open /nowhere/at/all.json: no such file or directory");
-  EXPECT_EQ(out.str(), "") << "before anything has begun";
+  EXPECT_EQ(out.str(), "") << "errors must precede any output";
 }
 
-TEST(Plan, FollowsFromTheOptions) {
+TEST(SwarmPlan, DerivesThreadsAndProbeInterval) {
   SwarmOptions options;
   options.members = 1'000'000;
   options.engines = 32;
   const SwarmPlan plan = make_plan(options, 2);
   EXPECT_EQ(plan.threads, 2u);
-  EXPECT_EQ(plan.swim.probe_interval, plan.period.period);
-  EXPECT_GT(plan.period.period, std::chrono::seconds(1));
+  EXPECT_EQ(plan.swim.probe_interval, plan.probe_interval.interval);
+  EXPECT_GT(plan.probe_interval.interval, std::chrono::seconds(1));
   options.threads = 64;
-  EXPECT_EQ(make_plan(options, 2).threads, 32u) << "a thread needs an engine";
-  EXPECT_EQ(make_plan(options, 2).period.period, plan.period.period) << "cores do the work";
-  options.period = std::chrono::seconds(1);
-  EXPECT_EQ(make_plan(options, 2).period.why, "as asked for");
+  EXPECT_EQ(make_plan(options, 2).threads, 32u) << "at most one thread per engine";
+  EXPECT_EQ(make_plan(options, 2).probe_interval.interval, plan.probe_interval.interval)
+      << "the interval depends on cores, not threads";
+  options.probe_interval = std::chrono::seconds(1);
+  EXPECT_EQ(make_plan(options, 2).probe_interval.reason, "set with -probe-interval");
 }
 
 }  // namespace

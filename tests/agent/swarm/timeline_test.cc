@@ -12,7 +12,7 @@ Instant at(Duration since) {
   return Instant{} + std::chrono::hours(1) + since;
 }
 
-// As of an instant of their own.
+// Snapshots of two engines, taken at time `since`.
 std::vector<Snapshot> engines(Duration since, std::uint64_t packets, std::uint32_t alive) {
   std::vector<Snapshot> both(2);
   for (Snapshot& engine : both) {
@@ -26,13 +26,13 @@ std::vector<Snapshot> engines(Duration since, std::uint64_t packets, std::uint32
   return both;
 }
 
-TEST(Timeline, RatesAreBetweenSamples) {
+TEST(Timeline, RatesUseSnapshotTimestamps) {
   Timeline timeline;
   timeline.take(at({}), engines({}, 1'000, 50), {});
   EXPECT_EQ(timeline.newest().packets, 0);
   const Sample& next = timeline.take(at(seconds(2)), engines(milliseconds(1'600), 5'000, 60),
                                      {.processor = milliseconds(500)});
-  EXPECT_DOUBLE_EQ(next.packets, 2'500) << "by the engines' own time";
+  EXPECT_DOUBLE_EQ(next.packets, 2'500) << "the rate uses the snapshots' timestamps";
   EXPECT_DOUBLE_EQ(next.processors, 0.25);
   EXPECT_EQ(next.at, seconds(2));
   EXPECT_EQ(next.known_min, 60u);
@@ -45,7 +45,7 @@ TEST(Timeline, RatesAreBetweenSamples) {
       timeline.take(at(milliseconds(2'100)), engines(seconds(2), 9'000, 60), {}).packets, 2'500);
 }
 
-TEST(Timeline, AnEndedEngineKnowsNobodyButItsWorkCounts) {
+TEST(Timeline, StoppedEngineCountsForRatesButNotMembers) {
   Timeline timeline;
   timeline.take(at({}), engines({}, 0, 50), {});
   auto both = engines(seconds(1), 4'000, 50);
@@ -69,7 +69,7 @@ TEST(Timeline, StaysBoundedAndInOrder) {
   for (std::size_t i = 1; i < samples.size(); ++i) EXPECT_LT(samples[i - 1].at, samples[i].at);
 }
 
-TEST(ProcessUsage, IsNotNothing) {
+TEST(ProcessUsage, ReportsResidentMemory) {
   const ProcessUsage usage = process_usage();
   EXPECT_GT(usage.resident_bytes, 1u << 20);
 }

@@ -18,9 +18,9 @@ class Viewing : public testing::Test {
     result_.timeline.take(Instant{} + std::chrono::hours(1), result_.engines, {});
     result_.build_up.converged = true;
     result_.acts.push_back(
-        {.act = plan_.options.acts[0], .passed = true, .verdict = "all is well"});
+        {.step = plan_.options.acts[0], .passed = true, .verdict = "all is well"});
     picture_ = {.plan = &plan_,
-                .so_far = &result_,
+                .result = &result_,
                 .elapsed = std::chrono::seconds(3'661),
                 .doing = "partition 1m",
                 .progress = 0.5,
@@ -37,7 +37,7 @@ class Viewing : public testing::Test {
   Picture picture_;
 };
 
-TEST_F(Viewing, FitsEverySize) {
+TEST_F(Viewing, FrameFitsEveryTerminalSize) {
   for (const FrameSize size : {FrameSize{80, 24}, {120, 40}, {40, 10}, {1, 1}, {200, 60}}) {
     const auto lines = frame(picture_, size, true);
     EXPECT_LE(lines.size(), size.rows);
@@ -45,24 +45,24 @@ TEST_F(Viewing, FitsEverySize) {
   }
 }
 
-TEST_F(Viewing, ShowsWhatMatters) {
+TEST_F(Viewing, FrameShowsProgressAgreementAndSteps) {
   const std::string text = page({80, 24}, false);
   for (const std::string_view part :
        {"60 members", "3 engines", "01:01:01", "partition 1m", "50.0 %", "all 3 engines agree",
         "✓ kill 3", "all is well", "▸ partition 1m", "leave 1", "of at most 60.0 s"}) {
     EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
   }
-  EXPECT_EQ(text.find('\x1b'), std::string::npos) << "no colours were asked for";
+  EXPECT_EQ(text.find('\x1b'), std::string::npos) << "color is disabled";
   EXPECT_NE(page({80, 24}, true).find("\x1b[32m"), std::string::npos);
 }
 
 TEST_F(Viewing, ShowsDisagreement) {
   result_.engines[1].stats.members_alive = 59;
-  EXPECT_NE(page({80, 24}, false).find("2 views, the most common of 2 of 3 engines"),
+  EXPECT_NE(page({80, 24}, false).find("2 views; the most common is held by 2 of 3 engines"),
             std::string::npos);
 }
 
-TEST_F(Viewing, DrawsAtMostFiveTimesASecond) {
+TEST_F(Viewing, RedrawsAtMostFiveTimesPerSecond) {
   std::ostringstream out;
   const Instant begin = Instant{} + std::chrono::hours(1);
   {
@@ -79,10 +79,10 @@ TEST_F(Viewing, DrawsAtMostFiveTimesASecond) {
   }
   EXPECT_EQ(pages, 5u);
   EXPECT_TRUE(text.starts_with("\x1b[?1049h"));
-  EXPECT_TRUE(text.ends_with("\x1b[?1049l\x1b[?25h")) << "the terminal is as it was";
+  EXPECT_TRUE(text.ends_with("\x1b[?1049l\x1b[?25h")) << "the terminal must be restored";
 }
 
-TEST_F(Viewing, LinesSayEachThingOnce) {
+TEST_F(Viewing, LineModePrintsResultsOnceAndThrottlesProgress) {
   std::ostringstream out;
   View view(out, {});
   const Instant begin = Instant{} + std::chrono::hours(1);

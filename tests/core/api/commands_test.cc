@@ -1,4 +1,4 @@
-// Commands through their ring.
+// Tests the serialization of commands through their ring.
 #include "core/api/commands.h"
 
 #include <gtest/gtest.h>
@@ -8,7 +8,7 @@
 namespace starling {
 namespace {
 
-TEST(Commands, ArriveAsTheyWereSent) {
+TEST(Commands, RoundTripThroughRing) {
   test::ArenaBlock memory(1 << 16);
   auto [write_end, read_end] = make_ring(memory.arena(), 4096);
   CommandWriter writer(std::move(write_end));
@@ -45,7 +45,7 @@ TEST(Commands, ArriveAsTheyWereSent) {
   EXPECT_EQ(seen, 2u);
 }
 
-TEST(Commands, AFullRingTakesNothing) {
+TEST(Commands, SendFailsWhileRingIsFull) {
   test::ArenaBlock memory(1 << 16);
   auto [write_end, read_end] = make_ring(memory.arena(), 1024);
   CommandWriter writer(std::move(write_end));

@@ -1,4 +1,4 @@
-// Events through their ring.
+// Tests the serialization of events through their ring.
 #include "core/api/events.h"
 
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Events, ArriveAsTheyWereSent) {
+TEST(Events, RoundTripThroughRing) {
   test::ArenaBlock memory(1 << 18);
   auto [write_end, read_end] = make_ring(memory.arena(), 1 << 16);
   EventWriter writer(std::move(write_end));
@@ -67,7 +67,7 @@ TEST(Events, ArriveAsTheyWereSent) {
   EXPECT_EQ(seen, 3u);
 }
 
-TEST(Events, AQueryCarriesWhatItsAnswerNeeds) {
+TEST(Events, QueryKeepsAllFieldsThroughRing) {
   test::ArenaBlock memory(1 << 16);
   auto [write_end, read_end] = make_ring(memory.arena(), 4096);
   EventWriter writer(std::move(write_end));
@@ -101,7 +101,7 @@ TEST(Events, AQueryCarriesWhatItsAnswerNeeds) {
   EXPECT_EQ(events, 1u);
 }
 
-TEST(Events, AreRoomyUntilAboutThreeQuartersAreFull) {
+TEST(Events, SendSucceedsAfterTraceHeadroomIsGone) {
   test::ArenaBlock memory(1 << 18);
   auto [write_end, read_end] = make_ring(memory.arena(), 1 << 16);
   EventWriter writer(std::move(write_end));
@@ -113,10 +113,10 @@ TEST(Events, AreRoomyUntilAboutThreeQuartersAreFull) {
     ++sent;
   }
   EXPECT_GT(sent, 10u);
-  EXPECT_TRUE(writer.send(Instant{}, event)) << "there is still room for what matters";
+  EXPECT_TRUE(writer.send(Instant{}, event)) << "space must remain for events other than traces";
 }
 
-TEST(Events, EveryResultAndTraceHasAText) {
+TEST(Events, ResultsAndTraceKindsHaveText) {
   for (int i = 0; i <= static_cast<int>(CommandResult::no_capacity); ++i) {
     EXPECT_FALSE(to_text(static_cast<CommandResult>(i)).empty());
   }

@@ -7,7 +7,7 @@
 namespace starling::test {
 namespace {
 
-TEST(ExplanationBytes, AreReadBackAndNothingElseIs) {
+TEST(Explanation, DecodesOnlyPayloadOfExactSize) {
   Explanation told;
   told.known = true;
   told.incarnation = Incarnation{7};

@@ -1,4 +1,4 @@
-// Options and their bounds.
+// Tests the validation of options.
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SwimLimits, RefusesOptionsThatCannotRun) {
+TEST(Options, RejectsInvalidValues) {
   EngineOptions options = LoneNode::options_named("");
   EXPECT_TRUE(validate(options).has_value());
   options = LoneNode::options_named("me");
@@ -22,43 +22,43 @@ TEST(SwimLimits, RefusesOptionsThatCannotRun) {
   EXPECT_EQ(validate(options), "user event size limit exceeds limit of 9216 bytes");
 }
 
-TEST(Entropy, IsNeededWithAKeyring) {
-  EngineOptions options;  // as an embedder begins
+TEST(Options, KeyringRequiresEntropy) {
+  EngineOptions options;  // the defaults, as in an embedding program
   options.name = "me";
   options.advertise = {IpAddress::v4(127, 0, 0, 1), 7946};
   EXPECT_EQ(validate(options), std::nullopt);
   std::array<std::byte, 16> key{};
   ASSERT_TRUE(options.keyring.add(*AesKey::from(key)));
   EXPECT_EQ(validate(options),
-            "entropy is missing: a keyring needs 32 random bytes, new ones for every start");
+            "entropy is missing: a keyring requires 32 fresh random bytes at every start");
   options.entropy[3] = std::byte{9};
   EXPECT_EQ(validate(options), std::nullopt);
 }
 
-TEST(SwimLimits, BoundsTheByteRateOfGossip) {
+TEST(Options, BoundsGossipByteRate) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.gossip_bytes_per_second_max = 1'000'000'000;
   EXPECT_EQ(validate(options), std::nullopt);
   options.swim.gossip_bytes_per_second_max = 1'000'000'001;
   EXPECT_EQ(validate(options),
-            "gossip_bytes_per_second_max is 1000000001, the bound is 1000000000");
+            "gossip_bytes_per_second_max is 1000000001, must be at most 1000000000");
 }
 
-TEST(SwimLimits, BoundsTheStreamsOfOneSource) {
+TEST(Options, BoundsStreamsPerSource) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.streams_max = 64;
   EXPECT_EQ(options.capacity.source_streams(), 48u);
   options.capacity.streams_per_source_max = 65;
-  EXPECT_EQ(validate(options), "streams_per_source_max is 65, the bound is 64");
+  EXPECT_EQ(validate(options), "streams_per_source_max is 65, must be at most 64");
   options.capacity.streams_per_source_max = 64;
   EXPECT_EQ(validate(options), std::nullopt);
 }
 
-TEST(SwimLimits, NamesANetworkThatIsNone) {
+TEST(Options, ErrorNamesInvalidCidr) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.cidrs_allowed = {"10.0.0.0/8", "10.0.0.0/33"};
   EXPECT_EQ(validate(options),
-            "cidrs_allowed: \"10.0.0.0/33\" is not a network, or is one too many");
+            "cidrs_allowed: \"10.0.0.0/33\" is not a valid CIDR network, or the list is too long");
   options.swim.cidrs_allowed.pop_back();
   EXPECT_EQ(validate(options), std::nullopt);
 }

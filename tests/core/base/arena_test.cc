@@ -17,7 +17,7 @@ bool on_cache_line(const void* address) {
   return reinterpret_cast<std::uintptr_t>(address) % cache_line_bytes == 0;
 }
 
-TEST(Arena, HandsOutZeroedOrInitialisedArraysOnCacheLines) {
+TEST(Arena, AllocatesZeroedOrInitializedArraysOnCacheLines) {
   test::ArenaBlock block(4096);
   Arena& arena = block.arena();
   const std::span<std::uint8_t> bytes = arena.make<std::uint8_t>(3);
@@ -38,7 +38,7 @@ TEST(Arena, MemoryOfPlainTypesIsNotTouched) {
   EXPECT_EQ(arena.make<std::uint8_t>(1)[0], 0x5a);
 }
 
-TEST(Arena, FootprintsAddUpToWhatIsUsed) {
+TEST(Arena, FootprintSumCoversActualUsage) {
   for (std::size_t seed = 0; seed < 50; ++seed) {
     Footprint first, second;
     first.make<std::uint64_t>(seed);
@@ -61,7 +61,7 @@ TEST(Arena, FootprintsAddUpToWhatIsUsed) {
   }
 }
 
-TEST(Arena, AStartOffTheCacheLineCostsTheRest) {
+TEST(Arena, UnalignedBlockSkipsToNextCacheLine) {
   alignas(cache_line_bytes) std::array<std::byte, 256> memory{};
   Arena arena(MutableBytes(memory).subspan(1));
   EXPECT_TRUE(on_cache_line(arena.bytes(1).data()));
@@ -70,7 +70,7 @@ TEST(Arena, AStartOffTheCacheLineCostsTheRest) {
   EXPECT_EQ(arena.left(), 0u);
 }
 
-TEST(ArenaDeath, ExhaustionIsOurMistake) {
+TEST(ArenaDeath, ExhaustionAborts) {
   test::ArenaBlock block(256);
   Arena& arena = block.arena();
   arena.bytes(192);

@@ -15,7 +15,7 @@ IpAddress in_16_bytes(std::byte tenth, std::byte eleventh) {
   return IpAddress(raw);
 }
 
-TEST(Place, IsTheSameHoweverIpv4IsWritten) {
+TEST(EndpointCompare, MappedAndPlainIpv4AreEqual) {
   const IpAddress mapped = in_16_bytes(std::byte{0xff}, std::byte{0xff});
   EXPECT_EQ(unmapped(mapped), plain);
   EXPECT_EQ(unmapped(plain), plain);
@@ -24,7 +24,7 @@ TEST(Place, IsTheSameHoweverIpv4IsWritten) {
   EXPECT_FALSE(same_place({plain, 7946}, {IpAddress::v4(192, 0, 2, 2), 7946}));
 }
 
-TEST(Place, OfOtherIpv6AddressesIsTheirOwn) {
+TEST(EndpointCompare, OtherIpv6AddressesAreNotUnmapped) {
   for (const IpAddress& other : {in_16_bytes(std::byte{0}, std::byte{0}),
                                  in_16_bytes(std::byte{0xff}, std::byte{0}), IpAddress()}) {
     EXPECT_FALSE(is_mapped_ipv4(other));

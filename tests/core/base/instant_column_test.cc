@@ -19,7 +19,7 @@ struct Column {
   InstantColumn column;
 };
 
-TEST(InstantColumn, UnwrittenAndClearedRowsReadAsTheStart) {
+TEST(InstantColumn, UnwrittenAndClearedRowsReadAsZero) {
   Column c(2);
   EXPECT_EQ(c.column.at(0), Instant{});
   c.column.set(0, Instant{} + 5s);
@@ -31,7 +31,7 @@ TEST(InstantColumn, UnwrittenAndClearedRowsReadAsTheStart) {
   EXPECT_EQ(c.column.at(1), Instant{});
 }
 
-TEST(InstantColumn, WholeSecondsAreExactAndTheRestRoundsUpByLessThanATick) {
+TEST(InstantColumn, WholeSecondsAreExactAndOtherValuesRoundUp) {
   Column c(1);
   Rng rng(1);
   for (int round = 0; round < 10'000; ++round) {
@@ -57,14 +57,14 @@ TEST(InstantColumn, KeepsTheOrderOfInstantsATickApart) {
   }
 }
 
-// The counter wraps after 2.1 years; rows written around the wrap must not notice, nor later ones.
-TEST(InstantColumn, GoesOnForDecades) {
+// The tick counter wraps every 2.1 years. Rows written around each wrap must stay correct.
+TEST(InstantColumn, StaysCorrectAcrossCounterWraps) {
   Column c(3);
-  constexpr Duration encode_envelope = InstantColumn::tick * (1ll << 32);
-  static_assert(encode_envelope > std::chrono::hours(24 * 365 * 2));
+  constexpr Duration wrap_period = InstantColumn::tick * (1ll << 32);
+  static_assert(wrap_period > std::chrono::hours(24 * 365 * 2));
   for (int year = 0; year < 30; ++year) {
     for (int step = -3; step <= 3; ++step) {
-      const Instant now = Instant{} + encode_envelope * (year + 1) + InstantColumn::tick * step;
+      const Instant now = Instant{} + wrap_period * (year + 1) + InstantColumn::tick * step;
       c.column.set(0, now - 48h);
       c.column.set(1, now - 1s);
       c.column.set(2, now);

@@ -17,7 +17,7 @@ Entropy counting_key() {
 }
 
 // RFC 8439, section 2.3.2.
-TEST(Keystream, ABlockIsThatOfTheStandard) {
+TEST(Keystream, BlockMatchesRfc8439Vector) {
   const KeystreamBlock block =
       keystream_block(counting_key(), {0x00000001, 0x09000000, 0x4a000000, 0x00000000});
   EXPECT_TRUE(equal(block, test::from_hex("10f1e7e4d13b5915500fdd1fa32071c4"
@@ -26,8 +26,8 @@ TEST(Keystream, ABlockIsThatOfTheStandard) {
                                           "b5129cd1de164eb9cbd083e8a2503c4e")));
 }
 
-// However many are made at a time.
-TEST(Keystream, GivesBlockAfterBlock) {
+// The output must not depend on how many blocks are generated at a time.
+TEST(Keystream, ProducesConsecutiveBlocks) {
   Keystream stream(counting_key(), 7, 3);
   for (std::uint32_t number = 0; number < 9; ++number) {
     KeystreamBlock block;
@@ -36,7 +36,7 @@ TEST(Keystream, GivesBlockAfterBlock) {
   }
 }
 
-TEST(Keystream, NothingComesTwiceWhateverTheShardAndThePurpose) {
+TEST(Keystream, OutputNeverRepeatsAcrossShardsAndPurposes) {
   std::set<std::string> seen;
   std::size_t drawn = 0;
   for (const std::uint32_t purpose : {1u, 2u}) {

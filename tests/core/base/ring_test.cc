@@ -28,10 +28,10 @@ std::vector<std::byte> numbered(std::uint64_t number, std::size_t size) {
   return bytes;
 }
 
-TEST(Ring, FrontShowsTheNextRecordAndLeavesItThere) {
+TEST(Ring, FrontPeeksWithoutConsuming) {
   Pair ring(64);
   EXPECT_TRUE(ring.reader().front().empty());
-  // Often enough to go round the buffer.
+  // Enough iterations to wrap around the buffer.
   for (int i = 0; i < 100; ++i) {
     const std::string text(1 + static_cast<std::size_t>(i % 20), 'x');
     ASSERT_TRUE(ring.writer().write(as_bytes(text)));
@@ -61,7 +61,7 @@ TEST(Ring, RecordsArriveInOrderOnlyAfterTheirCommit) {
   EXPECT_EQ(seen, (std::vector<std::string>{"\x01", "two"}));
 }
 
-TEST(Ring, AnUncommittedClaimIsForgotten) {
+TEST(Ring, UncommittedClaimIsDiscarded) {
   Pair ring(256);
   EXPECT_EQ(ring.writer().claim(100).size(), 100u);
   EXPECT_EQ(ring.writer().claim(3).size(), 3u);
@@ -71,7 +71,7 @@ TEST(Ring, AnUncommittedClaimIsForgotten) {
   EXPECT_EQ(bytes, 0u);
 }
 
-TEST(Ring, ARecordThatIsTooLongForTheRingFindsNoBuffer) {
+TEST(Ring, RejectsOversizedRecord) {
   Pair ring(256);
   const std::vector<std::byte> longest(ring.writer().record_bytes_max() + 1);
   EXPECT_FALSE(ring.writer().write(longest));
@@ -79,7 +79,7 @@ TEST(Ring, ARecordThatIsTooLongForTheRingFindsNoBuffer) {
   EXPECT_TRUE(ring.writer().write(Bytes(longest).subspan(1)));
 }
 
-TEST(Ring, RecordsStartOnEightByteBorders) {
+TEST(Ring, RecordsAreEightByteAligned) {
   Pair ring(512);
   for (const std::string_view text : {"a", "four", "exactly8", "nine byte"}) {
     ASSERT_TRUE(ring.writer().write(as_bytes(text)));
@@ -88,7 +88,7 @@ TEST(Ring, RecordsStartOnEightByteBorders) {
       9, [](Bytes record) { EXPECT_EQ(reinterpret_cast<std::uintptr_t>(record.data()) % 8, 0u); });
 }
 
-TEST(Ring, RoomIsExactlyWhatAClaimGets) {
+TEST(Ring, SpaceEqualsLargestSuccessfulClaim) {
   Rng rng(1);
   Pair ring(256);
   bool was_full = false, was_roomy = false;
@@ -109,7 +109,7 @@ TEST(Ring, RoomIsExactlyWhatAClaimGets) {
   EXPECT_TRUE(was_full && was_roomy);
 }
 
-TEST(Ring, OneThreadAgreesWithAQueue) {
+TEST(Ring, MatchesDequeOnOneThread) {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     SCOPED_TRACE(seed);
     Rng rng(seed);
@@ -143,7 +143,7 @@ TEST(Ring, OneThreadAgreesWithAQueue) {
   }
 }
 
-TEST(Ring, AnEmptyRingTakesTheLongestRecordAtEveryPosition) {
+TEST(Ring, EmptyRingAcceptsLargestRecordAtEveryPosition) {
   Pair ring(128);
   for (std::size_t step = 0; step < 200; ++step) {
     const std::size_t size = step % 2 == 0 ? ring.writer().record_bytes_max() : 1 + step % 40;
@@ -192,7 +192,7 @@ TEST(Ring, AllocatesNothing) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
-TEST(RingDeath, ARecordOfNothingIsOurMistake) {
+TEST(RingDeath, EmptyClaimOrCommitWithoutClaimAborts) {
   Pair ring(64);
   EXPECT_DEATH(ring.writer().claim(0), "CHECK failed");
   EXPECT_DEATH(ring.writer().commit(1), "CHECK failed");

@@ -11,15 +11,15 @@
 namespace starling {
 namespace {
 
-TEST(Rng, FollowsThePublishedGenerators) {
-  // First outputs of splitmix64(0) are the well-known state; the sum is one step of xoshiro256++.
+TEST(Rng, MatchesReferenceOutput) {
+  // The state is the first four outputs of splitmix64(0). The sum is one step of xoshiro256++.
   constexpr std::array<std::uint64_t, 4> state{0xe220a8397b1dcdaf, 0x6e789e6aa1b965f4,
                                                0x06c45d188009454f, 0xf88bb8a8724c81ec};
   Rng rng(0);
   EXPECT_EQ(rng.next(), std::rotl(state[0] + state[3], 23) + state[0]);
 }
 
-TEST(Rng, TheSameSeedGivesTheSameRunAndAnotherSeedAnother) {
+TEST(Rng, SequenceIsDeterminedBySeed) {
   Rng a(1), b(1), c(2);
   bool differs = false;
   for (int i = 0; i < 1000; ++i) {
@@ -55,7 +55,7 @@ TEST(Rng, BelowHasNoBiasForHugeBounds) {
   EXPECT_NEAR(first, 10'000, 500);
 }
 
-TEST(Rng, UniformAndChance) {
+TEST(Rng, UniformAndChanceHaveExpectedMeans) {
   Rng rng(5);
   double sum = 0;
   int hits = 0;

@@ -7,8 +7,8 @@
 namespace starling {
 namespace {
 
-// Each in memory of its own, so that the sanitizer sees a byte too many.
-TEST(ShortBytes, AreCopiedWholeAndDifferInAnyByte) {
+// Each buffer is a separate allocation, so that the sanitizer detects overruns.
+TEST(ShortBytes, CopyAndCompareCoverEveryByte) {
   for (std::size_t size = 0; size <= 70; ++size) {
     std::vector<std::byte> one(size), other(size);
     for (std::size_t i = 0; i < size; ++i) one[i] = static_cast<std::byte>(i + 1);

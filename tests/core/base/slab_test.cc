@@ -34,7 +34,7 @@ std::vector<std::byte> pattern(Rng& rng, std::size_t size) {
   return bytes;
 }
 
-TEST(Slab, KeepsStringsOfEveryLength) {
+TEST(Slab, StoresStringsOfEveryLength) {
   Store store(1 << 22);
   Rng rng(1);
   for (const std::size_t size : {0, 1, 11, 12, 13, 20, 21, 28, 29, 1000, 49'148, 49'149, 65'532}) {
@@ -50,7 +50,7 @@ TEST(Slab, KeepsStringsOfEveryLength) {
   EXPECT_FALSE(store.put(too_long));
 }
 
-TEST(Slab, AReservedStringIsFilledInByItsOwner) {
+TEST(Slab, ReservedStringIsFilledThroughEdit) {
   Store store(1000);
   const SlabRef ref = store.reserve(5).value();
   const MutableBytes buffer = store.slab.edit(ref);
@@ -63,7 +63,7 @@ TEST(Slab, AReservedStringIsFilledInByItsOwner) {
   EXPECT_EQ(store.slab.used_bytes(), 0u);
 }
 
-TEST(Slab, BlockSizesArePowersOfTwoAndTheHalvesBetween) {
+TEST(Slab, BlockSizesArePowersOfTwoAndMidpoints) {
   EXPECT_EQ(Slab::block_bytes(0), 16u);
   EXPECT_EQ(Slab::block_bytes(12), 16u);
   EXPECT_EQ(Slab::block_bytes(13), 24u);
@@ -72,7 +72,7 @@ TEST(Slab, BlockSizesArePowersOfTwoAndTheHalvesBetween) {
   EXPECT_EQ(Slab::block_bytes(Slab::bytes_max), 65'536u);
 }
 
-TEST(Slab, FillsUpRefusesAndRecovers) {
+TEST(Slab, RejectsWhenFullAndRecoversAfterRelease) {
   Store store(1024);
   std::vector<SlabRef> refs;
   const std::vector<std::byte> bytes(12);
@@ -84,7 +84,7 @@ TEST(Slab, FillsUpRefusesAndRecovers) {
   EXPECT_FALSE(store.put(bytes));
 }
 
-TEST(Slab, TakesALargerFreeBlockRatherThanRefusing) {
+TEST(Slab, FallsBackToLargerFreeBlock) {
   Store store(64);
   const SlabRef large = store.put(std::vector<std::byte>(60)).value();
   store.slab.release(large);
@@ -95,7 +95,7 @@ TEST(Slab, TakesALargerFreeBlockRatherThanRefusing) {
   EXPECT_TRUE(store.put(std::vector<std::byte>(60)));
 }
 
-TEST(Slab, AgreesWithAMapUnderRandomUse) {
+TEST(Slab, MatchesMapUnderRandomUse) {
   for (std::uint64_t seed = 0; seed < 10; ++seed) {
     SCOPED_TRACE(seed);
     Rng rng(seed);
@@ -134,7 +134,7 @@ TEST(Slab, AllocatesNothing) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
-TEST(SlabDeath, ReleasingTwiceIsOurMistake) {
+TEST(SlabDeath, DoubleReleaseAborts) {
   Store store(1024);
   const SlabRef ref = store.put({}).value();
   store.slab.release(ref);

@@ -12,7 +12,7 @@ IpAddress v6(std::uint8_t network, std::uint8_t host) {
   return IpAddress(raw);
 }
 
-TEST(Source, IsAnIpv4AddressHoweverItIsWritten) {
+TEST(Source, Ipv4SourceIsUnmappedAddress) {
   const IpAddress plain = IpAddress::v4(192, 0, 2, 1);
   std::array<std::byte, 16> mapped{};
   mapped[10] = mapped[11] = std::byte{0xff};
@@ -23,7 +23,7 @@ TEST(Source, IsAnIpv4AddressHoweverItIsWritten) {
   EXPECT_EQ(source_of(IpAddress()), IpAddress());
 }
 
-TEST(Source, IsANetworkOfIpv6) {
+TEST(Source, Ipv6SourceIsSlash64Network) {
   EXPECT_EQ(source_of(v6(1, 1)), source_of(v6(1, 2)));
   EXPECT_NE(source_of(v6(1, 1)), source_of(v6(2, 1)));
 }

@@ -22,15 +22,15 @@ TEST(TokenBucket, StartsFullAndRefillsWithTime) {
   EXPECT_EQ(bucket.allowance(Instant{} + 60s + 1ms), 1u);
 }
 
-TEST(TokenBucket, WithoutARateThereIsNothing) {
+TEST(TokenBucket, ZeroRateAllowsNothing) {
   TokenBucket bucket({}, Instant{});
   EXPECT_EQ(bucket.allowance(Instant{} + 100s), 0u);
   TokenBucket slow({.bytes_per_second = 0, .burst = 1s}, Instant{});
   EXPECT_EQ(slow.allowance(Instant{} + 1ms), 0u);
 }
 
-// However finely time is cut, what may be sent in all is the rate and one burst.
-TEST(TokenBucket, LosesAndInventsNothing) {
+// The total allowance must match the rate, however small the time steps are.
+TEST(TokenBucket, TotalMatchesRateForAnyStepSize) {
   for (const std::uint64_t rate : {7ull, 999ull, 4'000'000ull, 1'000'000'000ull}) {
     Rng rng(rate);
     TokenBucket bucket({.bytes_per_second = rate, .burst = 1s}, Instant{});

@@ -50,7 +50,7 @@ TEST(Wheel, FiresWhenDueAndNeverEarly) {
   EXPECT_EQ(w.wheel.armed_count(), 0u);
 }
 
-TEST(Wheel, CancelAndRearm) {
+TEST(Wheel, CancelRemovesTimerAndRearmMovesItLast) {
   Wheel w(4);
   w.wheel.cancel(TimerId{3});
   w.wheel.arm(TimerId{0}, zero + 5ms);
@@ -62,7 +62,7 @@ TEST(Wheel, CancelAndRearm) {
   EXPECT_EQ(w.fire(zero + 1h), (Ids{1, 0}));
 }
 
-TEST(Wheel, ThePastIsDueAtOnce) {
+TEST(Wheel, PastDueTimeFiresImmediately) {
   Wheel w(2, zero + 1h);
   w.wheel.arm(TimerId{0}, zero);
   EXPECT_EQ(w.wheel.next_due(), zero + 1h);
@@ -70,7 +70,7 @@ TEST(Wheel, ThePastIsDueAtOnce) {
   EXPECT_EQ(w.fire(zero), Ids{});
 }
 
-TEST(Wheel, OneTickKeepsTheOrderOfArmingAcrossLevels) {
+TEST(Wheel, SameTickFiresInArmingOrderAcrossLevels) {
   Wheel w(8);
   const Instant due = zero + 3 * 65536ms + 5 * 256ms + 7ms;
   w.wheel.arm(TimerId{5}, due);  // two levels up
@@ -82,7 +82,7 @@ TEST(Wheel, OneTickKeepsTheOrderOfArmingAcrossLevels) {
   EXPECT_EQ(w.fire(due), (Ids{5, 2, 7, 0}));
 }
 
-TEST(Wheel, FarTimersWaitTheirTime) {
+TEST(Wheel, TimersBeyondWheelRangeFireOnTime) {
   Wheel w(4);
   const Instant far = zero + 24h * 200;
   w.wheel.arm(TimerId{0}, far);
@@ -125,7 +125,7 @@ TEST(Wheel, ATimerThatRearmsItselfForNowDoesNotLoop) {
   EXPECT_EQ(fired, 2);
 }
 
-TEST(Wheel, CancellingATimerOfTheSameTickInTheCallback) {
+TEST(Wheel, CallbackCanCancelTimerOfSameTick) {
   Wheel w(3);
   for (const std::uint32_t id : {0u, 1u, 2u}) w.wheel.arm(TimerId{id}, zero + 1ms);
   Ids fired;
@@ -137,7 +137,7 @@ TEST(Wheel, CancellingATimerOfTheSameTickInTheCallback) {
   EXPECT_EQ(fired, (Ids{0, 2}));
 }
 
-// The oracle: a multimap from tick to timer, which keeps the order of insertion per key.
+// Reference model: a multimap from tick to timer, which preserves insertion order per key.
 class Oracle {
  public:
   void arm(std::uint32_t id, std::uint64_t tick) {
@@ -152,7 +152,7 @@ class Oracle {
     std::erase(later_, id);
     std::erase_if(due_, [&](const auto& entry) { return entry.second == id; });
   }
-  // The next timer due by `target`.
+  // Removes and returns the next timer due by `target`.
   std::optional<std::uint32_t> begin_next(std::uint64_t target) {
     firing_ = true;
     if (due_.empty() || due_.begin()->first > target) return std::nullopt;
@@ -164,7 +164,7 @@ class Oracle {
   void end_advance(std::uint64_t target, bool stopped) {
     firing_ = false;
     if (!stopped) current_ = std::max(current_, target);
-    // Timers armed late come before everything of later ticks, and after what is due already.
+    // Timers armed for the past fire after those already due, and before those of later ticks.
     for (const std::uint32_t id : later_) due_.emplace(current_, id);
     later_.clear();
   }
@@ -216,7 +216,7 @@ void run_against_oracle(std::uint64_t seed) {
     }
     const std::uint64_t back = rng.chance(0.1) ? rng.below(now + 1) : 0;
     const std::uint64_t tick = now - back + random_delay(rng);
-    // Anywhere inside the millisecond before the tick rounds up to it.
+    // Any time within the millisecond before the tick rounds up to that tick.
     const Duration early{tick == 0 ? 0 : rng.below(1'000'000)};
     w.wheel.arm(TimerId{id}, start + tick * 1ms - early);
     oracle.arm(id, tick);
@@ -259,7 +259,7 @@ void run_against_oracle(std::uint64_t seed) {
   }
 }
 
-TEST(Wheel, AgreesWithAMultimapUnderRandomUse) {
+TEST(Wheel, MatchesMultimapUnderRandomUse) {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     SCOPED_TRACE(seed);
     run_against_oracle(seed);

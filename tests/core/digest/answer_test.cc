@@ -16,7 +16,7 @@ namespace {
 const Endpoint asker{IpAddress::v4(1, 2, 3, 4), 7946};
 constexpr SyncHeader asked_header{.exchange = ExchangeId{77}};
 
-// What a bag answered: copies, decoded again when looked at.
+// Copies of the responses that a MemberBag sent. They are decoded on access.
 struct Answers {
   std::vector<std::vector<std::byte>> bytes;
 
@@ -84,7 +84,7 @@ void put_members(test::MemberBag& bag, std::uint32_t first, std::uint32_t end,
   }
 }
 
-TEST(Answer, EqualTablesAreFinished) {
+TEST(Responder, SendsFinishedForEqualTables) {
   test::MemberBag ours({}), theirs({});
   put_members(ours, 0, 100);
   put_members(theirs, 0, 100);
@@ -96,12 +96,12 @@ TEST(Answer, EqualTablesAreFinished) {
   EXPECT_EQ(finished.count, 100U);
 }
 
-TEST(Answer, AFewDifferencesAreToldAtOnce) {
+TEST(Responder, DecodesSmallDifferenceFromOpening) {
   test::MemberBag ours({}), theirs({});
-  put_members(ours, 0, 103);  // three that they have not
+  put_members(ours, 0, 103);  // three rows that the initiator lacks
   put_members(theirs, 0, 100);
-  put_members(theirs, 200, 202);   // two that we have not
-  put_members(theirs, 50, 51, 9);  // one that is newer there
+  put_members(theirs, 200, 202);   // two rows that the responder lacks
+  put_members(theirs, 50, 51, 9);  // one row that is newer at the initiator
   const Answers answers = ask(ours, Opening(theirs, 16).message);
   ASSERT_EQ(answers.size(), 2U);
   EXPECT_FALSE(answers.as<SyncRecords>(0).last());
@@ -112,12 +112,12 @@ TEST(Answer, AFewDifferencesAreToldAtOnce) {
   const auto want = answers.as<SyncWant>(1);
   EXPECT_TRUE(want.last);
   EXPECT_EQ(want.symbols.size(), 2U);
-  // What is wanted is what they then send.
+  // The initiator responds with the requested rows.
   const Answers sent = ask(theirs, want);
   EXPECT_EQ(sent.names().size(), 2U);
 }
 
-TEST(Answer, WithoutWantsTheRecordsAreTheLast) {
+TEST(Responder, FlagsRecordsAsLastWhenNoRowsAreRequested) {
   test::MemberBag ours({}), theirs({});
   put_members(ours, 0, 2);
   put_members(theirs, 0, 1);
@@ -126,7 +126,7 @@ TEST(Answer, WithoutWantsTheRecordsAreTheLast) {
   EXPECT_TRUE(answers.as<SyncRecords>(0).last());
 }
 
-TEST(Answer, MoreDifferencesAreCounted) {
+TEST(Responder, SendsBitmapAndCodedSymbolsForLargerDifference) {
   test::MemberBag ours({}), theirs({});
   put_members(ours, 0, 10'000);
   put_members(theirs, 0, 10'000);
@@ -151,7 +151,7 @@ TEST(Answer, MoreDifferencesAreCounted) {
   EXPECT_EQ(cells, std::min(wanted, cells_of_a_request(sync_message_bytes_max)));
 }
 
-TEST(Answer, NoCellsWhereTheyCannotHelp) {
+TEST(Responder, OmitsCodedSymbolsWhenTheyCannotBeDecoded) {
   test::MemberBag ours({}), theirs({}), none({.cells = 0});
   put_members(ours, 0, 10'000);
   put_members(theirs, 10'000, 20'000);
@@ -161,21 +161,21 @@ TEST(Answer, NoCellsWhereTheyCannotHelp) {
   answers = ask(none, Opening(theirs, 16).message);
   EXPECT_EQ(answers.as<SyncDiffering>(0).cells_held, 0U);
   EXPECT_EQ(answers.as<SyncDiffering>(0).cells.size(), 0U);
-  const std::vector<std::byte> sums(512);  // one part of a closer look
+  const std::vector<std::byte> sums(512);  // one part of the refining phase
   answers = ask(ours, SyncDigest{.fold_log2 = 12, .first_bucket = 512, .sums = sums});
   ASSERT_EQ(answers.size(), 1U);
   EXPECT_EQ(answers.as<SyncDiffering>(0).first_bucket, 512);
   EXPECT_EQ(answers.as<SyncDiffering>(0).buckets, 512);
 }
 
-TEST(Answer, ADigestOfNothing) {
+TEST(Responder, RespondsOnceToEmptyDigest) {
   test::MemberBag bag({});
   put_members(bag, 0, 10);
   EXPECT_EQ(ask(bag, SyncDigest{}).size(), 1U);
   EXPECT_EQ(ask(bag, SyncDigest{.fold_log2 = 12}).size(), 1U);
 }
 
-TEST(Answer, PagesAreAllRowsOnce) {
+TEST(Responder, PagesContainEachRowOnce) {
   test::MemberBag bag({});
   put_members(bag, 0, 1500);
   for (const std::size_t space : {std::size_t{900}, std::size_t{1400}}) {
@@ -206,7 +206,7 @@ TEST(Answer, PagesAreAllRowsOnce) {
   }
 }
 
-TEST(Answer, ARangeHasABoundedNumberOfPages) {
+TEST(Responder, LimitsPagesPerRange) {
   test::MemberBag bag({.cells = 0});
   for (std::uint32_t i = 0; i < 900; ++i) {
     std::string name;
@@ -219,15 +219,16 @@ TEST(Answer, ARangeHasABoundedNumberOfPages) {
   EXPECT_EQ(answers.as<SyncRecords>(0).range.last_page, range_pages_max - 1);
 }
 
-// An exchange asks for some 240 rows at a time; all at once would be work for many questions.
-TEST(Answer, ARangeOfManyTimesTheUsualRowsIsNotAnswered) {
+// An exchange requests about 240 rows at a time. A request for all rows would cost as much as many
+// normal requests.
+TEST(Responder, IgnoresOversizedRangeRequest) {
   test::MemberBag bag({.cells = 0});
   put_members(bag, 0, 20'000);
   EXPECT_EQ(ask(bag, SyncRangeWanted{.buckets = 4096, .page = 0}).size(), 0U);
   EXPECT_EQ(ask(bag, SyncRangeWanted{.buckets = 100, .page = 0}).size(), 1U);
 }
 
-TEST(Answer, AnEqualRangeNeedsNoRows) {
+TEST(Responder, SendsNoRowsForEqualRange) {
   test::MemberBag bag({});
   put_members(bag, 0, 1000);
   const std::uint64_t sum = bag.digest().sum(Bucket{7}, 100);
@@ -236,7 +237,7 @@ TEST(Answer, AnEqualRangeNeedsNoRows) {
   EXPECT_EQ(answers.as<SyncRecords>(0).range.sum, sum);
 }
 
-TEST(Answer, RecordsOfADeadMemberAreContradicted) {
+TEST(Responder, RepliesToAliveRecordOfDeadMember) {
   test::MemberBag bag({});
   std::string name;
   MemberRecord record = test::made_up_record(1, true, name);
@@ -253,13 +254,13 @@ TEST(Answer, RecordsOfADeadMemberAreContradicted) {
       ask(bag, SyncRecords{.flags = SyncRecords::flag_reply, .records = out.written()}).size(), 0U);
 }
 
-TEST(Answer, FinishedIsAnsweredWithItsSerial) {
+TEST(Responder, EchoesSerialOfFinishedMessage) {
   test::MemberBag bag({});
   put_members(bag, 0, 10);
   EXPECT_EQ(ask(bag, SyncFinished{.serial = 200}).as<SyncFinished>(0).serial, 200);
 }
 
-TEST(Answer, WhatOnlyAResponderSendsIsIgnored) {
+TEST(Responder, IgnoresResponderMessages) {
   test::MemberBag bag({});
   put_members(bag, 0, 10);
   EXPECT_EQ(ask(bag, SyncDiffering{}).size(), 0U);
@@ -271,7 +272,7 @@ TEST(Answer, WhatOnlyAResponderSendsIsIgnored) {
   EXPECT_FALSE(sent);
 }
 
-TEST(Answer, AllocatesNothing) {
+TEST(Responder, DoesNotAllocate) {
   test::MemberBag bag({});
   put_members(bag, 0, 5000);
   test::MemberBag other({});

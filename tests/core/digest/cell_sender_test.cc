@@ -7,24 +7,24 @@
 namespace starling {
 namespace {
 
-TEST(CellSender, CellsForChangedAndLackingRows) {
+TEST(CodedSymbolSender, EstimatesCountForChangedAndMissingRows) {
   EXPECT_EQ(cells_for(0, 10, 10), 12U);
-  EXPECT_EQ(cells_for(100, 1000, 1000), 312U);  // changed: two symbols each
-  EXPECT_EQ(cells_for(100, 1000, 1100), 162U);  // lacking: one each
+  EXPECT_EQ(cells_for(100, 1000, 1000), 312U);  // changed rows: two source symbols each
+  EXPECT_EQ(cells_for(100, 1000, 1100), 162U);  // missing rows: one source symbol each
   EXPECT_EQ(cells_for(100, 1100, 1000), 162U);
-  EXPECT_EQ(cells_for(0, 0, 100), 162U);  // at least as many as the sizes say
+  EXPECT_EQ(cells_for(0, 0, 100), 162U);  // the size difference is a lower bound
   EXPECT_EQ(cells_for(10'000, 1'000'000, 1'000'000), 28'012U);
   EXPECT_EQ(cells_for(1e12, 0, 0), 4'000'000'000U);
 }
 
-TEST(CellSender, Saturation) {
+TEST(CodedSymbolSender, SaturatesAbove97Percent) {
   EXPECT_FALSE(is_saturated(0, 512));
   EXPECT_FALSE(is_saturated(496, 512));
   EXPECT_TRUE(is_saturated(497, 512));
   EXPECT_TRUE(is_saturated(512, 512));
 }
 
-TEST(CellSender, SendsAsManyAsARequestMayAskForInOrder) {
+TEST(CodedSymbolSender, SendsInOrderUpToRequestLimit) {
   test::MemberBag bag({.cells = 1000});
   std::string name;
   for (std::uint32_t i = 0; i < 300; ++i) bag.put(test::made_up_record(i, true, name));
@@ -54,11 +54,12 @@ TEST(CellSender, SendsAsManyAsARequestMayAskForInOrder) {
       EXPECT_LE(out.traffic().messages, 1000 / (space / sync_cell_bytes - 2) + 1);
     }
     EXPECT_LE(cells_of_a_request(space), 8 * space / sync_cell_bytes);
-    EXPECT_LE(cells_of_a_request(space), request_cells_max) << "all that is asked for is sent";
+    EXPECT_LE(cells_of_a_request(space), request_cells_max)
+        << "a full request must fit in one response";
   }
 }
 
-TEST(CellSender, WireAndBackButForTheCount) {
+TEST(CodedSymbolSender, WireRoundTripTruncatesCountToEightBits) {
   const CodedSymbol cell{.sum = 7, .check = 8, .count = -1};
   EXPECT_EQ(cell_of(wire_cell(cell)), (CodedSymbol{.sum = 7, .check = 8, .count = 255}));
 }

@@ -9,7 +9,7 @@
 namespace starling {
 namespace {
 
-TEST(Delivery, SendsOursAndWantsTheirsInBursts) {
+TEST(Delivery, SendsLocalRowsAndRequestsPeerRowsInBursts) {
   test::MemberBag bag({.cells = 0});
   std::vector<Difference> differences;
   std::set<std::string> ours;
@@ -23,7 +23,7 @@ TEST(Delivery, SendsOursAndWantsTheirsInBursts) {
     differences.push_back({symbol, have ? Holder::ours : Holder::theirs});
     if (have) ours.insert(name);
     if (!have) theirs.insert(to_number(symbol));
-    if (i % 3 != 1) continue;  // they have another row of the same name
+    if (i % 3 != 1) continue;  // the peer has a different row of the same name
     record.incarnation = Incarnation{9};
     differences.push_back({mark_of(bag.digest().key(), record).symbol, Holder::theirs});
   }
@@ -55,7 +55,7 @@ TEST(Delivery, SendsOursAndWantsTheirsInBursts) {
   EXPECT_EQ(sent, ours);
   EXPECT_EQ(wanted, theirs);
   EXPECT_GT(bursts, 3U);
-  // All but the last of a burst are full.
+  // Every request message except the last of a burst is full.
   EXPECT_LE(want_messages, theirs.size() / sync_want_symbols_max + bursts);
 }
 

@@ -13,7 +13,7 @@ namespace {
 using test::random_marks;
 using test::Table;
 
-TEST(DigestSum, TablesAddUp) {
+TEST(DigestSum, SumOfPartsEqualsWholeTable) {
   const auto marks = random_marks(900, 3);
   Table whole;
   std::array<Table, 3> parts;
@@ -61,9 +61,9 @@ TEST(DigestSum, FoldsByAddition) {
   }
 }
 
-// Cells that were copied while rows changed are those of one instant: what they differ by from the
-// rows that stay is nothing, or one row that came and went.
-TEST(DigestSum, CellsAreOfOneInstantWhileRowsChange) {
+// Coded symbols copied during concurrent changes are a consistent snapshot. They differ from the
+// steady rows by at most the one row that the writer adds and removes.
+TEST(DigestSum, CopyIsConsistentDuringConcurrentChanges) {
   constexpr std::uint32_t cells_count = 64;
   const auto steady = random_marks(50, 1);
   const auto passing = random_marks(64, 2);
@@ -74,13 +74,13 @@ TEST(DigestSum, CellsAreOfOneInstantWhileRowsChange) {
   const DigestSum sum(tables);
 
   std::atomic<bool> stop{false};
-  std::atomic<std::uint32_t> steps{0};  // odd: the writer is in a change
+  std::atomic<std::uint32_t> steps{0};  // odd while the writer is changing the table
   std::jthread writer([&] {
     for (std::size_t i = 0; !stop.load(std::memory_order_relaxed); ++i) {
       ++steps;
       theirs.digest.add(passing[i % passing.size()]);
       ++steps;
-      // Without a rest no copy would ever find an instant in which nothing changes.
+      // Without a pause, every copy would overlap a change.
       std::this_thread::sleep_for(std::chrono::microseconds(50));
       ++steps;
       theirs.digest.remove(passing[i % passing.size()]);
@@ -94,11 +94,11 @@ TEST(DigestSum, CellsAreOfOneInstantWhileRowsChange) {
     std::array<CodedSymbol, cells_count> cells;
     const bool begun_in_change = steps % 2 != 0;
     const Root root = sum.copy_cells(0, cells);
-    // All tries meet a change, of a microsecond, only when the system stops the writer in it.
+    // A change takes a microsecond. It overlaps every attempt only if the writer is preempted.
     if (begun_in_change || steps % 2 != 0) continue;
     decoder.begin(ours.digest.key(), ours.digest.cells());
-    for (std::uint32_t i = 0; i < cells_count; ++i) decoder.give(i, cells[i]);
-    if (decoder.decode_envelope() != Decoder::Progress::decoded) continue;
+    for (std::uint32_t i = 0; i < cells_count; ++i) decoder.add_remote(i, cells[i]);
+    if (decoder.peel() != Decoder::Progress::decoded) continue;
     const std::size_t differences = decoder.differences().size();
     const bool right = differences <= 1 && root.count == 50 + differences;
     ++(right ? whole : wrong);

@@ -22,7 +22,7 @@ void expect_equal(const DigestTable& a, const DigestTable& b) {
   EXPECT_TRUE(std::ranges::equal(a.cells(), b.cells()));
 }
 
-TEST(DigestTable, ForgetsNothingAndKeepsNothing) {
+TEST(DigestTable, DependsOnlyOnCurrentRows) {
   const auto marks = random_marks(500, 1);
   const auto news = random_marks(500, 2);
   Table table, expected;
@@ -35,7 +35,7 @@ TEST(DigestTable, ForgetsNothingAndKeepsNothing) {
   expect_equal(table.digest, Table().digest);
 }
 
-TEST(DigestTable, AllAtOnceIsTheSame) {
+TEST(DigestTable, AddAllEqualsRepeatedAdd) {
   for (const std::size_t count : {0, 1, 3, 4, 5, 1001}) {
     const auto marks = random_marks(count, count);
     Table one_by_one, at_once;
@@ -45,8 +45,8 @@ TEST(DigestTable, AllAtOnceIsTheSame) {
   }
 }
 
-// Rows change while the cells are away, and while they are put in again.
-TEST(DigestTable, CellsCanBeLetGoAndMadeAnew) {
+// Rows change while the coded symbols are dropped and while they are being rebuilt.
+TEST(DigestTable, CodedSymbolsCanBeDroppedAndRebuilt) {
   using InCells = DigestTable::InCells;
   std::vector<DigestTerm> marks = random_marks(600, 1);
   const std::vector<DigestTerm> news = random_marks(600, 2);
@@ -70,8 +70,8 @@ TEST(DigestTable, CellsCanBeLetGoAndMadeAnew) {
   expect_equal(table.digest, expected.digest);
 }
 
-// A sum, unlike an exclusive or, knows what is in it twice.
-TEST(DigestTable, TwiceIsNotNever) {
+// Unlike XOR, addition does not cancel a duplicate.
+TEST(DigestTable, DuplicateTermDoesNotCancel) {
   const auto marks = random_marks(1, 4);
   Table table;
   table.digest.add(marks[0]);
@@ -79,7 +79,7 @@ TEST(DigestTable, TwiceIsNotNever) {
   EXPECT_NE(table.digest.root().sum, 0U);
 }
 
-TEST(DigestTable, CellsTellTablesApart) {
+TEST(DigestTable, CodedSymbolsDecodeToDifference) {
   const auto marks = random_marks(20'000, 6);
   Table ours(100), theirs(100);
   ours.digest.add_all(marks);
@@ -89,12 +89,12 @@ TEST(DigestTable, CellsTellTablesApart) {
   test::ArenaBlock block(DecoderSpace::footprint(100) + cache_line_bytes);
   Decoder decoder(DecoderSpace::make(block.arena(), 100));
   decoder.begin(ours.digest.key(), ours.digest.cells());
-  for (std::uint32_t i = 0; i < 100; ++i) decoder.give(i, theirs.digest.cells()[i]);
-  ASSERT_EQ(decoder.decode_envelope(), Decoder::Progress::decoded);
+  for (std::uint32_t i = 0; i < 100; ++i) decoder.add_remote(i, theirs.digest.cells()[i]);
+  ASSERT_EQ(decoder.peel(), Decoder::Progress::decoded);
   EXPECT_EQ(decoder.differences().size(), 40U);
 }
 
-TEST(DigestTable, AnotherKeyEmptiesIt) {
+TEST(DigestTable, RekeyClearsTable) {
   Table table;
   table.digest.add_all(random_marks(10, 8));
   table.digest.rekey(DigestKey(as_bytes("new")));

@@ -37,7 +37,7 @@ void expect_equal(const test::MemberBag& a, const test::MemberBag& b) {
   EXPECT_EQ(a.digest().root(), b.digest().root());
 }
 
-TEST(Exchange, EqualTables) {
+TEST(Exchange, EqualTablesConvergeInOneRoundTrip) {
   test::MemberBag ours({}), theirs({});
   fill(ours, 0, 5000);
   fill(theirs, 0, 5000);
@@ -52,7 +52,7 @@ TEST(Exchange, EqualTables) {
   EXPECT_EQ(outcome.bytes_in + outcome.bytes_out, link.bytes());
 }
 
-TEST(Exchange, EmptyTables) {
+TEST(Exchange, EmptyTablesConverge) {
   test::MemberBag ours({}), theirs({});
   EXPECT_TRUE(test::SyncLink(ours, theirs, {}).run().converged());
 }
@@ -62,7 +62,7 @@ struct Mix {
   std::uint32_t total() const { return newer_here + newer_there + only_here + only_there; }
 };
 
-// Two tables of `rows` rows that differ so.
+// Fills two tables with `rows` rows each, then applies the differences in `mix`.
 void differ(test::MemberBag& ours, test::MemberBag& theirs, std::uint32_t rows, const Mix& mix,
             bool plain_names) {
   fill(ours, 0, rows, 1, plain_names);
@@ -77,7 +77,7 @@ void differ(test::MemberBag& ours, test::MemberBag& theirs, std::uint32_t rows, 
   }
 }
 
-TEST(Exchange, EveryDifferenceOfEverySize) {
+TEST(Exchange, ConvergesForAllKindsAndSizesOfDifference) {
   const std::vector<Mix> mixes{{1, 0, 0, 0},     {0, 1, 0, 0},         {0, 0, 1, 0},
                                {0, 0, 0, 1},     {1, 1, 1, 1},         {5, 5, 0, 0},
                                {10, 0, 20, 0},   {0, 10, 0, 20},       {25, 25, 25, 25},
@@ -90,7 +90,7 @@ TEST(Exchange, EveryDifferenceOfEverySize) {
         test::SyncLink link(ours, theirs, {.cells_max = cells});
         const ExchangeOutcome& outcome = link.run();
         EXPECT_EQ(outcome.end, ExchangeEnd::converged)
-            << mix.total() << " of " << rows << " with " << cells << " cells";
+            << mix.total() << " of " << rows << " with " << cells << " coded symbols";
         expect_equal(ours, theirs);
         EXPECT_EQ(ours.digest().count(), rows + mix.only_here + mix.only_there);
         EXPECT_EQ(outcome.bytes_in + outcome.bytes_out, link.bytes());
@@ -103,12 +103,12 @@ TEST(Exchange, EveryDifferenceOfEverySize) {
 
 struct Goal {
   Mix mix;
-  std::size_t bytes_max;        // with names that share most of their letters
-  std::size_t bytes_max_alien;  // with names that share nothing
+  std::size_t bytes_max;        // with names that have a long common prefix
+  std::size_t bytes_max_alien;  // with unrelated names
 };
 
-// Of 100 000 rows here; the benchmark has a million.
-TEST(Exchange, CostsWhatTheDifferenceCosts) {
+// Uses 100,000 rows; the benchmark uses a million.
+TEST(Exchange, TrafficScalesWithDifference) {
   const std::vector<Goal> goals{
       {{0, 0, 0, 0}, 800, 800},       {{0, 1, 0, 0}, 1000, 1000},
       {{1, 0, 0, 0}, 1000, 1000},     {{5, 5, 0, 0}, 2500, 2500},
@@ -127,7 +127,7 @@ TEST(Exchange, CostsWhatTheDifferenceCosts) {
   }
 }
 
-TEST(Exchange, ColdStartEitherWay) {
+TEST(Exchange, StreamsWhenEitherTableIsNearlyEmpty) {
   for (const bool here : {true, false}) {
     test::MemberBag ours({}), theirs({});
     fill(here ? ours : theirs, 0, 20'000);
@@ -137,13 +137,13 @@ TEST(Exchange, ColdStartEitherWay) {
     EXPECT_TRUE(outcome.converged());
     EXPECT_GT(outcome.ranges, 0U);
     EXPECT_EQ(ours.digest().count(), 20'000U);
-    // Little more than the rows themselves.
+    // Traffic is only slightly larger than the rows.
     EXPECT_LE(link.bytes(), 20'000U * 25) << here;
     expect_equal(ours, theirs);
   }
 }
 
-TEST(Exchange, DifferentPrefixes) {
+TEST(Exchange, ConvergesWithDifferentPrefixLengths) {
   for (const auto& [here, there] :
        {std::pair{100U, 4096U}, {4096U, 100U}, {0U, 4096U}, {4096U, 0U}}) {
     test::MemberBag ours({.cells = here}), theirs({.cells = there});
@@ -152,13 +152,13 @@ TEST(Exchange, DifferentPrefixes) {
   }
 }
 
-TEST(Exchange, SmallBuffer) {
+TEST(Exchange, ConvergesWithMinimumBuffer) {
   test::MemberBag ours({}), theirs({});
   differ(ours, theirs, 20'000, {100, 100, 100, 100}, false);
   EXPECT_TRUE(test::SyncLink(ours, theirs, {.space = sync_room_min}).run().converged());
 }
 
-TEST(Exchange, LossDuplicationAndReordering) {
+TEST(Exchange, ConvergesDespiteLossDuplicationAndReordering) {
   std::uint32_t asked_again = 0;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     const std::vector<Mix> mixes{
@@ -175,8 +175,8 @@ TEST(Exchange, LossDuplicationAndReordering) {
   EXPECT_GT(asked_again, 0U);
 }
 
-// Half of all datagrams: it may take several exchanges, each of which ends.
-TEST(Exchange, HeavyLossConvergesInTheEnd) {
+// With 50% loss, convergence may take several exchanges. Each one must terminate.
+TEST(Exchange, ConvergesEventuallyUnderHeavyLoss) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     test::MemberBag ours({}), theirs({});
     differ(ours, theirs, 3000, {50, 50, 50, 50}, true);
@@ -188,7 +188,8 @@ TEST(Exchange, HeavyLossConvergesInTheEnd) {
   }
 }
 
-// What one side calls dead the other has alive: the word spreads, and the exchange ends.
+// One side has members as dead or left that the other has as alive. The state propagates, and the
+// exchange terminates.
 TEST(Exchange, DeadMembersAreNotRevived) {
   for (const bool here : {true, false}) {
     test::MemberBag ours({}), theirs({});
@@ -205,7 +206,7 @@ TEST(Exchange, DeadMembersAreNotRevived) {
     }
     test::SyncLink link(ours, theirs, {});
     const ExchangeOutcome& outcome = link.run();
-    EXPECT_EQ(outcome.end, ExchangeEnd::differing);  // the suspicions run
+    EXPECT_EQ(outcome.end, ExchangeEnd::differing);  // suspect rows still count in the digest
     EXPECT_LE(link.bytes(), 30'000U);
     for (std::uint32_t i = 0; i < 20; ++i) {
       test::made_up_record(i, true, name);
@@ -217,7 +218,7 @@ TEST(Exchange, DeadMembersAreNotRevived) {
   }
 }
 
-TEST(Exchange, RowsMayChangeMeanwhile) {
+TEST(Exchange, ConvergesAfterConcurrentRowChanges) {
   test::MemberBag ours({}), theirs({});
   differ(ours, theirs, 5000, {200, 200, 200, 200}, true);
   test::SyncLink link(ours, theirs, {});
@@ -234,7 +235,7 @@ TEST(Exchange, RowsMayChangeMeanwhile) {
   expect_equal(ours, theirs);
 }
 
-TEST(Exchange, ASilentPeer) {
+TEST(Exchange, GivesUpOnUnresponsivePeer) {
   test::MemberBag ours({}), theirs({});
   fill(ours, 0, 100);
   const ExchangeOptions options;
@@ -247,8 +248,8 @@ TEST(Exchange, ASilentPeer) {
   EXPECT_FALSE(link.exchange().next_due().has_value());
 }
 
-// Falls silent after any number of answers.
-TEST(Exchange, APeerThatFallsSilent) {
+// The peer stops responding after a varying number of responses.
+TEST(Exchange, TerminatesWhenPeerStopsResponding) {
   for (std::uint32_t answers = 0; answers < 60; answers += 3) {
     for (const Mix& mix : {Mix{200, 200, 0, 0}, Mix{0, 0, 0, 3000}}) {
       test::MemberBag ours({}), theirs({});
@@ -263,7 +264,7 @@ TEST(Exchange, APeerThatFallsSilent) {
   }
 }
 
-TEST(Exchange, OtherKeysNeverAgree) {
+TEST(Exchange, DifferentKeysNeverConverge) {
   test::MemberBag ours({.key = as_bytes("one")}), theirs({.key = as_bytes("other")});
   fill(ours, 0, 2000);
   fill(theirs, 0, 2000);
@@ -273,8 +274,8 @@ TEST(Exchange, OtherKeysNeverAgree) {
   EXPECT_LE(outcome.rounds, 4U);
 }
 
-// A peer that answers with random cells, sums, wants, pages and roots.
-TEST(Exchange, LiarsCostBoundedWork) {
+// The peer responds with random coded symbols, sums, row requests, pages and roots.
+TEST(Exchange, MaliciousPeerCausesBoundedWork) {
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     test::MemberBag ours({}), theirs({});
     differ(ours, theirs, 2000, {50, 50, 50, 50}, true);
@@ -351,21 +352,21 @@ TEST(Exchange, LiarsCostBoundedWork) {
     EXPECT_NE(outcome.end, ExchangeEnd::running);
     EXPECT_LE(link.took(), options.deadline + options.answer_wait);
     EXPECT_LE(outcome.messages_out, 20'000U);
-    // Nothing is left over: an honest exchange works.
+    // No state is left over: an exchange with a correct peer converges.
     link.lie({});
     EXPECT_TRUE(link.run().converged()) << seed;
   }
 }
 
-TEST(Exchange, TheDeadlineHolds) {
+TEST(Exchange, AbortsAtDeadline) {
   test::MemberBag ours({}), theirs({});
   differ(ours, theirs, 3000, {300, 300, 0, 0}, true);
   test::SyncLink link(ours, theirs, {.deadline = milliseconds(3)});
-  EXPECT_EQ(link.run().end, ExchangeEnd::is_overloaded);
+  EXPECT_EQ(link.run().end, ExchangeEnd::aborted);
   EXPECT_LE(link.took(), milliseconds(4));
 }
 
-TEST(Exchange, OnlyAnswersOfItsRoundCount) {
+TEST(Exchange, AcceptsOnlyResponsesOfCurrentRound) {
   test::MemberBag ours({}), theirs({});
   fill(ours, 0, 10);
   test::ArenaBlock block(Exchange::footprint({}) + cache_line_bytes);

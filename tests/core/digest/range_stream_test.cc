@@ -17,7 +17,7 @@ using std::chrono::milliseconds;
 constexpr SyncHeader stream_header{.exchange = ExchangeId{5}};
 constexpr RangeStream::Pace pace{.answer_wait = milliseconds(10), .asks_max = 3};
 
-// Two bags and a wire in memory, which may swallow what the peer sends.
+// Two MemberBags and an in-memory link that can drop the peer's messages.
 struct Pair {
   test::MemberBag ours{{.cells = 0}};
   test::MemberBag theirs{{.cells = 0}};
@@ -51,7 +51,7 @@ struct Pair {
     SyncOutbox out(ours, {}, 1400);
     return stream.on_time(now, stream_header, out);
   }
-  // Until nothing is on the wire.
+  // Delivers messages until both queues are empty.
   void exchange() {
     while (!to_them.empty() || !to_us.empty()) {
       if (!to_them.empty()) {
@@ -74,14 +74,14 @@ struct Pair {
   }
 };
 
-TEST(RangeStream, MakesBothEqual) {
+TEST(RangeStream, MakesTablesEqual) {
   Pair pair;
   Pair::fill(pair.ours, 0, 3000);
   Pair::fill(pair.theirs, 2000, 6000);
   Pair::fill(pair.theirs, 2000, 2500, 7);
   Pair::fill(pair.ours, 2500, 3000, 7);
   pair.stream.clear();
-  pair.stream.mark(0, 0);
+  pair.stream.select(0, 0);
   pair.begin(4000);
   pair.exchange();
   EXPECT_TRUE(pair.stream.done());
@@ -91,7 +91,7 @@ TEST(RangeStream, MakesBothEqual) {
   EXPECT_FALSE(pair.stream.next_due().has_value());
 }
 
-TEST(RangeStream, NothingMarkedIsDone) {
+TEST(RangeStream, IsDoneWhenNoBucketIsSelected) {
   Pair pair;
   pair.stream.clear();
   pair.begin(0);
@@ -99,12 +99,12 @@ TEST(RangeStream, NothingMarkedIsDone) {
   EXPECT_TRUE(pair.to_them.empty());
 }
 
-TEST(RangeStream, OnlyWhatIsMarked) {
+TEST(RangeStream, FetchesOnlySelectedBuckets) {
   Pair pair;
   Pair::fill(pair.theirs, 0, 5000);
   pair.stream.clear();
-  pair.stream.mark(12, 100);
-  pair.stream.mark(9, 200);
+  pair.stream.select(12, 100);
+  pair.stream.select(9, 200);
   pair.begin(5000);
   pair.exchange();
   const DigestSum& digest = pair.theirs.digest();
@@ -112,11 +112,11 @@ TEST(RangeStream, OnlyWhatIsMarked) {
             digest.sum(Bucket{100}, 1) + digest.sum(Bucket{1600}, 8));
 }
 
-TEST(RangeStream, GoesOnAfterLoss) {
+TEST(RangeStream, RetriesAfterLoss) {
   Pair pair;
   Pair::fill(pair.theirs, 0, 4000);
   pair.stream.clear();
-  pair.stream.mark(0, 0);
+  pair.stream.select(0, 0);
   Rng rng(3);
   pair.swallow = [&] { return rng.chance(0.2); };
   pair.begin(4000);
@@ -130,10 +130,10 @@ TEST(RangeStream, GoesOnAfterLoss) {
   EXPECT_GT(pair.stream.asked_again(), 0U);
 }
 
-TEST(RangeStream, GivesUpOnSilence) {
+TEST(RangeStream, GivesUpOnUnresponsivePeer) {
   Pair pair;
   pair.stream.clear();
-  pair.stream.mark(0, 0);
+  pair.stream.select(0, 0);
   pair.begin(1'000'000);
   const std::size_t at_first = pair.to_them.size();
   EXPECT_EQ(at_first, ranges_max);
@@ -148,12 +148,12 @@ TEST(RangeStream, GivesUpOnSilence) {
   EXPECT_LE(pair.to_them.size(), 4 * ranges_max);
 }
 
-// Pages that nobody asked for, of ranges that nobody asked for, or twice.
-TEST(RangeStream, TakesOnlyWhatItAskedFor) {
+// Covers unrequested pages, unrequested ranges and duplicates.
+TEST(RangeStream, AcceptsOnlyRequestedPages) {
   Pair pair;
   Pair::fill(pair.ours, 0, 10);
   pair.stream.clear();
-  pair.stream.mark(12, 7);
+  pair.stream.select(12, 7);
   pair.begin(1'000'000);
   std::array<std::byte, 100> buffer;
   Writer packed(buffer);
@@ -174,7 +174,7 @@ TEST(RangeStream, TakesOnlyWhatItAskedFor) {
   EXPECT_EQ(give({.first_bucket = 7, .buckets = 1, .page = 65535, .last_page = 65535}), 0U);
   EXPECT_EQ(give({.first_bucket = 7, .buckets = 1, .page = 0, .last_page = 65535}), 1U);
   EXPECT_EQ(give({.first_bucket = 7, .buckets = 1, .page = 0, .last_page = 65535}), 1U);
-  EXPECT_EQ(pair.to_them.size(), range_pages_max);  // no more pages than that
+  EXPECT_EQ(pair.to_them.size(), range_pages_max);  // the page count is capped
   for (std::uint16_t page = 1; page < range_pages_max; ++page) {
     EXPECT_FALSE(pair.stream.done());
     give({.first_bucket = 7, .buckets = 1, .page = page, .last_page = 65535});

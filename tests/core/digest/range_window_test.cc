@@ -15,7 +15,7 @@ struct Window {
   RangeWindow window{block.arena()};
 };
 
-TEST(RangeWindow, HoldsSoManyRanges) {
+TEST(RangeWindow, LimitsOpenRanges) {
   Window one;
   for (std::uint16_t i = 0; i < ranges_max; ++i) ASSERT_NE(one.window.open(Bucket{i}, 1), nullptr);
   EXPECT_EQ(one.window.open(Bucket{99}, 1), nullptr);
@@ -30,7 +30,7 @@ TEST(RangeWindow, HoldsSoManyRanges) {
   EXPECT_TRUE(one.window.empty());
 }
 
-TEST(RangeWindow, IsCompleteWhenAllPagesCame) {
+TEST(RangeWindow, IsCompleteWhenAllPagesAreReceived) {
   for (std::uint32_t pages = 1; pages <= range_pages_max; ++pages) {
     RangeSlot slot;
     EXPECT_FALSE(slot.complete());
@@ -54,7 +54,7 @@ TEST(RangeWindow, RemembersNames) {
   for (const NameHash name : names) RangeWindow::saw(slot, name);
   for (const NameHash name : names) EXPECT_TRUE(RangeWindow::has_seen(slot, name));
   for (const NameHash name : others) EXPECT_FALSE(RangeWindow::has_seen(slot, name));
-  // Full: more are forgotten, and looking still ends.
+  // When the slot is full, further names are not recorded and lookups still terminate.
   for (const NameHash name : others) RangeWindow::saw(slot, name);
   for (const NameHash name : others) EXPECT_FALSE(RangeWindow::has_seen(slot, name));
   one.window.close(slot);

@@ -24,20 +24,20 @@ void put(const DigestKey& key, std::span<const Symbol> symbols, std::span<CodedS
   for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::in, 0, cells);
 }
 
-// P(cell i) = 1/(1+i/2), but for a few per cent in the first cells, where a gap is rounded most.
-TEST(CellWalk, HasTheDensityOfThePaper) {
+// P(index i) = 1/(1+i/2). The first indices deviate by a few percent because gaps are rounded.
+TEST(CodedSymbolWalk, MatchesPublishedDensity) {
   constexpr std::size_t cells = 200;
   constexpr int walks = 40'000;
   std::array<int, cells> hits{};
   Rng rng(1);
   for (int i = 0; i < walks; ++i) {
     std::uint64_t last = 0;
-    for (CellWalk walk(rng.next()); walk.cell() < cells; walk.next()) {
-      if (walk.cell() > 0) {
-        EXPECT_GT(walk.cell(), last);
+    for (CodedSymbolWalk walk(rng.next()); walk.index() < cells; walk.next()) {
+      if (walk.index() > 0) {
+        EXPECT_GT(walk.index(), last);
       }
-      last = walk.cell();
-      ++hits[walk.cell()];
+      last = walk.index();
+      ++hits[walk.index()];
     }
   }
   EXPECT_EQ(hits[0], walks);
@@ -47,23 +47,23 @@ TEST(CellWalk, HasTheDensityOfThePaper) {
   }
 }
 
-// The places are part of the protocol: another machine or compiler must find the same.
-TEST(CellWalk, IsTheSameEverywhere) {
+// The indices are part of the protocol and must not depend on the machine or compiler.
+TEST(CodedSymbolWalk, MatchesExtendedPrecisionReference) {
   std::vector<std::uint64_t> cells;
-  for (CellWalk walk(0x0123456789abcdef); cells.size() < 12; walk.next())
-    cells.push_back(walk.cell());
+  for (CodedSymbolWalk walk(0x0123456789abcdef); cells.size() < 12; walk.next())
+    cells.push_back(walk.index());
   EXPECT_EQ(cells.front(), 0U);
-  std::uint64_t state = 0x0123456789abcdef, cell = 0;
+  std::uint64_t state = 0x0123456789abcdef, index = 0;
   for (std::size_t i = 1; i < cells.size(); ++i) {
     state *= 0xda942042e4dd58b5;
     const long double uniform = (static_cast<long double>(state >> 11) + 1) / (1ULL << 53);
-    const long double gap = (static_cast<long double>(cell) + 1.5L) * (1 / std::sqrt(uniform) - 1);
-    cell += static_cast<std::uint64_t>(gap) + 1;
-    EXPECT_EQ(cells[i], cell);
+    const long double gap = (static_cast<long double>(index) + 1.5L) * (1 / std::sqrt(uniform) - 1);
+    index += static_cast<std::uint64_t>(gap) + 1;
+    EXPECT_EQ(cells[i], index);
   }
 }
 
-TEST(Accumulate, OutUndoesIn) {
+TEST(Accumulate, RemovingUndoesAdding) {
   const DigestKey key;
   Rng rng(2);
   std::vector<CodedSymbol> cells(300);
@@ -74,7 +74,7 @@ TEST(Accumulate, OutUndoesIn) {
   EXPECT_EQ(cells, std::vector<CodedSymbol>(300));
 }
 
-TEST(Accumulate, PiecesAreThePrefix) {
+TEST(Accumulate, PiecewiseEncodingEqualsWholePrefix) {
   const DigestKey key;
   Rng rng(3);
   std::vector<CodedSymbol> whole(500), pieces(500);
@@ -87,7 +87,7 @@ TEST(Accumulate, PiecesAreThePrefix) {
   EXPECT_EQ(whole, pieces);
 }
 
-TEST(EstimateDifference, IsTheFormula) {
+TEST(EstimateDifference, MatchesFormulaAndIncreases) {
   EXPECT_EQ(estimate_difference(0, 512), 0);
   EXPECT_NEAR(estimate_difference(1, 512), 1.001, 0.001);
   EXPECT_NEAR(estimate_difference(90, 512), 98.98, 0.01);
@@ -128,12 +128,12 @@ struct Sets {
   }
 };
 
-// Gives cells one by one until the difference is known; how many it took.
+// Adds coded symbols one at a time until decoding succeeds. Returns their number, or 0 on failure.
 std::uint32_t decode(Decoder& decoder, const DigestKey& key, const Sets& sets) {
   decoder.begin(key, sets.ours);
   for (std::uint32_t i = 0; i < decoder.cells_max(); ++i) {
-    decoder.give(i, sets.theirs[i]);
-    const Progress progress = decoder.decode_envelope();
+    decoder.add_remote(i, sets.theirs[i]);
+    const Progress progress = decoder.peel();
     if (progress == Progress::decoded) return i + 1;
     EXPECT_TRUE(progress == Progress::more || i + 1 == decoder.cells_max());
   }
@@ -161,8 +161,8 @@ TEST(Decoder, FindsEveryDifference) {
   }
 }
 
-// The paper: 1.35 to 1.72 cells a symbol.
-TEST(Decoder, NeedsAsFewCellsAsPublished) {
+// The paper reports 1.35 to 1.72 coded symbols per source symbol.
+TEST(Decoder, OverheadMatchesPublishedRange) {
   const DigestKey key;
   Space space(8192);
   for (const auto& [difference, trials] : std::map<std::size_t, std::uint32_t>{
@@ -179,11 +179,11 @@ TEST(Decoder, NeedsAsFewCellsAsPublished) {
     EXPECT_GE(overhead, 1.3) << difference;
     EXPECT_LE(overhead, 1.8) << difference;
 
-    std::printf("difference %zu: %.3f cells a symbol\n", difference, overhead);
+    std::printf("difference %zu: %.3f coded symbols per source symbol\n", difference, overhead);
   }
 }
 
-TEST(Decoder, TakesCellsInAnyOrderAndTwice) {
+TEST(Decoder, AcceptsReorderedAndDuplicateCodedSymbols) {
   const DigestKey key;
   Space space(1024);
   Rng rng(5);
@@ -195,8 +195,8 @@ TEST(Decoder, TakesCellsInAnyOrderAndTwice) {
     space.decoder.begin(key, sets.ours);
     Progress progress = Progress::more;
     for (const std::uint32_t i : order) {
-      space.decoder.give(i, sets.theirs[i]);
-      progress = space.decoder.decode_envelope();
+      space.decoder.add_remote(i, sets.theirs[i]);
+      progress = space.decoder.peel();
       if (progress != Progress::more) break;
     }
     ASSERT_EQ(progress, Progress::decoded);
@@ -204,87 +204,88 @@ TEST(Decoder, TakesCellsInAnyOrderAndTwice) {
   }
 }
 
-TEST(Decoder, SaysWhenAllCellsAreNotEnough) {
+TEST(Decoder, FailsWhenAllCodedSymbolsDoNotSuffice) {
   const DigestKey key;
   Space space(64);
   const Sets sets(100, 100, 100, 64, 6, key);
   EXPECT_EQ(decode(space.decoder, key, sets), 0U);
-  EXPECT_EQ(space.decoder.decode_envelope(), Progress::hopeless);
+  EXPECT_EQ(space.decoder.peel(), Progress::hopeless);
 }
 
-TEST(Decoder, CountsWrapOnTheWire) {
+TEST(Decoder, DecodesWithEightBitCounts) {
   const DigestKey key;
   Space space(2048);
   Sets sets(0, 700, 300, 2048, 7, key);
-  for (CodedSymbol& cell : sets.theirs) cell.count &= 0xff;
+  for (CodedSymbol& coded : sets.theirs) coded.count &= 0xff;
   EXPECT_GT(decode(space.decoder, key, sets), 0U);
   sets.expect_found(space.decoder.differences());
 }
 
-TEST(Decoder, TheCheckIsKeyed) {
+TEST(Decoder, DecodesNothingWithWrongKey) {
   Space space(256);
   const Sets sets(0, 3, 0, 256, 8, DigestKey(as_bytes("one")));
   EXPECT_EQ(decode(space.decoder, DigestKey(as_bytes("other")), sets), 0U);
   EXPECT_TRUE(space.decoder.differences().empty());
 }
 
-// A symbol in a cell where it does not belong, with the right check.
-TEST(Decoder, RefusesASymbolInTheWrongCell) {
+// A source symbol with a valid checksum appears at an index that it does not map to.
+TEST(Decoder, RejectsSourceSymbolAtWrongIndex) {
   const DigestKey key;
   Space space(64);
   const Symbol symbol{12345};
   std::set<std::uint64_t> places;
-  for (CellWalk walk(key.hash(symbol)); walk.cell() < 64; walk.next()) places.insert(walk.cell());
+  for (CodedSymbolWalk walk(key.hash(symbol)); walk.index() < 64; walk.next())
+    places.insert(walk.index());
   const std::vector<CodedSymbol> ours(64);
   for (std::uint32_t i = 0; i < 64; ++i) {
     space.decoder.begin(key, ours);
-    space.decoder.give(i, {to_number(symbol), check_of(key.hash(symbol)), 1});
-    EXPECT_EQ(space.decoder.decode_envelope() == Progress::hopeless, !places.contains(i));
+    space.decoder.add_remote(i, {to_number(symbol), check_of(key.hash(symbol)), 1});
+    EXPECT_EQ(space.decoder.peel() == Progress::hopeless, !places.contains(i));
   }
 }
 
-// The same symbol again and again, however often it was taken out.
-TEST(Decoder, RefusesASymbolFoundBefore) {
+// The same source symbol reappears after it was peeled.
+TEST(Decoder, RejectsSourceSymbolFoundTwice) {
   const DigestKey key;
   Space space(64);
   const Symbol symbol{999};
   std::vector<std::uint32_t> places;
-  for (CellWalk walk(key.hash(symbol)); walk.cell() < 64; walk.next()) {
-    places.push_back(static_cast<std::uint32_t>(walk.cell()));
+  for (CodedSymbolWalk walk(key.hash(symbol)); walk.index() < 64; walk.next()) {
+    places.push_back(static_cast<std::uint32_t>(walk.index()));
   }
   ASSERT_GE(places.size(), 2U);
   const std::vector<CodedSymbol> ours(64);
   space.decoder.begin(key, ours);
-  space.decoder.give(places[0], {to_number(symbol), check_of(key.hash(symbol)), 1});
-  EXPECT_EQ(space.decoder.decode_envelope(), Progress::decoded);
-  // The peer takes its word back: seen from here the symbol is ours now.
-  space.decoder.give(places[1], {0, 0, 0});
-  EXPECT_EQ(space.decoder.decode_envelope(), Progress::hopeless);
+  space.decoder.add_remote(places[0], {to_number(symbol), check_of(key.hash(symbol)), 1});
+  EXPECT_EQ(space.decoder.peel(), Progress::decoded);
+  // The peer omits the symbol here, so it now appears to be a local one.
+  space.decoder.add_remote(places[1], {0, 0, 0});
+  EXPECT_EQ(space.decoder.peel(), Progress::hopeless);
 }
 
-// Whatever the cells are, peeling ends and finds no more than there are cells.
-TEST(Decoder, LiesCostBoundedWork) {
+// For any input, peeling terminates and finds at most one difference per coded symbol.
+TEST(Decoder, ForgedInputCausesBoundedWork) {
   const DigestKey key;
   Space space(512);
   Rng rng(9);
   for (int dry_run = 0; dry_run < 300; ++dry_run) {
     Sets sets(10, rng.below(100U), rng.below(100U), 512, rng.next(), key);
-    for (CodedSymbol& cell : sets.theirs) {
+    for (CodedSymbol& coded : sets.theirs) {
       if (!rng.chance(0.2)) continue;
       const Symbol symbol{rng.below<std::uint64_t>(20)};
-      cell = {to_number(symbol), check_of(key.hash(symbol)),
-              static_cast<std::int32_t>(rng.below(3U))};
+      coded = {to_number(symbol), check_of(key.hash(symbol)),
+               static_cast<std::int32_t>(rng.below(3U))};
     }
     space.decoder.begin(key, sets.ours);
     for (std::uint32_t i = 0; i < 512; ++i) {
-      space.decoder.give(i, sets.theirs[i]);
-      if (space.decoder.decode_envelope() == Progress::hopeless) break;
+      space.decoder.add_remote(i, sets.theirs[i]);
+      if (space.decoder.peel() == Progress::hopeless) break;
       ASSERT_LE(space.decoder.differences().size(), i + 1U);
     }
   }
 }
 
-TEST(Decoder, TheStackServesAsWell) {
+TEST(Decoder, WorksWithStackStorage) {
   const DigestKey key;
   SmallDecoderSpace<32> memory;
   Decoder decoder(memory.space());

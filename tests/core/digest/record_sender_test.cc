@@ -51,7 +51,7 @@ TEST(RecordSender, FillsDatagrams) {
   }
 }
 
-TEST(RecordSender, NothingIsSentUnlessItIsTheLast) {
+TEST(RecordSender, SendsEmptyDatagramOnlyIfLast) {
   test::MemberBag bag({});
   Sent sent;
   collect(bag, sent);
@@ -63,7 +63,7 @@ TEST(RecordSender, NothingIsSentUnlessItIsTheLast) {
   EXPECT_EQ(sender.sent(), 1U);
 }
 
-TEST(RecordSender, LargestRecordsInTheLeastBuffer) {
+TEST(RecordSender, LargestRecordsFitMinimumBuffer) {
   test::MemberBag bag({});
   Sent sent;
   collect(bag, sent, 900);
@@ -82,7 +82,7 @@ TEST(RecordSender, LargestRecordsInTheLeastBuffer) {
   EXPECT_EQ(sent.names.size(), 4U);
 }
 
-TEST(RecordSender, RowsOfSymbols) {
+TEST(RecordSender, SendsRowsThatMatchSymbols) {
   test::MemberBag bag({.cells = 0});
   Sent sent;
   collect(bag, sent);
@@ -95,7 +95,7 @@ TEST(RecordSender, RowsOfSymbols) {
     if (i % 7 != 0) continue;
     symbols.push_back(mark_of(bag.digest().key(), record).symbol);
     names.insert(name);
-    // The same name, another content: not in the table.
+    // Same name but different content, so no row matches.
     symbols.push_back(Symbol{to_number(symbols.back()) ^ 1});
   }
   std::ranges::sort(symbols);
@@ -107,8 +107,8 @@ TEST(RecordSender, RowsOfSymbols) {
   EXPECT_EQ(sent.names.size(), names.size());
 }
 
-// Every combination of what decides.
-TEST(KnowsMore, IncarnationThenDeathThenStatusTime) {
+// Covers every combination of the deciding fields.
+TEST(IsNewerRecord, ComparesIncarnationThenDeathThenStatusTime) {
   const std::array states{MemberState::alive, MemberState::suspect, MemberState::dead,
                           MemberState::left};
   for (const std::uint32_t held_inc : {1, 2, 3}) {
@@ -129,7 +129,7 @@ TEST(KnowsMore, IncarnationThenDeathThenStatusTime) {
   }
 }
 
-TEST(ApplyRecords, AnswersWhatItKnowsBetterButNoReply) {
+TEST(ApplyRecords, RepliesWithNewerRowsExceptToReplies) {
   std::string name;
   const auto record = [&](std::uint32_t number, std::uint32_t incarnation) {
     MemberRecord made = test::made_up_record(number, true, name);

@@ -18,7 +18,7 @@ MemberRecord sample() {
           .status_time = LamportTime{9}};
 }
 
-TEST(Symbol, HasTheNamesTopBits) {
+TEST(Symbol, ContainsTopBitsOfNameHash) {
   const DigestKey key;
   for (int i = 0; i < 1000; ++i) {
     const std::string name = "node-" + std::to_string(i);
@@ -32,7 +32,7 @@ TEST(Symbol, HasTheNamesTopBits) {
   }
 }
 
-TEST(Symbol, EveryFieldCounts) {
+TEST(Symbol, DependsOnEveryField) {
   const DigestKey key;
   std::vector<MemberRecord> records(1, sample());
   const auto vary = [&](auto change) {
@@ -69,7 +69,7 @@ TEST(Symbol, EveryFieldCounts) {
   EXPECT_EQ(weights.size(), records.size());
 }
 
-TEST(Symbol, ASuspicionDoesNotCount) {
+TEST(Symbol, IgnoresSuspectState) {
   const DigestKey key;
   MemberRecord suspect = sample();
   suspect.state = MemberState::suspect;
@@ -80,7 +80,7 @@ TEST(Symbol, ASuspicionDoesNotCount) {
   EXPECT_FALSE(is_digested(MemberState::left));
 }
 
-TEST(Symbol, TheKeyDecides) {
+TEST(Symbol, DependsOnKey) {
   std::set<std::uint64_t> weights;
   std::vector<std::string> keys{"", "a", "b", std::string(16, 'k'), std::string(32, 'k')};
   for (const std::string& text : keys) {
@@ -92,7 +92,7 @@ TEST(Symbol, TheKeyDecides) {
   EXPECT_EQ(weights.size(), keys.size());
 }
 
-TEST(Symbol, LongestFields) {
+TEST(Symbol, HashesMaximumLengthFields) {
   const DigestKey key;
   MemberRecord record = sample();
   const std::string name(255, 'n'), meta(512, 'm');
@@ -103,7 +103,7 @@ TEST(Symbol, LongestFields) {
   EXPECT_NE(mark_of(key, record), mark);
 }
 
-TEST(Symbol, WireAndBack) {
+TEST(Symbol, SurvivesWireRoundTrip) {
   const MemberRecord record = sample();
   const MemberRecord back = from_wire(to_wire(record));
   EXPECT_EQ(back.hash, record.hash);

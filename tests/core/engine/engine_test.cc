@@ -1,4 +1,4 @@
-// The public door: creation, no allocation after it, the same inputs give the same outputs.
+// Tests Engine: creation, no allocation after creation, and determinism.
 #include <gtest/gtest.h>
 
 #include "tests/support/alloc_counter.h"
@@ -67,10 +67,10 @@ TEST(HotPath, AllocatesNothing) {
     }
   }
   EXPECT_EQ(allocations.count(), 0u);
-  EXPECT_GT(filled, 300u) << "it must have had something to do";
+  EXPECT_GT(filled, 300u) << "the test must exercise the send path";
 }
 
-TEST(Determinism, TheSameInputsGiveTheSameBytes) {
+TEST(Determinism, SameInputsProduceSameBytes) {
   const auto run = [](std::uint64_t seed) {
     EngineOptions options = LoneNode::options_named("me");
     options.seed = seed;
@@ -88,7 +88,7 @@ TEST(Determinism, TheSameInputsGiveTheSameBytes) {
   EXPECT_NE(run(1), run(2));
 }
 
-TEST(Create, SaysWhatIsWrong) {
+TEST(Engine, CreateErrorNamesTheCause) {
   EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Engine::footprint(options) + 4096);
   const MutableBytes block = memory.arena().bytes(Engine::footprint(options));
@@ -101,7 +101,7 @@ TEST(Create, SaysWhatIsWrong) {
   EXPECT_EQ(nameless.error(), "name is empty");
 }
 
-TEST(FullRings, MemberRowsArriveLaterAndNoneIsLost) {
+TEST(Engine, FullEventRingDelaysMemberEventsWithoutLoss) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.event_ring_bytes = 4096;  // a dozen rows
   options.capacity.members_max = 300;

@@ -31,8 +31,8 @@ TEST(MemoryBudget, AMemberTakesAtMost128Bytes) {
   EXPECT_GT(budget_of(options_for(1'000'000)).member_bytes(), 64u);
 }
 
-// What is reserved for a row covers what a member is said to take of it.
-TEST(MemoryBudget, ReservesWhatMembersTake) {
+// The memory reserved per row must cover the reported per-member usage.
+TEST(MemoryBudget, ReservationCoversPerMemberUsage) {
   const MemoryBudget few = budget_of(options_for(100'000));
   const MemoryBudget many = budget_of(options_for(200'000));
   for (std::size_t i = 0; i < many.parts.size(); ++i) {

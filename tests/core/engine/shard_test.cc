@@ -1,4 +1,4 @@
-// One turn through the shard: what goes in and what comes out.
+// Tests the inputs and outputs of Shard.
 #include "core/engine/shard.h"
 
 #include <gtest/gtest.h>
@@ -12,31 +12,31 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Shard, SaysWhenToComeAgain) {
+TEST(Shard, PollReturnsNextDeadline) {
   EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Engine::footprint(options) + 4096);
   const Instant start{1s};
   auto engine = Engine::create(options, memory.arena().bytes(Engine::footprint(options)), start);
   ASSERT_TRUE(engine);
-  const PollResult turn = engine->shard().poll(start, {}, {});
-  EXPECT_GT(turn.next_due, start);
-  EXPECT_LE(turn.next_due, start + options.swim.gossip_interval);
+  const PollResult result = engine->shard().poll(start, {}, {});
+  EXPECT_GT(result.next_due, start);
+  EXPECT_LE(result.next_due, start + options.swim.gossip_interval);
 }
 
-TEST(Shard, SaysWhetherTheOwnerHasSomethingToLookAt) {
+TEST(Shard, EventsReadyIsSetOnlyWhenThereAreEvents) {
   EngineOptions options = LoneNode::options_named("me");
   options.traces = {};
   ArenaBlock memory(Engine::footprint(options) + 4096);
   const Instant start{1s};
   auto engine = Engine::create(options, memory.arena().bytes(Engine::footprint(options)), start);
   ASSERT_TRUE(engine);
-  EXPECT_TRUE(engine->shard().poll(start, {}, {}).events_ready) << "its own member has joined";
+  EXPECT_TRUE(engine->shard().poll(start, {}, {}).events_ready) << "the local member's join event";
   EXPECT_FALSE(engine->shard().poll(start + 1s, {}, {}).events_ready);
   ASSERT_TRUE(engine->commands().send({.request_id = 1, .what = commands::Stats{}}));
   EXPECT_TRUE(engine->shard().poll(start + 2s, {}, {}).events_ready);
 }
 
-TEST(Shard, IsNotWokenForGossipWhileThereIsNone) {
+TEST(Shard, IdleShardSchedulesNoGossipTick) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -52,10 +52,10 @@ TEST(Shard, IsNotWokenForGossipWhileThereIsNone) {
         MutableBytes(buffers).subspan(i * options.tx_buffer_bytes(), options.tx_buffer_bytes());
   }
   const auto next_after = [&](Instant now, std::span<const RxPacket> rx) {
-    const PollResult turn = engine->shard().poll(now, rx, tx_buffers);
-    return turn.next_due - now;
+    const PollResult result = engine->shard().poll(now, rx, tx_buffers);
+    return result.next_due - now;
   };
-  // Its own alive message waits for somebody to hear it.
+  // The local alive message stays queued until there is a peer.
   EXPECT_LE(next_after(start, {}), options.swim.gossip_interval);
   const auto encoded = [](const Alive& alive) {
     std::vector<std::byte> buffer(512);
@@ -72,16 +72,17 @@ TEST(Shard, IsNotWokenForGossipWhileThereIsNone) {
     now += options.swim.gossip_interval;
     (void)engine->shard().poll(now, {}, tx_buffers);
   }
-  EXPECT_GT(next_after(now, {}), options.swim.gossip_interval) << "all is said";
-  // Fresh news goes at the tick that would have come anyway.
+  EXPECT_GT(next_after(now, {}), options.swim.gossip_interval)
+      << "the broadcast queue must be empty";
+  // A new update is sent at the next regular tick.
   const std::vector<std::byte> more = encoded(Peer{.name = "b", .host = 3}.alive(1));
   const RxPacket second{.from = {}, .bytes = more, .user_data = 0};
   EXPECT_LE(next_after(now + 30ms, std::span(&second, 1)), options.swim.gossip_interval - 30ms);
 }
 
-// Each stream is told how it goes, whether the owner takes operations after every event or only
-// when the shard has no room for more.
-TEST(Shard, TakesAnyNumberOfStreamEventsBeforeAPoll) {
+// Every excess stream gets an operation, even if the application takes operations only when
+// on_stream() returns false.
+TEST(Shard, AcceptsAnyNumberOfStreamEventsBeforePoll) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Engine::footprint(options) + 4096);
   const Instant start{1s};
@@ -108,12 +109,12 @@ TEST(Shard, TakesAnyNumberOfStreamEventsBeforeAPoll) {
   EXPECT_LT(ended, streams);
 }
 
-TEST(Shard, HandsOutEachStreamOperationOnce) {
+TEST(Shard, ReturnsEachStreamOperationOnce) {
   LoneNode node = quiet_node();
   node.command(
       {.request_id = 1, .what = commands::Join{.at = {IpAddress::v4(127, 0, 0, 2), 7946}}});
   EXPECT_EQ(node.take_stream_ops().size(), 1u);
-  node.turn();
+  node.poll();
   EXPECT_TRUE(node.take_stream_ops().empty());
 }
 

@@ -8,7 +8,7 @@
 namespace starling::test {
 namespace {
 
-TEST(Clocks, ComeToANodeWithoutStreamsWhenItJoins) {
+TEST(ClockSync, JoinWithoutStreamsAdoptsPeerClocks) {
   EngineOptions options = LoneNode::options_named("new");
   options.swim.streams = false;
   LoneNode node(options);
@@ -37,8 +37,8 @@ TEST(Clocks, ComeToANodeWithoutStreamsWhenItJoins) {
   EXPECT_EQ(seed.take_packets().at(0).bytes.size(), question.size());
 }
 
-// The seed is bound to all addresses, and its datagrams leave by another one.
-TEST(Clocks, AJoinWaitsForThemAndAsksAgain) {
+// The seed is bound to all addresses and sends from a different address than it advertises.
+TEST(ClockSync, JoinWaitsForClocksAndRetries) {
   EngineOptions options = LoneNode::options_named("new");
   options.swim.streams = false;
   LoneNode node(options);
@@ -55,7 +55,7 @@ TEST(Clocks, AJoinWaitsForThemAndAsksAgain) {
 
   node.command({.request_id = 1, .what = commands::Join{.at = old.advertise}});
   trip();
-  node.take_packets();  // the question is lost
+  node.take_packets();  // drop the request
   EXPECT_TRUE(finished(node).empty());
   node.advance(options.swim.probe_timeout + std::chrono::milliseconds(2));
   trip();

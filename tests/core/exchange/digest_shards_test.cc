@@ -1,4 +1,4 @@
-// Shards that compare their common table with a peer: whatever differs, both end up with the same.
+// A sharded node reconciles its table with a peer. Both tables must end up equal.
 #include "core/exchange/digest_shards.h"
 
 #include <gtest/gtest.h>
@@ -14,9 +14,9 @@ using std::chrono::seconds;
 
 class RandomDifferences : public testing::TestWithParam<std::uint64_t> {};
 
-// One shard against three. Rows that one side lacks, rows that are newer on one side; from a few,
-// which the opening's cells tell, to thousands, which are streamed.
-TEST_P(RandomDifferences, AreMadeEqual) {
+// One shard against three, with rows that are missing or newer on one side. The differences range
+// from a few rows, which the opening decodes, to thousands, which are streamed.
+TEST_P(RandomDifferences, ConvergeToEqualTables) {
   Rng rng(GetParam());
   NodePair pair({.shards_a = 1,
                  .shards_b = 3,
@@ -49,16 +49,15 @@ TEST_P(RandomDifferences, AreMadeEqual) {
 }
 INSTANTIATE_TEST_SUITE_P(Seeds, RandomDifferences, testing::Range<std::uint64_t>(1, 25));
 
-// Every shard knows where the node stands, and an exchange that somebody else leads may come to
-// any.
-TEST(SyncShards, EveryShardAnswersForAll) {
+// A peer's message may arrive at any shard, and every shard can read the node's root.
+TEST(DigestShards, EveryShardRespondsWithNodeRoot) {
   ShardedNode node(NodePair::options_at("a", 1), 3);
   NodePair::teach(node, 0, 100);
   const Stats stats = node.stats();
   ASSERT_EQ(stats.digest_count, 101u);
   const SyncCookie cookie = cookie_of(node);
   for (std::size_t shard = 0; shard < 3; ++shard) {
-    EXPECT_EQ(cookie_of(node, shard), cookie) << "whichever shard gives it";
+    EXPECT_EQ(cookie_of(node, shard), cookie) << "all shards must issue the same cookie";
     std::array<std::byte, 64> buffer;
     Writer out(buffer);
     encode({.exchange = ExchangeId{7}, .cookie = cookie}, SyncFinished{.serial = 3}, out);
@@ -77,8 +76,8 @@ TEST(SyncShards, EveryShardAnswersForAll) {
   }
 }
 
-// Pages of a range: whoever asks for all that the pages tell of gets every row once.
-TEST(SyncShards, PagesOfARangeAreDealtOut) {
+// A peer that requests all advertised pages of a range receives every row once.
+TEST(DigestShards, PagesOfAllShardsContainEachRowOnce) {
   ShardedNode node(NodePair::options_at("a", 1), 3);
   NodePair::teach(node, 0, 700);
   const SyncCookie cookie = cookie_of(node);
@@ -108,8 +107,8 @@ TEST(SyncShards, PagesOfARangeAreDealtOut) {
   EXPECT_EQ(names.size(), 701u);
 }
 
-// Records for other shards are theirs to apply, and newer ones of ours come back.
-TEST(SyncShards, RecordsFindTheirShard) {
+// Each record is applied by its owner, which replies if its row is newer.
+TEST(DigestShards, RecordsAreForwardedToOwner) {
   ShardedNode node(NodePair::options_at("a", 1), 4);
   NodePair::teach(node, 0, 20, 9);
   const SyncCookie cookie = cookie_of(node);
@@ -141,7 +140,7 @@ TEST(SyncShards, RecordsFindTheirShard) {
       told.emplace(record.name);
     }
   }
-  EXPECT_EQ(told.size(), 20u) << "those of which more is known here";
+  EXPECT_EQ(told.size(), 20u) << "the rows that are newer locally";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Two nodes of this kind make their tables equal over datagrams alone.
+// Two starling peers reconcile their tables using only datagrams.
 #include "core/exchange/digest_sync.h"
 
 #include <gtest/gtest.h>
@@ -11,14 +11,14 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-// Their alive members point to addresses where nobody is, so the comparisons that go there end in
-// nothing; those between the two decide.
+// The other alive members have unreachable addresses, so only comparisons between the two nodes
+// have an effect.
 class ShardsOfPair : public testing::TestWithParam<std::pair<std::uint32_t, std::uint32_t>> {
  protected:
   NodePair pair_{{.shards_a = GetParam().first, .shards_b = GetParam().second}};
 };
 
-TEST_P(ShardsOfPair, EqualTablesAreDoneWithThePing) {
+TEST_P(ShardsOfPair, EqualTablesNeedOnlyPing) {
   pair_.run(seconds(10));
   ASSERT_TRUE(pair_.equal());
   const Stats before = pair_.a.stats();
@@ -29,13 +29,13 @@ TEST_P(ShardsOfPair, EqualTablesAreDoneWithThePing) {
   EXPECT_EQ(after.counters.syncs_started, before.counters.syncs_started);
 }
 
-TEST_P(ShardsOfPair, AFewDifferentRowsAreExchangedBothWays) {
+TEST_P(ShardsOfPair, SmallDifferenceIsExchangedBothWays) {
   pair_.run(seconds(3));
   NodePair::teach(pair_.a, 0, 5);
   NodePair::teach(pair_.b, 100, 5);
   NodePair::teach(pair_.a, 200, 1, 7);
   NodePair::teach(pair_.b, 200, 1, 3);
-  // Of thirteen members two are here: the others are asked in vain.
+  // Only two of the thirteen members exist. Requests to the others time out.
   pair_.run(seconds(60));
   EXPECT_TRUE(pair_.equal());
   const Stats a = pair_.a.stats(), b = pair_.b.stats();
@@ -49,7 +49,7 @@ INSTANTIATE_TEST_SUITE_P(Shards, ShardsOfPair,
                          testing::Values(std::pair{1u, 1u}, std::pair{2u, 2u}, std::pair{4u, 1u},
                                          std::pair{1u, 4u}, std::pair{3u, 4u}));
 
-// The second node knows only the first, and asks it for everybody.
+// The second node knows only the first and fetches all members from it.
 void expect_everybody(NodePair& pair) {
   NodePair::teach(pair.a, 0, 300);
   for (int tries = 0; tries < 20 && !pair.equal(); ++tries) pair.run(seconds(1));
@@ -57,24 +57,24 @@ void expect_everybody(NodePair& pair) {
   EXPECT_GE(pair.b.stats().counters.syncs_converged, 1u);
 }
 
-// Whoever is bound to all addresses advertises IPv4 in 16 bytes, and is heard from 4.
-TEST_P(ShardsOfPair, AnAddressMayBeWrittenInEitherForm) {
+// A node bound to all addresses advertises IPv4 in 16 bytes, but its source address has 4 bytes.
+TEST_P(ShardsOfPair, ConvergesWithIpv4MappedAddresses) {
   const auto [shards_a, shards_b] = GetParam();
   NodePair pair({.shards_a = shards_a, .shards_b = shards_b, .mapped = true});
   expect_everybody(pair);
 }
 
-// Behind source NAT the answers come from an address that nobody knows.
-TEST_P(ShardsOfPair, AnswersCountWhereverTheyComeFrom) {
+// With source NAT, responses arrive from an unknown address.
+TEST_P(ShardsOfPair, AcceptsResponsesFromAnyAddress) {
   const auto [shards_a, shards_b] = GetParam();
   NodePair pair({.shards_a = shards_a, .shards_b = shards_b, .translated = true});
   expect_everybody(pair);
 }
 
-// A state for a peer of this kind has a part of a large table. What was left out comes by the
-// exchange that follows, whoever is counted among the part; gossip and later rounds do nothing
-// here.
-TEST_P(ShardsOfPair, AJoinBringsEverybodyOfALargeTable) {
+// A push/pull between starling peers carries only part of a large table. The exchange that follows
+// must fetch the rest, whichever members that part contains. Gossip and periodic comparisons play
+// no role here.
+TEST_P(ShardsOfPair, JoinTransfersEntireLargeTable) {
   const auto [shards_a, shards_b] = GetParam();
   NodePair pair({.shards_a = shards_a,
                  .shards_b = shards_b,
@@ -87,7 +87,7 @@ TEST_P(ShardsOfPair, AJoinBringsEverybodyOfALargeTable) {
   EXPECT_EQ(pair.b.stats().members_alive, 1'502u);
 }
 
-TEST(SyncTick, FollowsAJoinWithoutWaitingForAProbeTimeout) {
+TEST(DigestSync, StartsAfterJoinWithoutWaitingForProbeTimeout) {
   NodePair pair({.streams = true, .acquainted = false, .push_pull_interval = Duration::zero()});
   NodePair::teach(pair.a, 0, 1'500);
   pair.b.command({.request_id = 1, .what = commands::Join{.at = pair.a.options().advertise}});
@@ -98,11 +98,11 @@ TEST(SyncTick, FollowsAJoinWithoutWaitingForAProbeTimeout) {
 
 class LossyPair : public testing::TestWithParam<std::tuple<double, std::uint32_t>> {};
 
-TEST_P(LossyPair, ThousandsOfRowsOfAStrangerAreStreamed) {
+TEST_P(LossyPair, StreamsThousandsOfRowsToNewPeer) {
   const auto [loss, shards] = GetParam();
   NodePair pair({.shards_a = shards, .shards_b = shards, .loss = loss});
   NodePair::teach(pair.a, 0, 3'000);
-  // What a joining node hears first is that the other is there; it asks nobody else.
+  // The joining node initially knows only the other node, so it compares with that node first.
   for (int tries = 0; tries < 40 && !pair.equal(); ++tries) pair.run(seconds(1));
   EXPECT_TRUE(pair.equal());
   EXPECT_EQ(pair.b.stats().members_alive, 3'002u);
@@ -111,52 +111,53 @@ TEST_P(LossyPair, ThousandsOfRowsOfAStrangerAreStreamed) {
 INSTANTIATE_TEST_SUITE_P(Loss, LossyPair,
                          testing::Combine(testing::Values(0.0, 0.1), testing::Values(1u, 2u, 4u)));
 
-TEST(SyncTick, WhoDoesNotKnowDigestsGetsAFullPushPull) {
+TEST(DigestSync, SerfPeerGetsFullPushPull) {
   LoneNode node(NodePair::options_at("a", 1));
   node.receive_message(Peer{.name = "go"}.alive(1));
-  bool dialled = false;
-  for (int slice = 0; slice < 40 && !dialled; ++slice) {
+  bool dialed = false;
+  for (int slice = 0; slice < 40 && !dialed; ++slice) {
     node.advance(milliseconds(100));
     for (const ByteVector& message : node.take_messages(MessageType::ping)) {
       Scratch scratch;
       const auto ping = decode_ping(body_of(message), scratch);
-      EXPECT_TRUE(read_digest_summary(ping->digest_summary)) << "every ping says where we stand";
+      EXPECT_TRUE(read_digest_summary(ping->digest_summary))
+          << "every ping must carry a digest summary";
       node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
     }
     for (const StreamOp& op : node.take_stream_ops()) {
-      dialled |= op.kind == StreamOp::Kind::connect;
+      dialed |= op.kind == StreamOp::Kind::connect;
     }
   }
-  EXPECT_TRUE(dialled);
+  EXPECT_TRUE(dialed);
   EXPECT_EQ(node.stats().counters.syncs_started, 0u);
 }
 
-TEST(SyncTick, AFullPushPullIsDueEveryIntervalHoweverFastTheAnswer) {
+TEST(DigestSync, FullPushPullRunsEveryIntervalDespiteVaryingLatency) {
   LoneNode node(NodePair::options_at("a", 1));
   node.receive_message(Peer{.name = "go"}.alive(1));
-  node.advance(milliseconds(2'500));  // the first has gone
+  node.advance(milliseconds(2'500));  // skip the first push/pull
   node.take_stream_ops();
   node.take_packets();
-  int asked = 0, dialled = 0;
+  int asked = 0, dialed = 0;
   for (int slice = 0; slice < 1'000; ++slice) {
     node.advance(milliseconds(10));
     for (const ByteVector& message : node.take_messages(MessageType::ping)) {
       Scratch scratch;
       const auto ping = decode_ping(body_of(message), scratch);
-      if (asked++ % 2 == 0) node.advance(milliseconds(40));  // every other answer comes sooner
+      if (asked++ % 2 == 0) node.advance(milliseconds(40));  // delay every other ack
       node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
     }
     for (const StreamOp& op : node.take_stream_ops()) {
       if (op.kind != StreamOp::Kind::connect) continue;
-      ++dialled;
+      ++dialed;
       node.stream_event({.kind = StreamEvent::Kind::failed, .stream = op.stream, .bytes = {}});
     }
   }
   EXPECT_GE(asked, 9);
-  EXPECT_EQ(dialled, asked);
+  EXPECT_EQ(dialed, asked);
 }
 
-TEST(SyncTick, AnAckTellsOnlyThoseWhoAskInKind) {
+TEST(DigestSync, AckHasSummaryOnlyIfPingHasOne) {
   LoneNode node(NodePair::options_at("a", 1));
   for (const bool in_kind : {false, true}) {
     DigestSummaryBuffer buffer;
@@ -173,7 +174,7 @@ TEST(SyncTick, AnAckTellsOnlyThoseWhoAskInKind) {
   }
 }
 
-TEST(SyncTick, SwitchedOffItLeavesNoTrace) {
+TEST(DigestSync, DisabledNodeSendsNoSummaryAndDropsSyncMessages) {
   EngineOptions options = NodePair::options_at("a", 1);
   options.swim.digests = false;
   options.swim.probe_interval = milliseconds(200);
@@ -190,9 +191,9 @@ TEST(SyncTick, SwitchedOffItLeavesNoTrace) {
   EXPECT_GE(node.stats().counters.messages_dropped, 1u);
 }
 
-// A node without streams whose first join hears nothing any more: how many pings the second sends
-// while it waits for its turn.
-TEST(JoinByDigests, WaitsForItsTurnWithoutAFloodOfPings) {
+// A node without streams starts two joins, and the first one stalls. The second must not flood
+// pings while it waits.
+TEST(JoinByDigests, QueuedJoinDoesNotFloodPings) {
   EngineOptions options = NodePair::options_at("a", 1);
   options.swim.streams = false;
   options.swim.probe_interval = Duration::zero();
@@ -222,11 +223,11 @@ TEST(JoinByDigests, WaitsForItsTurnWithoutAFloodOfPings) {
     answer_all();
     for (const KeptEvent& kept : node.take_events()) done += kept.is<events::Done>();
   }
-  EXPECT_EQ(done, 2U) << "each join has an answer";
+  EXPECT_EQ(done, 2U) << "each join must complete";
 }
 
-// The past of a member's events is not known yet, and its members are the same as ours.
-TEST(JoinByDigests, ItsPingsTellNothingOfUs) {
+// A Serf peer must not learn about the joining member from its pings.
+TEST(JoinByDigests, PingsCarryNoGossip) {
   EngineOptions options = NodePair::options_at("a", 1);
   options.swim.streams = false;
   LoneNode node(options);
@@ -235,10 +236,10 @@ TEST(JoinByDigests, ItsPingsTellNothingOfUs) {
   const std::vector<SentPacket> packets = node.take_packets();
   EXPECT_EQ(packets.size(), 4u);
   for (const SentPacket& packet : packets)
-    EXPECT_EQ(packet.messages.size(), 1u) << "the ping alone";
+    EXPECT_EQ(packet.messages.size(), 1u) << "the packet must contain only the ping";
 }
 
-TEST(SyncWithoutStreams, OtherEventsAreNoReasonToAskForEver) {
+TEST(SyncWithoutStreams, DifferingEventsDoNotCauseRequestLoop) {
   EngineOptions options = NodePair::options_at("a", 1);
   options.swim.streams = false;
   options.swim.probe_interval = Duration::zero();

@@ -1,4 +1,4 @@
-// What one owner says to another, through the node.
+// Sending and receiving direct messages through a node.
 #include "core/exchange/direct_messages.h"
 
 #include <gtest/gtest.h>
@@ -30,7 +30,7 @@ std::vector<SentMessage> sent_notes(LoneNode& node) {
   return found;
 }
 
-// One member of our kind, and one of Serf's.
+// Returns a node that knows one starling peer and one Serf peer.
 LoneNode node_between() {
   LoneNode node = quiet_node();
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
@@ -45,7 +45,7 @@ LoneNode node_between() {
   return node;
 }
 
-TEST(DirectMessages, GoToMembersOfOurKind) {
+TEST(DirectMessages, AreSentOnlyToStarlingPeers) {
   LoneNode node = node_between();
   const auto say = [&](std::string_view to) {
     node.command(
@@ -60,7 +60,7 @@ TEST(DirectMessages, GoToMembersOfOurKind) {
   EXPECT_EQ(sent[0].shown, SyncCookie{});
   for (int i = 0; i < 10; ++i) {
     say("");
-    EXPECT_EQ(sent_notes(node).at(0).to, sent[0].to) << "there is only one who could read it";
+    EXPECT_EQ(sent_notes(node).at(0).to, sent[0].to) << "there is only one starling peer";
   }
   for (const std::string_view nobody : {"serfs", "unknown"}) {
     EXPECT_EQ(say(nobody), (std::vector<Done>{{5, CommandResult::no_reader, ""}}));
@@ -68,7 +68,7 @@ TEST(DirectMessages, GoToMembersOfOurKind) {
   }
 }
 
-TEST(DirectMessages, TellWhetherTheSenderLivesWhereItSays) {
+TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
   LoneNode node = node_between();
   const Endpoint peer{IpAddress::v4(127, 0, 0, 101), 7946};
   const auto receive = [&](SyncCookie shown) {
@@ -93,8 +93,8 @@ TEST(DirectMessages, TellWhetherTheSenderLivesWhereItSays) {
   EXPECT_TRUE(receive(answer[0].cookie).proven);
 }
 
-// A question is filled up to the length of its answer, and then the datagram is compressed.
-TEST(DirectMessages, ComeThoughTheyAreMostlyZeros) {
+// A request is padded to the size of its response, and the datagram is then compressed.
+TEST(DirectMessages, AreDeliveredWhenHighlyCompressed) {
   LoneNode node = node_between();
   const std::string content(direct_message_bytes_max, '\0');
   std::array<std::byte, 2'048> buffer;
@@ -108,7 +108,7 @@ TEST(DirectMessages, ComeThoughTheyAreMostlyZeros) {
   EXPECT_NE(events[0].as<events::DirectMessage>(), nullptr);
 }
 
-TEST(DirectMessages, HaveALimit) {
+TEST(DirectMessages, AreRejectedAboveSizeLimit) {
   LoneNode node = node_between();
   const std::string longest(direct_message_bytes_max, 'x');
   node.command({.request_id = 5,

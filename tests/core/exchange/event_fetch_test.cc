@@ -1,4 +1,4 @@
-// What members of our kind tell each other about user events (wire/extension.h).
+// Fetching user events between starling peers (wire/extension.h).
 #include "core/exchange/event_fetch.h"
 
 #include <gtest/gtest.h>
@@ -31,7 +31,7 @@ ByteVector extension(SyncCookie cookie, const Message& message,
   for (const EventId id : ids) out.u64(to_number(id));
   return to_vector(out.written());
 }
-// `older`: what those before `from` add up to.
+// `older` is the checksum of the events before `from`.
 ByteVector list(std::uint64_t from, std::uint64_t to, const std::vector<EventRef>& marks,
                 std::uint32_t older = 0) {
   std::array<std::byte, 4096> buffer;
@@ -47,7 +47,7 @@ std::uint32_t sum_of(std::uint64_t first, std::uint64_t last) {
   return static_cast<std::uint32_t>(sum >> 32);
 }
 
-// The rumours that a node has sent since the last call.
+// An extension message that a node has sent.
 struct Sent {
   Endpoint to;
   ByteVector bytes;
@@ -76,20 +76,20 @@ std::vector<EventId> ids_in(const Sent& sent) {
 
 const Endpoint other_sender{IpAddress::v4(127, 0, 0, 10), 7946};
 
-// What a member probes with, at the place that datagrams come from here.
+// Returns a ping with a digest summary, as a starling peer at usual_sender would send it.
 ByteVector probe_in_kind() {
   DigestSummaryBuffer digest_summary;
   std::array<std::byte, 256> buffer;
   Writer out(buffer);
   encode(Ping{.sequence = SequenceNumber{5},
               .node = {},
-              .source = {usual_sender.address.bytes(), usual_sender.port, "somebody"},
+              .source = {usual_sender.address.bytes(), usual_sender.port, "prober"},
               .digest_summary = write_digest_summary({}, digest_summary)},
          out);
   return to_vector(out.written());
 }
 
-TEST(EventIds, AreAskedForWhenTheEventIsMissing) {
+TEST(EventFetch, RequestsMissingEvent) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(numbered(1)));
   node.take_packets();
@@ -98,25 +98,26 @@ TEST(EventIds, AreAskedForWhenTheEventIsMissing) {
   const std::vector<Sent> questions = sent<EventIWant>(node);
   ASSERT_EQ(questions.size(), 1u);
   EXPECT_EQ(questions[0].to, usual_sender);
-  EXPECT_EQ(questions[0].message().cookie, SyncCookie{77}) << "shown to the one who gave it";
+  EXPECT_EQ(questions[0].message().cookie, SyncCookie{77})
+      << "the announcer's cookie must be echoed";
   EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{missing});
 }
 
-TEST(EventIds, AreAskedForAgainOfTheOneWhoSaidThemLastAndNotForEver) {
+TEST(EventFetch, RetriesWithLatestAnnouncerUpToLimit) {
   LoneNode node = quiet_node();
   node.receive(extension(SyncCookie{77}, EventIHave{}, {EventId{5}}));
   node.receive(extension(SyncCookie{78}, EventIHave{}, {EventId{5}}), other_sender);
-  EXPECT_EQ(sent<EventIWant>(node).size(), 1u) << "one question at a time";
+  EXPECT_EQ(sent<EventIWant>(node).size(), 1u) << "only one request may be in flight";
   node.advance(50ms);
   const std::vector<Sent> again = sent<EventIWant>(node);
   ASSERT_EQ(again.size(), 1u);
   EXPECT_EQ(again[0].to, other_sender);
   EXPECT_EQ(again[0].message().cookie, SyncCookie{78});
   node.advance(10s);
-  EXPECT_EQ(sent<EventIWant>(node).size(), WantList::asks_max - 2);
+  EXPECT_EQ(sent<EventIWant>(node).size(), WantList::requests_max - 2);
 }
 
-TEST(EventIds, AreForgottenWhenTheEventComes) {
+TEST(EventFetch, StopsRequestingWhenEventArrives) {
   LoneNode node = quiet_node();
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(1))}));
   node.receive(user_datagram(numbered(1)));
@@ -125,7 +126,7 @@ TEST(EventIds, AreForgottenWhenTheEventComes) {
   EXPECT_TRUE(sent<EventIWant>(node).empty());
 }
 
-TEST(EventIds, BringTheEventToWhoShowsTheCookie) {
+TEST(EventFetch, ServesEventToRequesterWithValidCookie) {
   LoneNode node = quiet_node();
   const std::string payload(300, 'x');
   const UserEvent event = numbered(1, as_bytes(payload));
@@ -135,11 +136,11 @@ TEST(EventIds, BringTheEventToWhoShowsTheCookie) {
   node.receive(extension(cookie, EventIWant{}, {EventId{5}, id_of(event)}));
   const std::vector<ByteVector> answers = node.take_messages(MessageType::user);
   ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], user_datagram(event)) << "as it came, byte for byte";
+  EXPECT_EQ(answers[0], user_datagram(event)) << "the event must be forwarded unchanged";
 }
 
-// A forged question must not draw more than it is long.
-TEST(EventIds, BringNothingLongerToWhoShowsNoCookie) {
+// The response to a forged request must not be larger than the request.
+TEST(EventFetch, DoesNotAmplifyWithoutValidCookie) {
   LoneNode node = quiet_node();
   const std::string payload(300, 'x');
   const UserEvent event = numbered(1, as_bytes(payload));
@@ -151,15 +152,16 @@ TEST(EventIds, BringNothingLongerToWhoShowsNoCookie) {
   const std::vector<Sent> answers = sent<EventIHave>(node);
   ASSERT_EQ(answers.size(), 1u);
   EXPECT_LE(answers[0].bytes.size(), question.size());
-  EXPECT_EQ(answers[0].message().cookie, cookie) << "so that an honest one can ask again";
+  EXPECT_EQ(answers[0].message().cookie, cookie)
+      << "a legitimate requester needs the cookie to retry";
   EXPECT_EQ(ids_in<EventIHave>(answers[0]), std::vector{id_of(event)});
 }
 
-TEST(EventIds, InAListAreMadeUpForBothWays) {
+TEST(EventFetch, ListRepairsBothDirections) {
   LoneNode node = quiet_node();
   for (const std::uint64_t time : {3, 4, 5}) node.receive(user_datagram(numbered(time)));
   node.take_packets();
-  // The other has 4, 6 and nothing else from 4 on.
+  // From time 4 on, the peer has only the events 4 and 6.
   node.receive(
       list(4, UINT64_MAX,
            {{.after = 2, .id = id_of(numbered(6))}, {.after = 0, .id = id_of(numbered(4))}}));
@@ -188,10 +190,10 @@ TEST(EventIds, InAListAreMadeUpForBothWays) {
   }
   EXPECT_EQ(asked, 1u);
   EXPECT_EQ(told, 1u);
-  EXPECT_EQ(lists, 0u) << "so short a list earns no more at once";
+  EXPECT_EQ(lists, 0u) << "a short list must not trigger both ids and a list";
 }
 
-TEST(EventIds, OfAListAreNotAskedForWhenTheEventWouldBeRefused) {
+TEST(EventFetch, DoesNotRequestListedEventThatIsTooOld) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.serf.event_clock = LamportTime{100};
@@ -205,9 +207,9 @@ TEST(EventIds, OfAListAreNotAskedForWhenTheEventWouldBeRefused) {
   EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{id_of(numbered(60))});
 }
 
-// Whoever joins without the past must not get it from those that ping it before the join is
-// through.
-TEST(EventIds, OfAListAreNotAskedForBeforeAPushPullHasToldWhatIsOld) {
+// A node that joins with ignore_old must not fetch old events from peers that ping it before the
+// join completes.
+TEST(EventFetch, IgnoresListsUntilFirstPushPull) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   LoneNode node(options);
@@ -225,9 +227,10 @@ TEST(EventIds, OfAListAreNotAskedForBeforeAPushPullHasToldWhatIsOld) {
   node.receive(probe_in_kind());
   EXPECT_TRUE(sent<EventIWant>(node).empty());
   node.receive(probe_in_kind());
-  EXPECT_TRUE(sent<EventIdList>(node).empty()) << "it would be told of everything that it lacks";
+  EXPECT_TRUE(sent<EventIdList>(node).empty())
+      << "a list would make the peer announce all old events";
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(8))}));
-  EXPECT_EQ(sent<EventIWant>(node).size(), 1u) << "what is talked about is new";
+  EXPECT_EQ(sent<EventIWant>(node).size(), 1u) << "an event that is still gossiped is new";
   node.receive(user_datagram(numbered(8)));
 
   node.command({.what = commands::Join{.at = options.advertise, .ignore_old = true}});
@@ -239,12 +242,12 @@ TEST(EventIds, OfAListAreNotAskedForBeforeAPushPullHasToldWhatIsOld) {
   EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{id_of(numbered(12))});
 }
 
-TEST(EventIds, AreSentAsAListWhenAPingShowsOtherEvents) {
+TEST(EventFetch, SendsListWhenPingChecksumDiffers) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(numbered(1)));
   node.receive(user_datagram(numbered(2)));
   node.take_packets();
-  node.receive(probe_in_kind());  // of somebody without events
+  node.receive(probe_in_kind());  // from a peer without events
   const std::vector<Sent> lists = sent<EventIdList>(node);
   ASSERT_EQ(lists.size(), 1u);
   const ExtensionMessage message = lists[0].message();
@@ -254,22 +257,22 @@ TEST(EventIds, AreSentAsAListWhenAPingShowsOtherEvents) {
   EXPECT_EQ(marks[1].id, id_of(numbered(1)));
 }
 
-// What `starling trace` and `starling info` say of them.
-TEST(EventIds, OfAListBringEventsThatCountAsRepaired) {
+// `starling trace` and `starling info` show this classification.
+TEST(EventFetch, CountsEventsFoundByListAsRepaired) {
   LoneNode node = quiet_node();
   const auto repaired = [&](const UserEvent& event) {
     const std::uint64_t before = node.stats().counters.user_events_repaired;
     node.receive(user_datagram(event));
     return node.stats().counters.user_events_repaired - before;
   };
-  EXPECT_EQ(repaired(numbered(1)), 0u) << "told";
+  EXPECT_EQ(repaired(numbered(1)), 0u) << "pushed by gossip";
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(2))}));
-  EXPECT_EQ(repaired(numbered(2)), 0u) << "asked for, by the rule";
+  EXPECT_EQ(repaired(numbered(2)), 0u) << "requested after a normal IHAVE";
   node.receive(list(1, UINT64_MAX, {{.after = 2, .id = id_of(numbered(3))}}));
-  EXPECT_EQ(repaired(numbered(3)), 1u) << "in the list of somebody else";
-  EXPECT_EQ(repaired(numbered(3)), 0u) << "once";
+  EXPECT_EQ(repaired(numbered(3)), 1u) << "found in a peer's list";
+  EXPECT_EQ(repaired(numbered(3)), 0u) << "a duplicate is not counted";
 
-  // Who has got our list says next what it lacks.
+  // A peer responds to a list by announcing the events that the list lacks.
   node.take_packets();
   node.receive(probe_in_kind());
   ASSERT_EQ(sent<EventIdList>(node).size(), 1u);
@@ -278,11 +281,11 @@ TEST(EventIds, OfAListBringEventsThatCountAsRepaired) {
   EXPECT_EQ(repaired(numbered(4)), 1u);
   node.advance(1s);
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(5))}));
-  EXPECT_EQ(repaired(numbered(5)), 0u) << "much later it is news";
+  EXPECT_EQ(repaired(numbered(5)), 0u) << "a much later IHAVE is normal gossip";
 }
 
-// Two members may differ for good, because one of them joined later.
-TEST(EventIds, AreListedEverMoreRarelyWhenNobodyAnswers) {
+// Two members may differ permanently if one joined later.
+TEST(EventFetch, BacksOffWhenListsAreUnanswered) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(numbered(1)));
   node.take_packets();
@@ -291,18 +294,18 @@ TEST(EventIds, AreListedEverMoreRarelyWhenNobodyAnswers) {
     node.receive(probe_in_kind());
     lists += sent<EventIdList>(node).size();
   }
-  EXPECT_GT(lists, 15u) << "a datagram may be lost";
+  EXPECT_GT(lists, 15u) << "lists must be retried, because datagrams can be lost";
   EXPECT_LT(lists, 30u);
-  // News is another matter: somebody may have missed it.
+  // A new event bypasses the backoff, because a peer may have missed it.
   node.receive(user_datagram(numbered(2)));
   node.take_packets();
   node.receive(probe_in_kind());
   EXPECT_EQ(sent<EventIdList>(node).size(), 1u);
 }
 
-// On a busy cluster checksums nearly always differ, because something is under way. Nobody looks
-// further back for that.
-TEST(EventIds, AreComparedFurtherBackWhereTheOlderDiffer) {
+// In a busy cluster, checksums nearly always differ because of events in flight. That alone must
+// not trigger a comparison of older events.
+TEST(EventFetch, ListsOlderEventsOnlyIfTheirChecksumDiffers) {
   LoneNode node = quiet_node();
   std::vector<EventRef> marks;
   for (std::uint16_t time = 1; time <= 200; ++time) {
@@ -310,7 +313,7 @@ TEST(EventIds, AreComparedFurtherBackWhereTheOlderDiffer) {
     if (time > 136)
       marks.push_back({static_cast<std::uint16_t>(time - 137), id_of(numbered(time))});
   }
-  marks.pop_back();  // it has not come yet
+  marks.pop_back();  // the peer has not received the newest event yet
   node.take_packets();
   node.receive(list(137, UINT64_MAX, marks, sum_of(1, 136)));
   EXPECT_TRUE(sent<EventIdList>(node).empty());
@@ -322,7 +325,7 @@ TEST(EventIds, AreComparedFurtherBackWhereTheOlderDiffer) {
   EXPECT_EQ(std::get<EventIdList>(message.body).marks.size(), 64u);
 }
 
-TEST(EventIds, OfAForgedListEarnNoFlood) {
+TEST(EventFetch, LimitsResponseToForgedList) {
   LoneNode node = quiet_node();
   for (std::uint64_t time = 1; time <= 500; ++time) node.receive(user_datagram(numbered(time)));
   node.advance(1s);
@@ -337,7 +340,7 @@ TEST(EventIds, OfAForgedListEarnNoFlood) {
   }
 }
 
-TEST(EventIds, LeadToTheFrontShardFromEveryOther) {
+TEST(EventFetch, OtherShardsForwardToShardZero) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   ShardedNode node(options, 3);
@@ -351,13 +354,13 @@ TEST(EventIds, LeadToTheFrontShardFromEveryOther) {
   EXPECT_EQ(sent<EventIdList>(node).size(), 1u);
 }
 
-TEST(EventIds, ThatAreShortAreAskedForAndAnsweredAsSuch) {
+TEST(EventFetch, RequestsAndServesShortIds) {
   LoneNode node = quiet_node();
   const EventId id = id_of(numbered(1));
   node.receive(extension(SyncCookie{9}, EventIHave{}, {short_id(id)}));
   node.receive(list(1, UINT64_MAX, {{.after = 0, .id = id}}));
   const std::vector<Sent> questions = sent<EventIWant>(node);
-  ASSERT_EQ(questions.size(), 1u) << "the whole id names the same";
+  ASSERT_EQ(questions.size(), 1u) << "the full id refers to the same event";
   EXPECT_EQ(questions[0].bytes.size(), extension_header_bytes + short_id_bytes);
   node.receive(user_datagram(numbered(1)));
   node.advance(10s);

@@ -1,4 +1,4 @@
-// User events that gossip missed are noticed by the gap in their times, and asked for.
+// User events that gossip missed are detected by a gap in Lamport times and then requested.
 #include "core/exchange/event_repair.h"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@ EngineOptions calm_options(std::string name, std::uint8_t host) {
   EngineOptions options = LoneNode::options_named(std::move(name));
   options.advertise.address = IpAddress::v4(127, 0, 0, host);
   options.swim.probe_interval = Duration::zero();
-  // The first periodic one is due after this at the earliest.
+  // The first periodic push/pull is due after this time at the earliest.
   options.swim.push_pull_interval = 32s;
   return options;
 }
@@ -31,7 +31,7 @@ class EventRepairs : public testing::Test {
     node_.receive_message(Peer{.name = "b", .host = 3}.alive(1));
   }
   void hear(std::uint64_t time) { node_.receive(user_datagram(event_at(time))); }
-  // Members that are asked within a time. They do not answer.
+  // Advances time and returns the number of streams dialed. The peers do not respond.
   std::size_t asked_within(Duration duration) {
     node_.advance(duration);
     std::size_t asked = 0;
@@ -45,21 +45,21 @@ class EventRepairs : public testing::Test {
   LoneNode node_;
 };
 
-TEST_F(EventRepairs, NothingIsAskedForWhileNoTimeIsLeftOut) {
+TEST_F(EventRepairs, RequestsNothingWithoutGap) {
   for (std::uint64_t time = 1; time < 20; ++time) hear(time);
   EXPECT_EQ(asked_within(20s), 0u);
 }
 
-TEST_F(EventRepairs, WhatArrivesOutOfOrderIsWaitedFor) {
+TEST_F(EventRepairs, WaitsForReorderedEvent) {
   hear(1);
   hear(3);
-  EXPECT_EQ(asked_within(1s), 0u) << "gossip may bring it yet";
+  EXPECT_EQ(asked_within(1s), 0u) << "gossip may still deliver the event";
   hear(2);
   EXPECT_EQ(asked_within(20s), 0u);
   EXPECT_EQ(repairs(), 0u);
 }
 
-TEST_F(EventRepairs, AMissedEventIsAskedForSoon) {
+TEST_F(EventRepairs, RequestsMissedEventAfterGossipTime) {
   hear(1);
   hear(3);
   // 2 * 4 * 200 ms of gossip.
@@ -69,12 +69,12 @@ TEST_F(EventRepairs, AMissedEventIsAskedForSoon) {
   EXPECT_EQ(asked_within(20s), 0u);
 }
 
-TEST_F(EventRepairs, ATimeThatNobodyUsedIsGivenUpAndTheNextGapIsSeen) {
+TEST_F(EventRepairs, AbandonsUnusedTimeAndDetectsNextGap) {
   hear(1);
   hear(3);
   node_.advance(1'700ms);
-  // A try each push_pull_interval / 8.
-  EXPECT_EQ(asked_within(25s), 4u) << "with the one before";
+  // One attempt every push_pull_interval / 8.
+  EXPECT_EQ(asked_within(25s), 4u) << "includes the first attempt";
   EXPECT_EQ(repairs(), 4u);
   hear(4);
   node_.advance(4s);
@@ -84,19 +84,19 @@ TEST_F(EventRepairs, ATimeThatNobodyUsedIsGivenUpAndTheNextGapIsSeen) {
   EXPECT_EQ(repairs(), 5u);
 }
 
-TEST_F(EventRepairs, AGapThatComesWhileAnotherIsLookedAtIsLookedAtNext) {
+TEST_F(EventRepairs, HandlesSecondGapAfterFirst) {
   hear(1);
   hear(3);
   node_.advance(1s);
   hear(5);
   hear(2);
   node_.advance(700ms);
-  EXPECT_EQ(repairs(), 0u) << "the first is filled; the second has its time";
+  EXPECT_EQ(repairs(), 0u) << "the first gap is filled and the second is not due yet";
   node_.advance(1'700ms);
   EXPECT_EQ(repairs(), 1u);
 }
 
-TEST_F(EventRepairs, TimesBeforeTheJoinAreNotMissed) {
+TEST_F(EventRepairs, IgnoresTimesBeforeJoin) {
   EngineOptions options = calm_options("me", 1);
   options.serf.event_minimum = LamportTime{90};
   LoneNode node(options);
@@ -109,14 +109,14 @@ TEST_F(EventRepairs, TimesBeforeTheJoinAreNotMissed) {
   EXPECT_EQ(node.stats().counters.repair_syncs, 1u);
 }
 
-TEST_F(EventRepairs, AClockThatLeapsCostsNoMoreThanARing) {
+TEST_F(EventRepairs, ClockJumpCausesBoundedRepairs) {
   hear(1);
   hear(std::uint64_t{1} << 32);
   node_.advance(60s);
   EXPECT_LE(repairs(), 8u);
 }
 
-TEST(EventRepairOfTwo, TheEventIsDeliveredOnce) {
+TEST(EventRepairOfTwo, DeliversRepairedEventOnce) {
   LoneNode asker(calm_options("asker", 2)), holder(calm_options("holder", 3));
   asker.receive_message(Peer{.name = "holder", .host = 3}.alive(1));
   holder.receive_message(Peer{.name = "asker", .host = 2}.alive(1));

@@ -1,4 +1,4 @@
-// What a node asks others about an event, and what it tells them.
+// Trace requests that a node sends, and its responses to the requests of peers.
 #include "core/exchange/event_trace.h"
 
 #include <gtest/gtest.h>
@@ -30,7 +30,7 @@ ByteVector report_datagram(SyncCookie cookie, const Message& message) {
 struct Question {
   Endpoint to;
   SyncCookie cookie;
-  TraceRequest wanted;
+  TraceRequest body;
   std::size_t bytes;
 };
 template <class AnyNode>
@@ -40,15 +40,15 @@ std::vector<Question> questions(AnyNode& node) {
     for (const ByteVector& message : packet.messages) {
       if (message[0] != std::byte{extension_message_type}) continue;
       const auto extension = decode_extension(body_of(message));
-      if (const auto* wanted = std::get_if<TraceRequest>(&extension->body)) {
-        found.push_back({packet.to, extension->cookie, *wanted, message.size()});
+      if (const auto* body = std::get_if<TraceRequest>(&extension->body)) {
+        found.push_back({packet.to, extension->cookie, *body, message.size()});
       }
     }
   }
   return found;
 }
 
-// A node with so many members of its kind, and one of Serf's.
+// Returns a node that knows `members` starling peers and one Serf peer.
 LoneNode node_among(int members) {
   LoneNode node = quiet_node();
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
@@ -77,13 +77,13 @@ bool ended(const std::vector<KeptEvent>& events) {
                              [](const KeptEvent& event) { return event.is<events::Done>(); });
 }
 
-TEST(EventTrace, AsksMembersOfOurKindAndEndsWithTheLastAnswer) {
+TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
   LoneNode node = node_among(3);
   node.advance(5s);
   node.take_packets();
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 10}});
-  const std::vector<Question> asked = questions(node);
-  ASSERT_EQ(asked.size(), 3u) << "Serf's member is not asked";
+  const std::vector<Question> requests = questions(node);
+  ASSERT_EQ(requests.size(), 3u) << "the Serf peer must not be queried";
   const auto own = reports(node.take_events());
   ASSERT_EQ(own.size(), 1u);
   EXPECT_EQ(own[0].request_id, 9u);
@@ -92,17 +92,17 @@ TEST(EventTrace, AsksMembersOfOurKindAndEndsWithTheLastAnswer) {
   EXPECT_EQ(node.now() - own[0].came, 5s);
 
   node.advance(20ms);
-  for (const Question& question : asked) {
-    EXPECT_EQ(question.wanted.id, deploy_id(1));
-    const bool last = &question == &asked.back();
-    const TraceResponse delivery_report{.id = question.wanted.id,
-                                        .echo = question.wanted.echo,
+  for (const Question& question : requests) {
+    EXPECT_EQ(question.body.id, deploy_id(1));
+    const bool last = &question == &requests.back();
+    const TraceResponse delivery_report{.id = question.body.id,
+                                        .echo = question.body.echo,
                                         .age = 4'000'000,
                                         .has = !last,
-                                        .account = {.source = EventSource::asked, .copies = 1}};
+                                        .account = {.source = EventSource::requested, .copies = 1}};
     node.receive(report_datagram(SyncCookie{1}, delivery_report), question.to);
     EXPECT_TRUE(reports(node.take_events()).empty())
-        << "who has not seen the question cannot answer";
+        << "a response with the wrong cookie must be ignored";
     const ByteVector answer = report_datagram(question.cookie, delivery_report);
     node.receive(answer, question.to);
     const std::vector<KeptEvent> events = node.take_events();
@@ -114,11 +114,11 @@ TEST(EventTrace, AsksMembersOfOurKindAndEndsWithTheLastAnswer) {
     EXPECT_EQ(told[0].came, node.now() - 10ms - 4s);
     EXPECT_EQ(ended(events), last);
     node.receive(answer, question.to);
-    EXPECT_TRUE(reports(node.take_events()).empty()) << "an answer counts once";
+    EXPECT_TRUE(reports(node.take_events()).empty()) << "a duplicate response must be ignored";
   }
 }
 
-TEST(EventTrace, AsksAgainWhoDoesNotAnswerAndEndsWithoutThem) {
+TEST(EventTrace, RetriesUnresponsivePeerThenEnds) {
   LoneNode node = node_among(2);
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
   EXPECT_EQ(questions(node).size(), 1u);
@@ -132,12 +132,12 @@ TEST(EventTrace, AsksAgainWhoDoesNotAnswerAndEndsWithoutThem) {
   EXPECT_TRUE(questions(node).empty());
 }
 
-// An engine that hosts many members has some in the table of each shard.
-TEST(EventTrace, AsksAnAddressOnceWhateverTheShards) {
+// The members that one peer hosts are spread over all shards.
+TEST(EventTrace, QueriesEachAddressOnceAcrossShards) {
   ShardedNode node(LoneNode::options_named("me"), 3);
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (int i = 0; i < 60; ++i) {
-    const std::string name = "guest-" + std::to_string(i);
+    const std::string name = "hosted-" + std::to_string(i);
     const Peer hosted_member{.name = name, .host = 100};
     Alive alive = hosted_member.alive(1);
     alive.versions = versions;
@@ -148,19 +148,19 @@ TEST(EventTrace, AsksAnAddressOnceWhateverTheShards) {
   node.take_packets();
   node.take_events();
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 30}});
-  node.advance(5ms);  // the other shards answer by mail
-  const std::vector<Question> asked = questions(node);
-  ASSERT_EQ(asked.size(), 1u);
+  node.advance(5ms);  // wait for the other shards to respond
+  const std::vector<Question> requests = questions(node);
+  ASSERT_EQ(requests.size(), 1u);
   const TraceResponse delivery_report{
-      .id = deploy_id(1), .echo = asked[0].wanted.echo, .has = true};
-  node.receive(0, report_datagram(asked[0].cookie, delivery_report), asked[0].to);
+      .id = deploy_id(1), .echo = requests[0].body.echo, .has = true};
+  node.receive(0, report_datagram(requests[0].cookie, delivery_report), requests[0].to);
   node.advance(node.options().swim.probe_timeout + 10ms);
   const std::vector<KeptEvent> events = node.take_events();
-  EXPECT_EQ(reports(events).size(), 2u) << "our own and theirs";
+  EXPECT_EQ(reports(events).size(), 2u) << "the local report and the peer's";
   EXPECT_TRUE(ended(events));
 }
 
-TEST(EventTrace, ListsTheNewestEventsWithoutAName) {
+TEST(EventTrace, ListsNewestEventsWhenNameIsEmpty) {
   LoneNode node = node_among(2);
   for (const std::uint64_t time : {2, 3}) node.receive(user_datagram(deploy(time)));
   node.take_events();
@@ -179,7 +179,7 @@ TEST(EventTrace, ListsTheNewestEventsWithoutAName) {
   EXPECT_TRUE(ended(none));
 }
 
-TEST(EventTrace, TellsOthersNoMoreThanTheyAskWith) {
+TEST(EventTrace, ResponseIsSameSizeAsRequest) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(deploy(1)));
   node.receive(user_datagram(deploy(1)));
@@ -199,7 +199,7 @@ TEST(EventTrace, TellsOthersNoMoreThanTheyAskWith) {
     EXPECT_EQ(extension->cookie, SyncCookie{77});
     const auto& delivery_report = std::get<TraceResponse>(extension->body);
     EXPECT_EQ(delivery_report.echo, 5u);
-    EXPECT_EQ(delivery_report.has, time == 1) << "the other never came";
+    EXPECT_EQ(delivery_report.has, time == 1) << "the second event was never received";
     EXPECT_EQ(delivery_report.age, time == 1 ? 2'000'000u : 0u);
     EXPECT_EQ(delivery_report.account.copies, time == 1 ? 2 : 0);
   }

@@ -9,11 +9,10 @@ namespace {
 
 using std::chrono::seconds;
 
-// That a member has left, and not failed, is gossiped once; whoever missed it hears it from the
-// next peers.
+// A leave intent is gossiped once. A node that missed it learns of the leave in a later comparison.
 class ShardsThatReport : public testing::TestWithParam<std::uint32_t> {};
 
-TEST_P(ShardsThatReport, WhoHasLeftToThoseWhoMissedIt) {
+TEST_P(ShardsThatReport, CorrectsFailedToLeftAfterMissedIntent) {
   NodePair pair({.shards_a = GetParam(),
                  .shards_b = GetParam(),
                  .strangers_answer = true,

@@ -1,4 +1,4 @@
-// Streams of those who watch us (core/exchange/liveness_accept.h).
+// Inbound liveness connections from observers (core/exchange/liveness_accept.h).
 #include "core/exchange/liveness_accept.h"
 
 #include <gtest/gtest.h>
@@ -11,15 +11,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-ByteVector greeting_for(std::string_view meant, std::string_view from) {
+ByteVector greeting_for(std::string_view target, std::string_view from) {
   std::array<std::byte, 1 + liveness_hello_bytes> buffer;
   Writer out(buffer);
-  encode(LivenessHello{.meant = to_number(hash_name(meant)), .from = to_number(hash_name(from))},
+  encode(LivenessHello{.target = to_number(hash_name(target)), .from = to_number(hash_name(from))},
          out);
   return to_vector(out.written());
 }
 
-// What the node does with a stream on which somebody says this.
+// Plays a connecting peer and returns the stream operations that the node responds with.
 class Visitor {
  public:
   explicit Visitor(LoneNode& node) : node_(node) {}
@@ -49,22 +49,22 @@ using Done = std::vector<StreamOp::Kind>;
 const Done kept{StreamOp::Kind::keep};
 const Done closed{StreamOp::Kind::close};
 
-TEST(LivenessAccept, AreKeptWithoutAWord) {
+TEST(LivenessAccept, KeepsIdleConnectionAndClosesOnData) {
   LoneNode node(LoneNode::options_named("me"));
   Visitor visitor(node);
   EXPECT_EQ(visitor.greets(1, greeting_for("me", "a")), kept);
-  EXPECT_EQ(node.stats().streams, 0u) << "they take no session";
+  EXPECT_EQ(node.stats().streams, 0u) << "a liveness connection must not hold a session";
   node.advance(60s);
   for (const StreamOp& op : node.take_stream_ops()) EXPECT_TRUE(!is_accepted(op.stream));
   EXPECT_EQ(visitor.happens(StreamEvent::Kind::readable, 1, as_bytes("?")), closed);
 }
 
-TEST(LivenessAccept, ForSomebodyElseAreClosed) {
+TEST(LivenessAccept, ClosesConnectionMeantForOtherMember) {
   LoneNode node(LoneNode::options_named("me"));
   EXPECT_EQ(Visitor(node).greets(1, greeting_for("you", "a")), closed);
 }
 
-TEST(LivenessAccept, OfStrangersAreNotTakenWhereThereIsAKey) {
+TEST(LivenessAccept, RejectsUnencryptedHelloWhenKeyIsSet) {
   EngineOptions options = LoneNode::options_named("me");
   ASSERT_TRUE(options.keyring.add(*AesKey::from(from_hex("000102030405060708090a0b0c0d0e0f"))));
   LoneNode node(options);
@@ -72,7 +72,7 @@ TEST(LivenessAccept, OfStrangersAreNotTakenWhereThereIsAKey) {
   EXPECT_EQ(std::ranges::count(done, StreamOp::Kind::keep), 0);
 }
 
-TEST(LivenessAccept, OneSourceHasAFewAndAllHaveABound) {
+TEST(LivenessAccept, EnforcesPerSourceAndTotalLimits) {
   LoneNode node(LoneNode::options_named("me"));
   Visitor visitor(node);
   std::uint32_t number = 0;
@@ -94,7 +94,7 @@ TEST(LivenessAccept, OneSourceHasAFewAndAllHaveABound) {
   EXPECT_EQ(come(98), closed);
 }
 
-TEST(LivenessAccept, OfOneWatcherTheLastOneCounts) {
+TEST(LivenessAccept, ReplacesPreviousConnectionOfSameObserver) {
   LoneNode node(LoneNode::options_named("me"));
   Visitor visitor(node);
   for (std::uint32_t i = 1; i <= 2 * LivenessConnections::taken_max; ++i) {

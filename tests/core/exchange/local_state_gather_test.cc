@@ -1,5 +1,4 @@
-// A push/pull state that several shards have put together is the one that a single shard would
-// send.
+// A push/pull state gathered from several shards must equal the state of a single shard.
 #include "core/exchange/local_state_gather.h"
 
 #include <gtest/gtest.h>
@@ -44,7 +43,7 @@ struct Found {
   ByteVector state;
 };
 
-// Plays a peer that joins over a stream; what the node writes.
+// Plays a peer that joins over a stream, and returns the node's response.
 ByteVector answer_of(ShardedNode& node) {
   node.take_stream_ops();
   std::array<std::byte, 64> buffer;
@@ -87,7 +86,7 @@ Found small_state(std::uint32_t shards) {
   return read(answer_of(node));
 }
 
-TEST(LocalStateGatherTest, HoldsTheMembersOfAllShards) {
+TEST(LocalStateGatherTest, ContainsMembersOfAllShards) {
   const Found one = small_state(1);
   EXPECT_EQ(one.nodes.size(), 31u);
   EXPECT_EQ(one.announced, 31);
@@ -101,8 +100,8 @@ TEST(LocalStateGatherTest, HoldsTheMembersOfAllShards) {
   }
 }
 
-// Peers refuse a state that is too large, whatever the shards that gave a part of it. One that is
-// cut has ourselves, all of us, and as many others as fit.
+// Peers reject an oversized state, however many shards contributed to it. A truncated state
+// contains all local members and as many others as fit.
 class ShardsThatTruncate : public testing::TestWithParam<std::uint32_t> {
  protected:
   static constexpr std::uint32_t hosted_members = 20, others = 3'000;
@@ -111,11 +110,11 @@ class ShardsThatTruncate : public testing::TestWithParam<std::uint32_t> {
     options.capacity.members_max = 4'096;
     options.capacity.event_ring_bytes = 64u << 20;
     for (std::uint32_t i = 0; i < hosted_members; ++i) {
-      options.hosted.push_back({"guest" + std::to_string(i), options.advertise, ""});
+      options.hosted.push_back({"hosted" + std::to_string(i), options.advertise, ""});
     }
     return options;
   }
-  // Some fail or leave: Serf remembers those, too.
+  // Some members fail or leave, because Serf's state includes those too.
   static ByteVector state_with(const EngineOptions& options) {
     ShardedNode node(options, GetParam());
     for (std::uint32_t i = 0; i < others; ++i) {
@@ -127,38 +126,38 @@ class ShardsThatTruncate : public testing::TestWithParam<std::uint32_t> {
   }
 };
 
-TEST_P(ShardsThatTruncate, ALargeStateToWhatPeersTake) {
+TEST_P(ShardsThatTruncate, RespectsByteLimitAndKeepsLocalMembers) {
   EngineOptions limited = options();
   limited.state_limits.bytes_max = 200'000;
   const ByteVector answer = state_with(limited);
   EXPECT_LE(answer.size(), 200'000u);
-  EXPECT_GE(answer.size(), 100'000u) << "there is room for more";
+  EXPECT_GE(answer.size(), 100'000u) << "the state should use at least half of the limit";
   const Found found = read(answer);
   EXPECT_EQ(static_cast<std::size_t>(found.announced), found.nodes.size());
   EXPECT_TRUE(found.nodes.contains("me"));
   for (std::uint32_t i = 0; i < hosted_members; ++i) {
-    EXPECT_TRUE(found.nodes.contains("guest" + std::to_string(i)));
+    EXPECT_TRUE(found.nodes.contains("hosted" + std::to_string(i)));
   }
 }
 
-TEST_P(ShardsThatTruncate, AnEncryptedStateToLess) {
+TEST_P(ShardsThatTruncate, RespectsEncryptedByteLimit) {
   EngineOptions limited = options();
   std::array<std::byte, 16> key{};
   ASSERT_TRUE(limited.keyring.add(*AesKey::from(key)));
-  limited.verify_incoming = false;  // who asks here has no key
+  limited.verify_incoming = false;  // the test's request is not encrypted
   limited.state_limits.sealed_bytes_max = 100'000;
   const ByteVector answer = state_with(limited);
   EXPECT_LE(answer.size(), 100'000u);
   EXPECT_GE(answer.size(), 50'000u);
 }
 
-TEST_P(ShardsThatTruncate, ToSoManyNodes) {
+TEST_P(ShardsThatTruncate, RespectsNodeLimit) {
   EngineOptions limited = options();
   limited.state_limits.nodes_max = 500;
   const Found found = read(state_with(limited));
   EXPECT_LE(found.nodes.size(), 500u);
   EXPECT_GE(found.nodes.size(), 450u);
-  EXPECT_TRUE(found.nodes.contains("guest0"));
+  EXPECT_TRUE(found.nodes.contains("hosted0"));
 }
 INSTANTIATE_TEST_SUITE_P(Shards, ShardsThatTruncate, testing::Values(1u, 2u, 8u));
 

@@ -1,4 +1,4 @@
-// Our own push/pull state, read back with the readers that peers' states go through.
+// Serializes the local push/pull state and parses it with the readers used for peers' states.
 #include "core/exchange/local_state.h"
 
 #include <gtest/gtest.h>
@@ -46,7 +46,7 @@ struct NodeSink {
   }
 };
 
-TEST(PushPullLocalState, HoldsEveryNodeAndSerfsState) {
+TEST(PushPullLocalState, ContainsAllNodesAndSerfState) {
   EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(ShardState::footprint(options) + (1 << 20));
   auto [writer, reader] = make_ring(memory.arena(), 1 << 16);
@@ -61,14 +61,14 @@ TEST(PushPullLocalState, HoldsEveryNodeAndSerfsState) {
                    EventSource::gossip);
 
   std::vector<std::byte> part(1 << 20), buffer(1 << 20);
-  const Bytes image = build_push_pull(node, {.join = true}, part, buffer);
-  ASSERT_FALSE(image.empty());
-  EXPECT_EQ(image.front(), std::byte{6});
+  const Bytes local_state = build_push_pull(node, {.join = true}, part, buffer);
+  ASSERT_FALSE(local_state.empty());
+  EXPECT_EQ(local_state.front(), std::byte{6});
 
   std::vector<std::byte> carry(65'536);
   PushPullReader push_pull({}, carry);
   NodeSink nodes;
-  const auto progress = push_pull.feed(image.subspan(1), nodes);
+  const auto progress = push_pull.feed(local_state.subspan(1), nodes);
   ASSERT_TRUE(progress);
   EXPECT_EQ(*progress, PushPullReader::Progress::done);
   EXPECT_TRUE(push_pull.header().join);

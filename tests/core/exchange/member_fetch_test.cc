@@ -1,4 +1,4 @@
-// What members of our kind ask each other about members (wire/extension.h).
+// Fetching member updates between starling peers (wire/extension.h).
 #include "core/exchange/member_fetch.h"
 
 #include <gtest/gtest.h>
@@ -52,7 +52,7 @@ std::vector<Said> said(SomeNode& node) {
 
 const Endpoint second_announcer{IpAddress::v4(127, 0, 0, 10), 7946};
 
-TEST(MemberFetch, IsAskedForWhereTheRowIsOlderOrMissing) {
+TEST(MemberFetch, RequestsOlderOrMissingRow) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "old", .host = 2}.alive(1));
   node.receive_message(Peer{.name = "known", .host = 3}.alive(2));
@@ -62,13 +62,13 @@ TEST(MemberFetch, IsAskedForWhereTheRowIsOlderOrMissing) {
   const std::vector<Said> questions = said<MemberIWant>(node);
   ASSERT_EQ(questions.size(), 1u);
   EXPECT_EQ(questions[0].to, usual_sender);
-  EXPECT_EQ(questions[0].cookie, SyncCookie{77}) << "shown to the one who gave it";
+  EXPECT_EQ(questions[0].cookie, SyncCookie{77}) << "the announcer's cookie must be echoed";
   EXPECT_EQ(questions[0].names,
             (std::vector{to_number(hash_name("old")), to_number(hash_name("new"))}));
 }
 
-// It may have come back elsewhere, and counts from one again.
-TEST(MemberFetch, IsAskedForWhereTheMemberIsDeadHere) {
+// The member may have restarted elsewhere, with incarnation 1.
+TEST(MemberFetch, RequestsMemberThatIsDeadLocally) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "gone", .host = 3}.alive(5));
   node.receive_message(dead("gone", 5, "other"));
@@ -79,11 +79,11 @@ TEST(MemberFetch, IsAskedForWhereTheMemberIsDeadHere) {
   EXPECT_EQ(questions[0].names, std::vector{to_number(hash_name("gone"))});
 }
 
-TEST(MemberFetch, IsAskedForAgainUntilItComes) {
+TEST(MemberFetch, RetriesUntilUpdateArrives) {
   LoneNode node = quiet_node();
   node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("new", 1)}));
   node.receive(about<MemberIHave>(SyncCookie{78}, {id_of("new", 1)}), second_announcer);
-  EXPECT_EQ(said<MemberIWant>(node).size(), 1u) << "one question at a time";
+  EXPECT_EQ(said<MemberIWant>(node).size(), 1u) << "only one request may be in flight";
   node.advance(50ms);
   const std::vector<Said> again = said<MemberIWant>(node);
   ASSERT_EQ(again.size(), 1u);
@@ -93,8 +93,8 @@ TEST(MemberFetch, IsAskedForAgainUntilItComes) {
   EXPECT_TRUE(said<MemberIWant>(node).empty());
 }
 
-// Old news travels beside the new, from members that have not heard of it.
-TEST(MemberFetch, IsAskedForThoughSomethingOlderComes) {
+// Members that lack the newest update may still gossip an older one.
+TEST(MemberFetch, KeepsRequestingAfterOlderUpdateArrives) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "changed", .host = 4}.alive(1));
   node.take_packets();
@@ -108,46 +108,46 @@ TEST(MemberFetch, IsAskedForThoughSomethingOlderComes) {
   EXPECT_TRUE(said<MemberIWant>(node).empty());
 }
 
-TEST(MemberFetch, IsNotAskedForForEver) {
+TEST(MemberFetch, StopsAfterRetryLimit) {
   LoneNode node = quiet_node();
-  node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("nobody", 1)}));
+  node.receive(about<MemberIHave>(SyncCookie{77}, {id_of("unknown", 1)}));
   node.advance(10s);
-  EXPECT_EQ(said<MemberIWant>(node).size(), WantList::asks_max);
+  EXPECT_EQ(said<MemberIWant>(node).size(), WantList::requests_max);
 }
 
-TEST(MemberFetch, IsToldToWhoShowsTheCookieAsTheMemberSaidIt) {
+TEST(MemberFetch, ServesOriginalAliveToRequesterWithValidCookie) {
   LoneNode node = quiet_node();
-  const Peer peer{.name = "news", .host = 2};
+  const Peer peer{.name = "web-1", .host = 2};
   const Alive news = peer.alive(7, as_bytes("role=web"));
   node.receive_message(news);
   node.receive_message(Peer{.name = "gone", .host = 3}.alive(1));
-  node.receive_message(dead("gone", 1, "news"));
+  node.receive_message(dead("gone", 1, "web-1"));
   node.advance(20s);
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   node.receive(about<MemberIWant>(
-      cookie, {id_of("news", 0), id_of("nobody", 0), id_of("gone", 0), id_of("me", 0)}));
+      cookie, {id_of("web-1", 0), id_of("unknown", 0), id_of("gone", 0), id_of("me", 0)}));
   const std::vector<ByteVector> answers = node.take_messages(MessageType::alive);
-  ASSERT_EQ(answers.size(), 2u) << "the dead are told of otherwise";
+  ASSERT_EQ(answers.size(), 2u) << "dead and unknown members must not be served";
   EXPECT_EQ(answers[0], datagram_of(news));
 }
 
-// A forged question must not draw more than it is long.
-TEST(MemberFetch, IsNotToldToWhoShowsNoCookie) {
+// The response to a forged request must not be larger than the request.
+TEST(MemberFetch, DoesNotAmplifyWithoutValidCookie) {
   LoneNode node = quiet_node();
-  node.receive_message(Peer{.name = "news", .host = 2}.alive(1, as_bytes("role=web")));
+  node.receive_message(Peer{.name = "web-1", .host = 2}.alive(1, as_bytes("role=web")));
   node.advance(20s);
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
-  const ByteVector question = about<MemberIWant>(SyncCookie{1}, {id_of("news", 0)});
+  const ByteVector question = about<MemberIWant>(SyncCookie{1}, {id_of("web-1", 0)});
   node.receive(question);
   const std::vector<Said> answers = said<MemberIHave>(node);
   ASSERT_EQ(answers.size(), 1u);
   EXPECT_LE(answers[0].bytes, question.size());
-  EXPECT_EQ(answers[0].cookie, cookie) << "so that an honest one can ask again";
+  EXPECT_EQ(answers[0].cookie, cookie) << "a legitimate requester needs the cookie to retry";
 }
 
-TEST(MemberFetch, IsTheBusinessOfTheShardThatOwnsTheMember) {
+TEST(MemberFetch, IsHandledByOwningShard) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   ShardedNode node(options, 3);

@@ -1,4 +1,4 @@
-// What a peer's state does to us (protocol/memberlist sections 7.2 and 10.6, protocol/serf 7).
+// Merging a peer's state (protocol/memberlist sections 7.2 and 10.6, protocol/serf section 7).
 #include "core/exchange/merge.h"
 
 #include <gtest/gtest.h>
@@ -43,7 +43,7 @@ class Merging : public testing::Test {
   Session& session_;
 };
 
-TEST_F(Merging, TheDeadOnlyBecomeSuspectAndTheLeftLeave) {
+TEST_F(Merging, DeadBecomesSuspectAndLeftBecomesLeft) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 5});
   const Peer a{.name = "a", .host = 2}, b{.name = "b", .host = 3}, c{.name = "c", .host = 4};
@@ -51,12 +51,13 @@ TEST_F(Merging, TheDeadOnlyBecomeSuspectAndTheLeftLeave) {
   sink.on_node(state_of(a, 2));
   sink.on_node(state_of(b, 3));
   sink.on_node(state_of(c, 9, 5));
-  EXPECT_EQ(state_in_table("a"), MemberState::suspect) << "nobody is killed by hearsay";
+  EXPECT_EQ(state_in_table("a"), MemberState::suspect)
+      << "a peer's state must not mark a member dead";
   EXPECT_EQ(state_in_table("b"), MemberState::left);
-  EXPECT_EQ(state_in_table("c"), MemberState::alive) << "an unknown state says nothing";
+  EXPECT_EQ(state_in_table("c"), MemberState::alive) << "an unknown state must be ignored";
 }
 
-TEST_F(Merging, StopsAtTheFirstEntryOfOtherVersions) {
+TEST_F(Merging, StopsAtFirstIncompatibleEntry) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 3});
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
@@ -64,7 +65,7 @@ TEST_F(Merging, StopsAtTheFirstEntryOfOtherVersions) {
   const auto versions =
       write_versions({.delegate_min = 0, .delegate_max = 0, .delegate_current = 0});
   odd.versions = versions;
-  EXPECT_TRUE(sink.on_node(odd)) << "it is read on, to be answered";
+  EXPECT_TRUE(sink.on_node(odd)) << "reading must continue so that a response is sent";
   sink.on_node(state_of({.name = "c", .host = 4}, 0));
   EXPECT_TRUE(session_.merge_refused);
   EXPECT_TRUE(known("a"));
@@ -72,7 +73,7 @@ TEST_F(Merging, StopsAtTheFirstEntryOfOtherVersions) {
   EXPECT_FALSE(known("c"));
 }
 
-TEST_F(Merging, AStateLargerThanTheTableFillsItAndIsReadToTheEnd) {
+TEST_F(Merging, OversizedStateFillsTableAndIsReadToEnd) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 1000});
   for (int i = 0; i < 1000; ++i) {
@@ -91,22 +92,22 @@ TEST_F(Merging, AStateLargerThanTheTableFillsItAndIsReadToTheEnd) {
   EXPECT_FALSE(known("node-996"));
 }
 
-TEST_F(Merging, ListedAsLeftCountsAsALeaveIntentOneLater) {
+TEST_F(Merging, LeftMemberBecomesLeaveIntentAtNextTime) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 1});
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
   sink.on_left_member("a");
-  sink.on_left_member("stranger");
+  sink.on_left_member("unknown");
   sink.on_status("a", LamportTime{5});
-  sink.on_status("stranger", LamportTime{7});
+  sink.on_status("unknown", LamportTime{7});
   const Slot a = *node_.members.find(hash_name("a"), "a");
   EXPECT_EQ(node_.serf.status(a), MemberStatus::leaving);
   EXPECT_EQ(to_number(node_.serf.status_time(a)), 6u);
-  EXPECT_EQ(node_.recent_intents.find(hash_name("stranger"), IntentKind::leave), LamportTime{8});
-  EXPECT_EQ(node_.intent_queue.size(), 0u) << "nothing of a state is broadcast on";
+  EXPECT_EQ(node_.recent_intents.find(hash_name("unknown"), IntentKind::leave), LamportTime{8});
+  EXPECT_EQ(node_.intent_queue.size(), 0u) << "merged intents must not be rebroadcast";
 }
 
-TEST_F(Merging, ALeftMarkOfOneStateDoesNotReachIntoTheNext) {
+TEST_F(Merging, LeftListDoesNotCarryOverToNextState) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 1});
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
@@ -116,7 +117,7 @@ TEST_F(Merging, ALeftMarkOfOneStateDoesNotReachIntoTheNext) {
   EXPECT_EQ(node_.serf.status(*node_.members.find(hash_name("a"), "a")), MemberStatus::alive);
 }
 
-TEST_F(Merging, OurselvesListedAsLeftIsRefuted) {
+TEST_F(Merging, RefutesLocalMemberListedAsLeft) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 0});
   sink.on_left_member("me");
@@ -125,18 +126,18 @@ TEST_F(Merging, OurselvesListedAsLeftIsRefuted) {
   EXPECT_EQ(node_.intent_queue.size(), 1u) << "a join intent, newer than the leave";
 }
 
-// Whoever lacks them finds them by itself, and they may be old.
-TEST_F(Merging, EventsOfAStateAreNotTalkedAbout) {
+// Merged events may be old, and peers that lack them recover them on their own.
+TEST_F(Merging, DoesNotGossipMergedEvents) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 1});
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
   sink.on_event({.time = LamportTime{1}, .name = "deploy", .payload = {}});
   EXPECT_EQ(node_.counters.user_events, 1u);
-  EXPECT_EQ(node_.event_gossip.events_count, 0u) << "to members of our kind";
-  EXPECT_EQ(node_.event_queue.size(), 0u) << "to Serf's";
+  EXPECT_EQ(node_.event_gossip.events_count, 0u) << "no gossip to starling peers";
+  EXPECT_EQ(node_.event_queue.size(), 0u) << "no gossip to Serf peers";
 }
 
-TEST_F(Merging, GarbageInTheUserStateIsDroppedAndTheRestIgnored) {
+TEST_F(Merging, DropsMalformedUserStateAndIgnoresRest) {
   MergeSink sink(node_, Instant{}, session_);
   sink.on_push_pull_header({.nodes = 0});
   EXPECT_TRUE(sink.on_user_state(from_hex("02c1")));

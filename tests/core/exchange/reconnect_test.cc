@@ -1,4 +1,4 @@
-// Failed members are tried again (protocol/serf section 6).
+// Reconnecting to failed members (protocol/serf section 6).
 #include "core/exchange/reconnect.h"
 
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SerfReconnect, TriesAFailedMemberAgain) {
+TEST(SerfReconnect, DialsFailedMember) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -27,8 +27,8 @@ TEST(SerfReconnect, TriesAFailedMemberAgain) {
   EXPECT_EQ(ops[0].to, a.endpoint());
 }
 
-// Whichever shard has the member, and however many there are.
-TEST(SerfReconnect, TriesAsOftenWithSeveralShards) {
+// The attempt must not depend on the number of shards or on which one owns the member.
+TEST(SerfReconnect, DialsAsOftenWithSeveralShards) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();

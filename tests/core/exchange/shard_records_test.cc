@@ -1,4 +1,4 @@
-// Two shards of one node, each with its own rows, and one digest.
+// Two shards of one node, with separate rows and a combined digest.
 #include "core/exchange/shard_records.h"
 
 #include <gtest/gtest.h>
@@ -42,7 +42,7 @@ class Shards : public testing::Test {
         memory.arena(), options, Instant{}, EventWriter(std::move(rings[id].first)),
         {.id = ShardId{id}, .shards = 2, .view = &view, .queues = std::move(boxes[id])});
   }
-  // Each shard is given its own.
+  // Applies a record on the shard that owns it.
   void apply(const std::string& name) {
     const MemberRecord record{.name = name,
                               .hash = hash_name(name),
@@ -56,14 +56,15 @@ class Shards : public testing::Test {
   }
 };
 
-// Whoever shows a member as failed asks whether it has left. The answer is for Serf's layer alone.
-TEST_F(Shards, AnswerAboutTheLeftAlsoWhereMemberlistHasForgottenThem) {
+// A node that shows a member as failed asks whether it has left. The response affects only the Serf
+// layer.
+TEST_F(Shards, FindsLeftMemberAfterMemberlistRemovedIt) {
   const std::string name = "gone";
   apply(name);
   for (ShardState* node : {&front, &back}) {
     NodeRecords records(*node, now);
     const NameHash hash = hash_name(name);
-    EXPECT_FALSE(records.find_left(hash, name)) << "it is alive";
+    EXPECT_FALSE(records.find_left(hash, name)) << "the member is alive";
     if (!records.owns(hash)) continue;
     apply_leave_intent(*node, now, {.time = LamportTime{9}, .node = name});
     apply_dead(*node, now, dead(name, 1, name), 0);
@@ -76,7 +77,7 @@ TEST_F(Shards, AnswerAboutTheLeftAlsoWhereMemberlistHasForgottenThem) {
   }
 }
 
-TEST_F(Shards, HaveOneDigestAndTheirOwnRows) {
+TEST_F(Shards, ShareDigestButOwnSeparateRows) {
   for (int i = 0; i < 200; ++i) apply("member-" + std::to_string(i));
   EXPECT_EQ(NodeRecords(front, now).digest().root(), NodeRecords(back, now).digest().root());
   std::size_t rows = 0;
@@ -102,7 +103,7 @@ TEST_F(Shards, HaveOneDigestAndTheirOwnRows) {
   EXPECT_EQ(NodeRecords(front, now).digest().root(), root);
 }
 
-TEST_F(Shards, AskForTheRowsOfOthers) {
+TEST_F(Shards, RequestsForeignRowsFromOwner) {
   std::vector<Symbol> symbols;
   for (std::uint64_t i = 0; i < 60; ++i) symbols.push_back(Symbol{i << 58 | i});
   NodeRecords records(front, now);
@@ -121,7 +122,8 @@ TEST_F(Shards, AskForTheRowsOfOthers) {
     EXPECT_EQ(part.from, peer);
     const auto message = decode_sync(part.message.subspan(1));
     ASSERT_TRUE(message.has_value());
-    EXPECT_TRUE(message->header.from_responder) << "as if the peer had asked";
+    EXPECT_TRUE(message->header.from_responder)
+        << "the header must look like a request from the peer";
     const SyncSymbols wanted = std::get<SyncWant>(message->body).symbols;
     for (std::size_t i = 0; i < wanted.size(); ++i) {
       EXPECT_EQ(back.buckets.owner(bucket_of(Symbol{wanted[i]})), back.id);
@@ -131,22 +133,22 @@ TEST_F(Shards, AskForTheRowsOfOthers) {
   EXPECT_EQ(asked + own.size(), 60u);
 }
 
-TEST_F(Shards, TakeTurnsAtAnswering) {
+TEST_F(Shards, ServesPagesRoundRobin) {
   const NodeRecords first(front, now), second(back, now);
-  EXPECT_EQ(first.turn_at(Bucket{0}, bucket_count).place, 0u);
-  EXPECT_EQ(second.turn_at(Bucket{0}, bucket_count).place, 1u);
+  EXPECT_EQ(first.turn_at(Bucket{0}, bucket_count).position, 0u);
+  EXPECT_EQ(second.turn_at(Bucket{0}, bucket_count).position, 1u);
   EXPECT_EQ(second.turn_at(Bucket{0}, bucket_count).of, 2u);
   for (std::uint16_t i = 0; i < 20; ++i) {
     const bool fronts = front.buckets.owner(Bucket{i}) == front.id;
     EXPECT_EQ(first.turn_at(Bucket{i}, 1).of, 1u);
-    EXPECT_EQ(first.turn_at(Bucket{i}, 1).place, fronts ? 0u : 1u);
-    EXPECT_EQ(second.turn_at(Bucket{i}, 1).place, fronts ? 1u : 0u);
+    EXPECT_EQ(first.turn_at(Bucket{i}, 1).position, fronts ? 0u : 1u);
+    EXPECT_EQ(second.turn_at(Bucket{i}, 1).position, fronts ? 1u : 0u);
   }
 }
 
-// shard 0's question where the peer stands goes out after the others have said twice that
-// they are through: the second time their packets are out.
-TEST_F(Shards, AreWaitedForBeforeTheEnd) {
+// Shard 0 sends its finished message only after the other shards have acknowledged twice. By the
+// second ack, their packets have been sent.
+TEST_F(Shards, HoldsFinishedMessageUntilOtherShardsAcknowledge) {
   std::vector<std::byte> buffer(2048);
   std::array<TxPacket, 8> tx_buffers;
   std::vector<std::vector<std::byte>> buffers(8, std::vector<std::byte>(2048));

@@ -1,4 +1,4 @@
-// Floods of streams before a port with few rows and a backlog, and honest exchanges in between.
+// Stream floods against a transport with few slots and a backlog, mixed with legitimate requests.
 #include "core/exchange/stream_admission.h"
 
 #include <gtest/gtest.h>
@@ -29,38 +29,38 @@ LoneNode node_for_floods(std::uint32_t per_source = 0) {
   return LoneNode(options);
 }
 
-// Plays the port and all peers. Like the kernel's, the backlog keeps those that come first, and
-// drops what is beyond it.
+// Plays the transport and all peers. Like the kernel's backlog, this one keeps the earliest
+// connections and drops the excess.
 class AdmissionFixture {
  public:
   static constexpr std::size_t backlog_max = 4096;
 
   explicit AdmissionFixture(LoneNode& node) : node_(node) {}
 
-  // Somebody dials; `asks`: and sends a request at once.
+  // Opens a connection. If `asks` is true, it sends a request immediately.
   void dial(const IpAddress& from, bool asks) {
     if (backlog_.size() < backlog_max) backlog_.push_back({from, asks, node_.now()});
   }
-  // A byte of a request on each stream of the flooder.
+  // Sends one byte of a request on each of the flooder's streams.
   void drip() {
     for (auto& [id, row] : std::map(rows_)) {
       if (row.asks || row.sent + 1 >= request.size() || !rows_.contains(id)) continue;
       event(id, StreamEvent::Kind::readable, Bytes(request).subspan(rows_[id].sent++, 1));
     }
   }
-  // A millisecond: what the node wants is done, then rows are given to those that wait, as a port
-  // does in one turn.
-  void turn() {
+  // Simulates one millisecond, like one poll of a transport: executes the node's stream operations,
+  // then accepts waiting connections.
+  void poll_once() {
     settle();
     for (int i = 0; i < 16 && rows_.size() < streams_max && !backlog_.empty(); ++i) {
       const Dialled next = backlog_.front();
       backlog_.pop_front();
       const StreamId id{stream_accepted_bit | ++last_};
-      rows_[id] = {.from = next.from, .asks = next.asks, .dialled = next.at};
+      rows_[id] = {.from = next.from, .asks = next.asks, .dialed = next.at};
       most_of_flooder = std::max(most_of_flooder, held(flooder));
       event(id, StreamEvent::Kind::accepted, {});
       if (next.asks) event(id, StreamEvent::Kind::readable, request);
-      settle();  // of states that are being sent there are few at a time
+      settle();  // only a few states can be in flight at a time
     }
     settle();
     node_.advance(1ms);
@@ -70,7 +70,7 @@ class AdmissionFixture {
         std::ranges::count_if(rows_, [&](const auto& row) { return row.second.from == from; }));
   }
 
-  std::size_t answered = 0, lost = 0;  // of those that asked
+  std::size_t answered = 0, lost = 0;  // connections that sent a request
   Duration slowest{};
   std::size_t most_of_flooder = 0;
 
@@ -83,7 +83,7 @@ class AdmissionFixture {
   struct Row {
     IpAddress from;
     bool asks = false;
-    Instant dialled;
+    Instant dialed;
     bool answered = false;
     std::size_t sent = 0;
   };
@@ -99,7 +99,7 @@ class AdmissionFixture {
         if (op.kind == StreamOp::Kind::write) {
           if (at->second.asks) {
             ++answered;
-            slowest = std::max(slowest, node_.now() - at->second.dialled);
+            slowest = std::max(slowest, node_.now() - at->second.dialed);
           }
           at->second.answered = true;
           event(op.stream, StreamEvent::Kind::written, {});
@@ -123,25 +123,24 @@ struct Flood {
   int sources = 1;
 };
 
-// Ten seconds of a flood, an honest exchange twice a second.
+// Runs a flood for ten seconds, with two legitimate requests per second.
 AdmissionFixture flooded(LoneNode& node, const Flood& flood) {
   AdmissionFixture fixture(node);
-  int due = 0, dialled = 0;
+  int due = 0, dialed = 0;
   for (int ms = 0; ms < 10'000; ++ms) {
     for (due += flood.per_second; due >= 1000; due -= 1000) {
       fixture.dial(
-          IpAddress::v4(127, 0, 0, static_cast<std::uint8_t>(2 + dialled++ % flood.sources)),
-          false);
+          IpAddress::v4(127, 0, 0, static_cast<std::uint8_t>(2 + dialed++ % flood.sources)), false);
     }
     if (flood.drips && ms % 10 == 0) fixture.drip();
     if (ms % 500 == 250) fixture.dial(honest, true);
-    fixture.turn();
+    fixture.poll_once();
   }
-  for (int ms = 0; ms < 1000; ++ms) fixture.turn();
+  for (int ms = 0; ms < 1000; ++ms) fixture.poll_once();
   return fixture;
 }
 
-TEST(StreamAdmission, AFloodOfOneSourceKeepsNobodyOut) {
+TEST(StreamAdmission, FloodFromOneSourceDoesNotBlockOthers) {
   for (const Flood& flood : {Flood{40, false}, Flood{100, false}, Flood{500, false},
                              Flood{50, true}, Flood{2500, true}}) {
     SCOPED_TRACE(std::to_string(flood.per_second) + (flood.drips ? ", dripping" : ", silent"));
@@ -154,7 +153,7 @@ TEST(StreamAdmission, AFloodOfOneSourceKeepsNobodyOut) {
   }
 }
 
-TEST(StreamAdmission, NorDoesOneOfSeveralSources) {
+TEST(StreamAdmission, FloodFromSeveralSourcesDoesNotBlockOthers) {
   for (const int sources : {2, 5, 20}) {
     SCOPED_TRACE(sources);
     LoneNode node = node_for_floods();
@@ -165,25 +164,25 @@ TEST(StreamAdmission, NorDoesOneOfSeveralSources) {
   }
 }
 
-// Half of a large cluster starts at once behind one address: as many as there are places come
-// before the first has said what it wants, and none is turned away.
-TEST(StreamAdmission, ABurstIsNoFlood) {
+// Half of a large cluster starts at once behind one address. The connections fill all slots before
+// the first request arrives, and none may be rejected.
+TEST(StreamAdmission, BurstIsNotTreatedAsFlood) {
   LoneNode node = node_for_floods();
   AdmissionFixture fixture(node);
   for (int i = 0; i < 500; ++i) fixture.dial(flooder, true);
-  for (int ms = 0; ms < 1000; ++ms) fixture.turn();
+  for (int ms = 0; ms < 1000; ++ms) fixture.poll_once();
   EXPECT_EQ(fixture.answered, 500u);
   EXPECT_EQ(fixture.lost, 0u);
   for (std::uint32_t i = 0; i < streams_max; ++i) fixture.dial(flooder, false);
-  for (int ms = 0; ms < 90; ++ms) fixture.turn();
-  EXPECT_EQ(fixture.held(flooder), streams_max) << "they may be slow";
-  for (int ms = 0; ms < 200; ++ms) fixture.turn();
+  for (int ms = 0; ms < 90; ++ms) fixture.poll_once();
+  EXPECT_EQ(fixture.held(flooder), streams_max) << "the connections may just be slow";
+  for (int ms = 0; ms < 200; ++ms) fixture.poll_once();
   EXPECT_EQ(fixture.held(flooder), node.options().capacity.source_streams());
 }
 
-// Whoever sends a large state through a slow line goes on, while those that are silent beside it
-// end.
-TEST(StreamAdmission, WhoSendsOnStays) {
+// A stream that sends a large message over a slow link stays open, while idle streams from the same
+// source are closed.
+TEST(StreamAdmission, KeepsSlowButActiveStream) {
   LoneNode node = node_for_floods();
   const StreamId slow{stream_accepted_bit | 1};
   const auto event = [&](StreamId id, StreamEvent::Kind kind, Bytes bytes) {
@@ -207,15 +206,15 @@ TEST(StreamAdmission, WhoSendsOnStays) {
   EXPECT_LE(node.stats().streams, 1 + node.options().capacity.source_streams());
 }
 
-TEST(StreamAdmission, ASourceMayBeGivenAllPlaces) {
+TEST(StreamAdmission, PerSourceLimitCanAllowAllSessions) {
   LoneNode node = node_for_floods(streams_max);
   AdmissionFixture fixture(node);
   for (std::uint32_t i = 0; i < streams_max; ++i) fixture.dial(flooder, false);
-  for (int ms = 0; ms < 1000; ++ms) fixture.turn();
+  for (int ms = 0; ms < 1000; ++ms) fixture.poll_once();
   EXPECT_EQ(fixture.held(flooder), streams_max);
 }
 
-// A node with a key, and outsiders who send frames that nobody can open before they are whole.
+// A node with a key, and untrusted senders. A frame cannot be authenticated until it is complete.
 class FrameFlood : public testing::Test {
  protected:
   static constexpr std::size_t frame = 1 << 20, together = 3 << 20, kept = 256 << 10;
@@ -236,7 +235,7 @@ class FrameFlood : public testing::Test {
                         .peer = {from, 40000},
                         .bytes = bytes});
   }
-  // All of a frame but its last byte.
+  // Sends a frame except for its last byte.
   void send_nearly_all(std::uint32_t id) {
     event(id, StreamEvent::Kind::accepted);
     event(id, StreamEvent::Kind::readable, FrameHeader(frame, "").bytes());
@@ -250,13 +249,13 @@ class FrameFlood : public testing::Test {
   LoneNode node_{options()};
 };
 
-TEST_F(FrameFlood, FramesThatAreNeverWholeShareABoundAndAreGivenBack) {
+TEST_F(FrameFlood, IncompleteFramesShareMemoryLimitAndAreReleased) {
   std::size_t given_back = 0;
   for (std::uint32_t id = 1; id <= 20; ++id) {
     send_nearly_all(id);
-    node_.advance(200ms);  // silence
+    node_.advance(200ms);  // let the stream go idle
     given_back += node_.take_idle_bytes();
-    // Each has touched all of its frame.
+    // Each stream has touched all pages of its frame.
     const std::size_t touched = id * (frame - 1 - kept);
     EXPECT_LE(touched - given_back, together) << id;
   }
@@ -265,13 +264,13 @@ TEST_F(FrameFlood, FramesThatAreNeverWholeShareABoundAndAreGivenBack) {
   given_back += node_.take_idle_bytes();
   EXPECT_EQ(node_.stats().streams, 0u);
   EXPECT_GE(given_back, 20 * (frame - 1 - kept) - kept);
-  EXPECT_EQ(node_.take_idle_bytes(), 0u) << "once";
+  EXPECT_EQ(node_.take_idle_bytes(), 0u) << "idle bytes must be reported only once";
 }
 
-TEST_F(FrameFlood, AMembersFrameGetsThrough) {
+TEST_F(FrameFlood, AcceptsAuthenticFrameDuringFlood) {
   for (std::uint32_t id = 1; id <= 3; ++id) send_nearly_all(id);
-  node_.advance(200ms);  // they are silent
-  // A state that says little, in a frame of its largest size.
+  node_.advance(200ms);  // let the streams go idle
+  // A minimal state, padded to the maximum frame size.
   ByteVector state = request;
   state.resize(frame - encrypt_overhead_v1);
   const FrameHeader header(frame, "");
@@ -288,7 +287,7 @@ TEST_F(FrameFlood, AMembersFrameGetsThrough) {
   EXPECT_EQ(node_.stats().counters.push_pulls_served, 1u);
 }
 
-// Peers whose requests come in one turn, and who read their answers when the test says so.
+// Peers that send their requests within one poll and read the responses when the test directs.
 class Crowd {
  public:
   explicit Crowd(LoneNode& node) : node_(node) {}
@@ -299,7 +298,7 @@ class Crowd {
     node_.stream_event({.kind = StreamEvent::Kind::readable, .stream = id, .bytes = request});
     return id;
   }
-  // Who has been written to since the last call.
+  // Returns the streams that were written to since the last call.
   std::vector<StreamId> answered() {
     std::vector<StreamId> streams;
     for (const StreamOp& op : node_.take_stream_ops()) {
@@ -314,7 +313,7 @@ class Crowd {
   std::uint32_t last_ = 0;
 };
 
-TEST(StreamAdmission, AFleetThatJoinsAtOnceIsAnsweredInTurns) {
+TEST(StreamAdmission, ServesAllSimultaneousJoins) {
   for (const bool one_address : {false, true}) {
     LoneNode node = node_for_floods();
     Crowd crowd(node);
@@ -332,7 +331,7 @@ TEST(StreamAdmission, AFleetThatJoinsAtOnceIsAnsweredInTurns) {
   }
 }
 
-TEST(StreamAdmission, WhoAsksAndDoesNotReadKeepsNobodyOut) {
+TEST(StreamAdmission, PeerThatNeverReadsDoesNotBlockOthers) {
   LoneNode node = node_for_floods();
   Crowd crowd(node);
   for (int second = 0; second < 5; ++second) {

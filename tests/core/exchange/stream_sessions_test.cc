@@ -1,5 +1,5 @@
-// Streams as a node serves and dials them (protocol/memberlist sections 5, 11.2, 15), and every
-// request that a live Go node was asked, with the answer it gave.
+// Serving and dialing streams (protocol/memberlist sections 5, 11.2 and 15). Also replays requests
+// recorded against a live Go node and compares the responses.
 #include <gtest/gtest.h>
 
 #include "core/stream/inbound.h"
@@ -15,13 +15,13 @@ namespace {
 using namespace std::chrono_literals;
 using nlohmann::json;
 
-// What the node did with one accepted stream: the bytes it answered, and whether it ended it.
+// The node's response on one accepted stream, and whether the node ended the stream.
 struct Answer {
   ByteVector bytes;
   bool ended = false;
 };
 
-// Plays a peer that dials, sends `request` in pieces of `piece` bytes, and ends its side.
+// Plays a peer that dials, sends `request` in chunks of `piece` bytes, and optionally half-closes.
 Answer ask(LoneNode& node, Bytes request, std::size_t piece, bool half_close) {
   Answer answer;
   node.take_stream_ops();
@@ -71,14 +71,14 @@ class LiveScenarios : public testing::TestWithParam<std::string> {
       const ByteVector key = from_hex("000102030405060708090a0b0c0d0e0f");
       EXPECT_TRUE(options.keyring.add(*AesKey::from(key)));
     }
-    // The recorded node was a bare memberlist node without Serf above it.
+    // The recorded node ran memberlist without Serf.
     options.versions.delegate_min = options.versions.delegate_max =
         options.versions.delegate_current = 0;
     return LoneNode(options);
   }
 };
 
-TEST_P(LiveScenarios, StreamsAreAnsweredAsTheRealNodeDid) {
+TEST_P(LiveScenarios, StreamResponsesMatchRecordedGoNode) {
   const bool encrypted = GetParam() == "encrypted";
   for (const json& scenario :
        load_vectors("memberlist.json")["live_scenarios"]["head"][GetParam()]["tcp"]) {
@@ -92,7 +92,7 @@ TEST_P(LiveScenarios, StreamsAreAnsweredAsTheRealNodeDid) {
       const Answer answer = ask(node, request, piece, half_close);
       EXPECT_TRUE(answer.ended);
       const json& recorded = scenario["response"];
-      if (scenario["crashed"] != false) continue;  // it killed the real node; we are still here
+      if (scenario["crashed"] != false) continue;  // this request crashed the Go node
       if (recorded.is_null()) {
         EXPECT_TRUE(answer.bytes.empty()) << to_hex(answer.bytes);
         continue;
@@ -114,7 +114,7 @@ TEST_P(LiveScenarios, StreamsAreAnsweredAsTheRealNodeDid) {
 
 INSTANTIATE_TEST_SUITE_P(Head, LiveScenarios, testing::Values("plain", "encrypted"));
 
-TEST(LiveScenariosOnDatagrams, AreAnsweredAsTheRealNodeDid) {
+TEST(LiveScenariosOnDatagrams, AcksMatchRecordedGoNode) {
   for (const bool encrypted : {false, true}) {
     const char* const kind = encrypted ? "encrypted" : "plain";
     for (const json& scenario :
@@ -137,8 +137,7 @@ TEST(LiveScenariosOnDatagrams, AreAnsweredAsTheRealNodeDid) {
       if (scenario["ack_seqnos"].is_array()) {
         EXPECT_EQ(json(acks), scenario["ack_seqnos"]);
       } else {
-        // Many pings in one datagram earn no more than two acks here, see
-        // docs/concepts/security.md.
+        // Anti-amplification: one datagram triggers at most two acks (docs/concepts/security.md).
         const auto there = scenario["packets_back"].get<std::size_t>();
         EXPECT_EQ(acks.size(), std::min<std::size_t>(there, 2));
       }
@@ -166,7 +165,7 @@ std::optional<CommandResult> result_of(LoneNode& node, std::uint64_t request_id)
 
 class JoinForms : public testing::TestWithParam<std::tuple<bool, bool, std::string>> {};
 
-TEST_P(JoinForms, BothSidesKnowEachOtherAfterwards) {
+TEST_P(JoinForms, BothSidesKnowEachOtherAfterJoin) {
   const auto& [compress, encrypt, label] = GetParam();
   EngineOptions first = silent("a", 2);
   EngineOptions second = silent("b", 3);
@@ -212,8 +211,8 @@ TEST(Join, CanSkipOlderEvents) {
   EXPECT_EQ(a.stats().counters.user_events, 0u);
 }
 
-// Others may have heard of it, and bring it their state before its own join is through.
-TEST(Join, SkipsOlderEventsWhoeverTellsFirst) {
+// Another member may push its state to the node before the node's own join completes.
+TEST(Join, SkipsOlderEventsFromFirstStateOfAnyPeer) {
   LoneNode a(silent("a", 2));
   LoneNode b(silent("b", 3));
   b.command({.what = commands::UserEvent{.name = "old", .payload = as_bytes("x")}});
@@ -226,10 +225,10 @@ TEST(Join, SkipsOlderEventsWhoeverTellsFirst) {
   b.command({.what = commands::UserEvent{.name = "new", .payload = as_bytes("x")}});
   b.command({.what = commands::Join{.at = a.options().advertise}});
   exchange(b, a);
-  EXPECT_EQ(a.stats().counters.user_events, 1u) << "from then on all are told";
+  EXPECT_EQ(a.stats().counters.user_events, 1u) << "later events must be delivered";
 }
 
-TEST(Join, ReportsWhyItFailed) {
+TEST(Join, ReportsFailureReason) {
   LoneNode a(silent("a", 2));
   const Endpoint nobody{IpAddress::v4(127, 0, 0, 7), 7946};
   a.command({.request_id = 1, .what = commands::Join{.at = nobody}});
@@ -249,7 +248,7 @@ TEST(Join, ReportsWhyItFailed) {
   EXPECT_EQ(a.stats().streams, 0u);
 }
 
-// What a node that has heard of `odd`, a member that speaks otherwise, does with a peer's state.
+// Returns how many push/pulls a node refuses after it has learned of a member with versions `odd`.
 std::uint64_t refused_after(const Versions& odd) {
   LoneNode node = node_named("me");
   node.receive_message(Peer{.name = "old", .host = 3}.alive(1));
@@ -279,16 +278,16 @@ std::uint64_t refused_after(const Versions& odd) {
   return stats.counters.push_pulls_refused;
 }
 
-TEST(Join, OneMemberThatSpeaksOtherwiseDoesNotStopTheOthers) {
+TEST(Join, OneIncompatibleMemberDoesNotBlockOtherJoins) {
   EXPECT_EQ(refused_after({}), 0u);
-  // Speaks a version that nobody understands.
+  // The member uses a version that no other member supports.
   EXPECT_EQ(refused_after({.protocol_current = 9}), 0u);
-  // Understands nothing that the others speak.
+  // The member supports none of the versions that the others use.
   EXPECT_EQ(refused_after({.protocol_min = 5, .protocol_current = 5}), 0u);
   EXPECT_EQ(refused_after({.delegate_min = 9, .delegate_max = 9, .delegate_current = 9}), 0u);
 }
 
-TEST(Join, RefusesAClusterOfOtherVersions) {
+TEST(Join, RefusesClusterWithIncompatibleVersions) {
   LoneNode a(silent("a", 2));
   EngineOptions bare = silent("b", 3);
   bare.versions.delegate_min = bare.versions.delegate_max = bare.versions.delegate_current = 0;
@@ -300,9 +299,9 @@ TEST(Join, RefusesAClusterOfOtherVersions) {
   EXPECT_EQ(b.stats().nodes, 1u);
 }
 
-TEST(Restart, ANewIncarnationOvertakesWhatTheClusterRemembers) {
+TEST(Restart, IncarnationExceedsThatOfPreviousRun) {
   LoneNode b(silent("b", 3));
-  // What b remembers of an earlier run of a.
+  // b still has the row of a's previous run.
   const Peer earlier{.name = "a", .host = 2};
   b.receive_message(earlier.alive(5));
   b.receive_message(dead("a", 5, "b"));
@@ -313,7 +312,7 @@ TEST(Restart, ANewIncarnationOvertakesWhatTheClusterRemembers) {
   EXPECT_EQ(a.stats().incarnation, 6u);
 }
 
-TEST(Streams, MoreThanThePoolAreRefused) {
+TEST(Streams, RefusesStreamsBeyondPoolSize) {
   LoneNode node(silent("a", 2));
   const std::uint32_t most = node.options().capacity.streams_max;
   for (std::uint32_t i = 0; i <= most; ++i) {
@@ -325,7 +324,7 @@ TEST(Streams, MoreThanThePoolAreRefused) {
   EXPECT_EQ(node.stats().streams, most);
   EXPECT_EQ(node.stats().counters.streams_refused, 1u);
   node.advance(node.options().swim.stream_timeout + 2ms);
-  EXPECT_EQ(node.stats().streams, 0u) << "an idle peer is not waited for";
+  EXPECT_EQ(node.stats().streams, 0u) << "idle streams must time out";
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ TEST(SwimAlive, AddsAMemberOnceAndGossipsIt) {
   EXPECT_EQ(gossiped_incarnation(node, "peer"), 1u);
 }
 
-TEST(SwimAlive, IgnoresVersionsThatWouldPoisonTheCluster) {
+TEST(SwimAlive, IgnoresInvalidOrIncompatibleVersions) {
   LoneNode node = node_named("me");
   const Peer peer{.name = "peer"};
   Alive alive = peer.alive(1);
@@ -41,7 +41,7 @@ TEST(SwimAlive, IgnoresVersionsThatWouldPoisonTheCluster) {
   EXPECT_EQ(node.stats().nodes, 1u);
 }
 
-TEST(SwimAlive, PassesOnSixBytesOfVersionsHoweverManyCome) {
+TEST(SwimAlive, TruncatesForwardedVersionsToSixBytes) {
   LoneNode node = node_named("me");
   std::vector<std::byte> versions(5000);
   std::ranges::copy(Bytes(sane_versions), versions.begin());
@@ -65,7 +65,7 @@ TEST(SwimAlive, PassesOnSixBytesOfVersionsHoweverManyCome) {
   EXPECT_GT(passed_on, 0u);
 }
 
-TEST(SwimAlive, PassesOnNothingThatStandsBehindTheMessage) {
+TEST(SwimAlive, DoesNotForwardTrailingBytes) {
   LoneNode node = node_named("me");
   std::array<std::byte, 1'024> buffer{};
   Writer out(buffer);
@@ -76,8 +76,9 @@ TEST(SwimAlive, PassesOnNothingThatStandsBehindTheMessage) {
             0);
 }
 
-// Whatever a member is called and says, statements about it fit into every room they pass.
-TEST(SwimAlive, TheLongestStatementsArePassedOn) {
+// Messages with the longest permitted names and metadata must fit in every buffer they pass
+// through.
+TEST(SwimAlive, AppliesMessagesOfMaximumSize) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.name_bytes_max = 1024;
   options.swim.udp_buffer_bytes = 4096;
@@ -89,7 +90,8 @@ TEST(SwimAlive, TheLongestStatementsArePassedOn) {
     node.receive_message(peer.alive(0xffff'ffff - 1, as_bytes(meta)));
     node.receive_message(suspect(name, 0xffff'ffff - 1, accuser));
     node.receive_message(dead(name, 0xffff'ffff, accuser));
-    EXPECT_EQ(node.stats().counters.alive_messages_applied, 2u - beyond) << "our own is one";
+    EXPECT_EQ(node.stats().counters.alive_messages_applied, 2u - beyond)
+        << "includes the local member's alive";
     EXPECT_EQ(node.stats().counters.dead_messages_applied, 1u - beyond);
   }
 }
@@ -105,15 +107,15 @@ TEST(SwimAlive, ReportsChangedMetadataOnce) {
   EXPECT_EQ(member_events(node, MemberEventKind::update, "peer"), 1u);
 }
 
-TEST(SwimAlive, RefusesAKnownNameAtAnotherAddress) {
+TEST(SwimAlive, RejectsKnownNameAtAnotherAddress) {
   LoneNode node = node_named("me");
   node.receive_message(Peer{.name = "peer", .host = 2}.alive(1));
   node.receive_message(Peer{.name = "peer", .host = 3}.alive(9));
   EXPECT_EQ(node.stats().counters.conflicts, 1u);
 }
 
-// An agent that was bound to one address and now is to all advertises it in 16 bytes.
-TEST(SwimAlive, AKnownNameMayWriteItsAddressInTheOtherForm) {
+// An agent that changes from one bind address to the wildcard advertises its address in 16 bytes.
+TEST(SwimAlive, AcceptsKnownMemberWithMappedAddress) {
   LoneNode node = node_named("me");
   node.receive_message(Peer{.name = "peer"}.alive(1));
   const Peer mapped{.name = "peer", .address = mapped_into_16(Peer{}.address)};
@@ -122,8 +124,9 @@ TEST(SwimAlive, AKnownNameMayWriteItsAddressInTheOtherForm) {
   EXPECT_EQ(gossiped_incarnation(node, "peer"), 2u);
 }
 
-// Peers that remember our address in the other form are told the newer one, once.
-TEST(SwimAlive, RefutesItsOwnAddressInTheOtherForm) {
+// Peers that store this node's address in the other form receive one refutation with the current
+// form.
+TEST(SwimAlive, RefutesOwnAddressInMappedFormOnce) {
   LoneNode node = node_named("me");
   const std::uint32_t first = node.stats().incarnation;
   const Peer mapped{.name = "me", .address = mapped_into_16(node.options().advertise.address)};
@@ -132,9 +135,9 @@ TEST(SwimAlive, RefutesItsOwnAddressInTheOtherForm) {
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
 }
 
-// Go's push/pull cuts off what our versions have beside Serf's. With a refutation for each, a mixed
-// cluster would never come to rest.
-TEST(SwimAlive, ItsOwnVersionsAsSerfKnowsThemAreNoReasonToRefute) {
+// Serf's push/pull strips starling's extra version byte. Refuting that each time would keep a mixed
+// cluster from converging.
+TEST(SwimAlive, DoesNotRefuteOwnVersionsTruncatedBySerf) {
   LoneNode node = node_named("me");
   const std::uint32_t first = node.stats().incarnation;
   const Peer own{.name = "me", .address = node.options().advertise.address};
@@ -152,7 +155,7 @@ std::string reason_of_conflict(LoneNode& node) {
   return reason;
 }
 
-TEST(SwimAlive, SaysWhyANameMayNotMove) {
+TEST(SwimAlive, ReportsReasonForAddressConflict) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.gossip_to_the_dead_time = 300s;
   for (const bool reclaim : {false, true}) {
@@ -162,48 +165,51 @@ TEST(SwimAlive, SaysWhyANameMayNotMove) {
     node.receive_message(Peer{.name = "peer", .host = 2}.alive(1));
     node.receive_message(moved.alive(2));
     EXPECT_EQ(reason_of_conflict(node), "the member is alive at the old address");
-    node.receive_message(dead("peer", 1, "somebody"));
+    node.receive_message(dead("peer", 1, "accuser"));
     node.receive_message(moved.alive(2));
     EXPECT_EQ(reason_of_conflict(node),
               reclaim
-                  ? "the member has failed more recently than dead_node_reclaim_time"
-                  : "the member has failed and not left: it may move once the dead are forgotten");
+                  ? "the member failed less than dead_node_reclaim_time ago"
+                  : "the member failed without leaving and can move after gossip_to_the_dead_time");
     node.receive_message(Peer{.name = "me", .host = 3}.alive(7));
-    EXPECT_EQ(reason_of_conflict(node), "the name is ours");
+    EXPECT_EQ(reason_of_conflict(node), "the name belongs to a local member");
     node.advance(61s);
     node.take_events();
     node.receive_message(moved.alive(2));
-    EXPECT_EQ(node.stats().members_alive, reclaim ? 2u : 1u) << "accepted once the time is over";
+    EXPECT_EQ(node.stats().members_alive, reclaim ? 2u : 1u)
+        << "accepted after dead_node_reclaim_time";
   }
 }
 
-// The row is still there, because the round of probes lasts longer than memberlist's memory.
-TEST(SwimAlive, AForgottenFailureDoesNotKeepTheName) {
+// The row still exists, because the probe cycle that removes it can outlast
+// gossip_to_the_dead_time.
+TEST(SwimAlive, FailedNameCanMoveAfterGossipToTheDeadTime) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
   LoneNode node(options);
   node.receive_message(Peer{.name = "peer", .host = 2}.alive(5));
-  node.receive_message(dead("peer", 5, "somebody"));
+  node.receive_message(dead("peer", 5, "accuser"));
   node.advance(31s);
   node.receive_message(Peer{.name = "peer", .host = 3}.alive(1));
   EXPECT_EQ(node.stats().members_alive, 2u);
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
 }
 
-// A new life begins above the last one, so what is remembered of that one does not count.
-TEST(SwimAlive, BeginsAboveAnEarlierLife) {
+// A restarted node starts above its previous incarnation, so messages about the previous run are
+// stale.
+TEST(SwimAlive, StartsAboveIncarnationOfPreviousRun) {
   EngineOptions options = LoneNode::options_named("me");
   options.earlier_incarnation = Incarnation{64};
   LoneNode node(options);
   EXPECT_EQ(node.stats().incarnation, 65u);
-  node.receive_message(dead("me", 64, "somebody"));
+  node.receive_message(dead("me", 64, "accuser"));
   EXPECT_EQ(node.stats().counters.refutations, 0u);
-  node.receive_message(dead("me", 65, "somebody"));
+  node.receive_message(dead("me", 65, "accuser"));
   EXPECT_EQ(node.stats().incarnation, 66u);
 }
 
-TEST(SwimAlive, TakesALeftNameBackAtANewAddress) {
+TEST(SwimAlive, AcceptsLeftNameAtNewAddress) {
   LoneNode node = node_named("me");
   node.receive_message(Peer{.name = "peer", .host = 2}.alive(5));
   node.receive_message(dead("peer", 5, "peer"));
@@ -212,7 +218,7 @@ TEST(SwimAlive, TakesALeftNameBackAtANewAddress) {
   EXPECT_EQ(node.stats().members_alive, 2u);
 }
 
-TEST(SwimAlive, RefusesMembersBeyondItsCapacity) {
+TEST(SwimAlive, RejectsMembersBeyondCapacity) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 3;
   LoneNode node(options);
@@ -228,7 +234,7 @@ std::size_t traces_about_room(LoneNode& node) {
   for (const KeptEvent& kept : node.take_events()) {
     if (!kept.is<events::Trace>()) continue;
     if (!kept.is(TraceKind::alive_ignored)) continue;
-    count += kept.text().contains("full") || kept.text().contains("no room") ? 1 : 0;
+    count += kept.text().contains("full") || kept.text().contains("no space") ? 1 : 0;
   }
   return count;
 }
@@ -239,7 +245,7 @@ Peer numbered(const std::string& name, std::uint32_t number) {
                                    static_cast<std::uint8_t>(number))};
 }
 
-TEST(SwimAlive, AFullTableRefusesCountsSaysSoOnceAndGoesOn) {
+TEST(SwimAlive, FullTableCountsRejectionsAndReportsOnce) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 8;
   options.swim.gossip_to_the_dead_time = 2s;
@@ -254,12 +260,13 @@ TEST(SwimAlive, AFullTableRefusesCountsSaysSoOnceAndGoesOn) {
   EXPECT_EQ(node.stats().nodes, 8u);
   EXPECT_EQ(node.stats().counters.members_refused, 500u - 7);
   EXPECT_EQ(traces_about_room(node), 1u);
-  // Those who are in live on, and a row that goes is taken again; then it is told once more.
+  // Existing members still get updates. A freed row is reused, and the next rejection is reported
+  // again.
   node.receive_message(numbered("node-3", 3).alive(2));
   EXPECT_EQ(gossiped_incarnation(node, "node-3"), 2u);
   node.receive_message(dead("node-3", 2, "node-1"));
   node.take_events();
-  // Both layers have to forget it.
+  // Both layers must remove the member before its row is freed.
   for (int second = 0; second < 60 && node.stats().members == 8; ++second) node.advance(1s);
   ASSERT_LT(node.stats().members, 8u);
   ASSERT_LT(node.stats().nodes, 8u);
@@ -279,7 +286,7 @@ TEST(SwimAlive, LongNamesFillTheSlabBeforeTheRows) {
   LoneNode node(options);
   for (std::uint32_t i = 0; i < 1000; ++i) {
     std::string name = std::to_string(i);
-    name.resize(1 + i % 255, 'x');  // every length, and some names again
+    name.resize(1 + i % 255, 'x');  // covers every length, with some duplicate names
     node.receive_message(numbered(name, i).alive(1));
   }
   const Stats stats = node.stats();
@@ -289,7 +296,7 @@ TEST(SwimAlive, LongNamesFillTheSlabBeforeTheRows) {
   EXPECT_EQ(traces_about_room(node), 1u);
 }
 
-TEST(SwimAlive, AMemberWhoseMetadataFindsNoRoomIsKnownWithoutIt) {
+TEST(SwimAlive, StoresMemberWithoutMetadataWhenSlabIsFull) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 1000;
   options.capacity.member_slab_bytes = 40'000;
@@ -306,8 +313,7 @@ TEST(SwimAlive, AMemberWhoseMetadataFindsNoRoomIsKnownWithoutIt) {
   EXPECT_EQ(traces_about_room(node), 1u);
 }
 
-// Metadata that many share takes the room of one.
-TEST(SwimAlive, MetadataInCommonTakesTheRoomOfOne) {
+TEST(SwimAlive, IdenticalMetadataIsStoredOnce) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 1000;
   options.capacity.member_slab_bytes = 40'000;
@@ -320,7 +326,7 @@ TEST(SwimAlive, MetadataInCommonTakesTheRoomOfOne) {
   EXPECT_EQ(node.stats().counters.metadata_rejected, 0u);
 }
 
-TEST(SwimRefute, AnswersEveryAccusationWithAHigherIncarnation) {
+TEST(SwimRefute, RefutesEachAccusationWithHigherIncarnation) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   LoneNode node(options);
@@ -336,13 +342,13 @@ TEST(SwimRefute, AnswersEveryAccusationWithAHigherIncarnation) {
   EXPECT_EQ(node.stats().health_score, 3u);
 }
 
-TEST(SwimRefute, AnswersAnAliveAboutItselfThatItDidNotSend) {
+TEST(SwimRefute, RefutesAliveAboutItselfThatItDidNotSend) {
   LoneNode node = node_named("me");
   const Peer self{.name = "me", .host = 1};
   node.receive_message(self.alive(1));
-  EXPECT_EQ(node.stats().incarnation, 1u) << "our own words";
+  EXPECT_EQ(node.stats().incarnation, 1u) << "identical to the node's own message";
   node.receive_message(self.alive(4));
-  EXPECT_EQ(node.stats().incarnation, 5u) << "higher, though equal";
+  EXPECT_EQ(node.stats().incarnation, 5u) << "same content, higher incarnation";
   node.receive_message(self.alive(5, as_bytes("other")));
   EXPECT_EQ(node.stats().incarnation, 6u);
 }

@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SwimDead, TellsLeftFromDead) {
+TEST(SwimDead, DistinguishesLeftFromDead) {
   LoneNode node = node_named("me");
   node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
   node.receive_message(Peer{.name = "b", .host = 3}.alive(1));

@@ -1,4 +1,4 @@
-// User events and queries reach the owner in the order in which they were sent.
+// Tests that user events and queries reach the application in the order they were sent.
 #include "core/members/lamport_order.h"
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ UserEvent ordered_event(std::uint64_t time) {
   return {.time = LamportTime{time}, .name = "step", .payload = as_bytes("x")};
 }
 
-// A datagram of several messages, in this order.
+// Builds a compound datagram with one message per time, in the given order.
 template <class MakeMessage>
 ByteVector datagram_for(const Times& times, MakeMessage&& make) {
   std::array<std::byte, 8192> buffer;
@@ -68,12 +68,12 @@ class EventsInOrder : public testing::Test {
   LoneNode node_;
 };
 
-TEST_F(EventsInOrder, APacketCarriesTheNewestFirst) {
+TEST_F(EventsInOrder, EventsOfOnePacketAreDeliveredOldestFirst) {
   hear({5, 4, 3, 2, 1});
   EXPECT_EQ(told(node_), (Times{1, 2, 3, 4, 5}));
 }
 
-TEST_F(EventsInOrder, WhatLiesBehindAGapWaitsForIt) {
+TEST_F(EventsInOrder, EventsAfterGapWaitUntilItIsFilled) {
   hear({1});
   hear({4, 3});
   EXPECT_EQ(told(node_), Times{1});
@@ -81,10 +81,10 @@ TEST_F(EventsInOrder, WhatLiesBehindAGapWaitsForIt) {
   hear({2});
   EXPECT_EQ(told(node_), (Times{2, 3, 4}));
   hear({5});
-  EXPECT_EQ(told(node_), Times{5}) << "without a gap at once";
+  EXPECT_EQ(told(node_), Times{5}) << "delivered immediately if there is no gap";
 }
 
-TEST_F(EventsInOrder, AGapDelaysNobodyForLong) {
+TEST_F(EventsInOrder, GapTimesOutAfterTwoGossipIntervals) {
   hear({1});
   hear({3});
   node_.advance(300ms);
@@ -95,43 +95,43 @@ TEST_F(EventsInOrder, AGapDelaysNobodyForLong) {
   node_.advance(400ms);
   EXPECT_EQ(told(node_), Times{5});
   hear({2});
-  EXPECT_EQ(told(node_), Times{2}) << "too late for its place, but not lost";
+  EXPECT_EQ(told(node_), Times{2}) << "delivered out of order, but not lost";
   hear({6});
   EXPECT_EQ(told(node_), Times{6});
 }
 
-TEST_F(EventsInOrder, AreGossipedOnWithoutWaiting) {
+TEST_F(EventsInOrder, HeldBackEventsAreGossipedImmediately) {
   hear({3});
   EXPECT_TRUE(told(node_).empty());
   EXPECT_FALSE(gossiped(node_, SerfType::user_event, 200ms).empty());
 }
 
-TEST_F(EventsInOrder, NoneIsLostWhenTheClockLeapsOverARing) {
+TEST_F(EventsInOrder, NoEventIsLostWhenClockJumpsPastBuffer) {
   hear({1});
   hear({3});
   hear({3 + 512});
-  constexpr std::uint64_t leap = std::uint64_t{1} << 32;  // the longest that is believed
+  constexpr std::uint64_t leap = std::uint64_t{1} << 32;  // the largest accepted jump
   hear({leap});
   hear({UINT64_MAX});
   node_.advance(2s);
   EXPECT_EQ(told(node_), (Times{1, 3, 515, leap}));
 }
 
-TEST_F(EventsInOrder, OurOwnComeAtOnce) {
+TEST_F(EventsInOrder, LocalEventsAreDeliveredImmediately) {
   for (int i = 0; i < 3; ++i) {
     node_.command({.what = commands::UserEvent{.name = "own", .payload = as_bytes("x")}});
   }
   EXPECT_EQ(told(node_), (Times{1, 2, 3}));
 }
 
-TEST_F(EventsInOrder, QueriesOfOnePacketToo) {
+TEST_F(EventsInOrder, QueriesOfOnePacketAreDeliveredOldestFirst) {
   node_.receive(queries_datagram({3, 2, 1}));
   EXPECT_EQ(told<events::Query>(node_), (Times{1, 2, 3}));
   node_.receive(queries_datagram({7, 6}));
-  EXPECT_EQ(told<events::Query>(node_), (Times{6, 7})) << "nothing waits for 4 and 5";
+  EXPECT_EQ(told<events::Query>(node_), (Times{6, 7})) << "queries do not wait for 4 and 5";
 }
 
-TEST(EventsOfShardsInOrder, WhicheverShardTheyReach) {
+TEST(ShardedEventsInOrder, OrderIsKeptAcrossReceivingShards) {
   ShardedNode node(LoneNode::options_named("me"), 2);
   node.receive(1, events_datagram({3, 2, 1}));
   node.receive(0, events_datagram({5, 4}));

@@ -1,4 +1,4 @@
-// The Serf layer: members, intents, events, queries (protocol/serf sections 6, 9 and 10).
+// Tests of Serf member status and intents (protocol/serf section 6).
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SerfMembers, ALeaveIntentBeforeTheDeathMakesItALeave) {
+TEST(SerfMembers, LeaveIntentBeforeDeathMarksMemberLeft) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_events();
@@ -22,21 +22,21 @@ TEST(SerfMembers, ALeaveIntentBeforeTheDeathMakesItALeave) {
   EXPECT_EQ(node.stats().member_time, 6u);
 }
 
-TEST(SerfMembers, WhoStaysLongAfterALeaveIntentIsAliveAgain) {
+TEST(SerfMembers, LeavingMemberRevertsToAliveAfterTimeout) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.receive(user_datagram(LeaveIntent{.time = LamportTime{5}, .node = "a"}));
   node.take_events();
-  node.advance(20s);  // a leave may take two broadcasts of 5 s and a pause of 1 s, twice for safety
+  node.advance(20s);  // the timeout is twice the longest leave: two 5 s broadcasts and a 1 s delay
   EXPECT_EQ(member_changes(node, "a"), std::vector<std::string>{});
   node.advance(20s);
   EXPECT_EQ(member_changes(node, "a"), std::vector<std::string>{"status"});
-  // It is alive now: a death is a failure, not a leave.
+  // The member is alive again, so a death counts as a failure.
   node.receive_message(dead("a", 1, "b"));
   EXPECT_EQ(member_changes(node, "a"), std::vector<std::string>{"member-failed"});
 }
 
-TEST(SerfMembers, ADeathBeforeTheLeaveIntentIsCorrected) {
+TEST(SerfMembers, LeaveIntentAfterDeathChangesFailedToLeft) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_events();
@@ -45,7 +45,7 @@ TEST(SerfMembers, ADeathBeforeTheLeaveIntentIsCorrected) {
   EXPECT_EQ(member_changes(node, "a"), (std::vector<std::string>{"member-failed", "member-leave"}));
 }
 
-TEST(SerfMembers, AnIntentMayComeBeforeItsMember) {
+TEST(SerfMembers, IntentForUnknownMemberIsAppliedOnJoin) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(LeaveIntent{.time = LamportTime{5}, .node = "a"}));
   node.receive_message(Peer{.name = "a"}.alive(1));
@@ -53,7 +53,7 @@ TEST(SerfMembers, AnIntentMayComeBeforeItsMember) {
   EXPECT_EQ(node.stats().members_left, 1u);
 }
 
-TEST(SerfIntents, ALeaveIntentAboutOurselvesIsRefuted) {
+TEST(SerfIntents, RefutesLeaveIntentAboutLocalMember) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_packets();
@@ -67,7 +67,7 @@ TEST(SerfIntents, ALeaveIntentAboutOurselvesIsRefuted) {
   EXPECT_EQ(node.stats().members_alive, 2u);
 }
 
-TEST(SerfIntents, PruneForgetsAFailedMemberAtOnce) {
+TEST(SerfIntents, PruneRemovesFailedMemberImmediately) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.receive_message(dead("a", 1, "b"));
@@ -77,8 +77,8 @@ TEST(SerfIntents, PruneForgetsAFailedMemberAtOnce) {
   EXPECT_EQ(node.stats().members, 1u);
 }
 
-// Intents say it per member: one that is believed makes every later one about that member too old.
-TEST(SerfIntents, OneOfATimeThatCannotBeTrueChangesNothing) {
+// Accepting such a time would make every later intent about that member look stale.
+TEST(SerfIntents, IntentWithImplausibleTimeIsDropped) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "peer"}.alive(1));
   for (const std::string_view about : {"peer", "unknown"}) {

@@ -22,7 +22,7 @@ std::vector<TraceKind> heard_of(LoneNode& node, std::string_view name) {
   return kinds;
 }
 
-TEST(SwimSuspect, BeginsASuspicionThatOthersConfirmOnceEach) {
+TEST(SwimSuspect, StartsSuspicionAndCountsEachConfirmerOnce) {
   LoneNode node = node_named("me");
   for (std::uint8_t host = 2; host < 8; ++host) {
     const std::string name(1, static_cast<char>('a' + host));
@@ -30,19 +30,19 @@ TEST(SwimSuspect, BeginsASuspicionThatOthersConfirmOnceEach) {
   }
   node.take_events();
   node.receive_message(suspect("c", 4, "d"));
-  EXPECT_TRUE(heard_of(node, "c").empty()) << "about an earlier incarnation";
-  node.receive_message(suspect("nobody", 5, "d"));
-  EXPECT_TRUE(heard_of(node, "nobody").empty());
+  EXPECT_TRUE(heard_of(node, "c").empty()) << "the incarnation is stale";
+  node.receive_message(suspect("unknown", 5, "d"));
+  EXPECT_TRUE(heard_of(node, "unknown").empty());
   node.receive_message(suspect("c", 5, "d"));
   EXPECT_EQ(heard_of(node, "c"), std::vector{TraceKind::suspect_started});
   node.receive_message(suspect("c", 5, "d"));
-  EXPECT_TRUE(heard_of(node, "c").empty()) << "the accuser is known";
+  EXPECT_TRUE(heard_of(node, "c").empty()) << "a duplicate from the same accuser";
   node.receive_message(suspect("c", 5, "e"));
   EXPECT_EQ(heard_of(node, "c"), std::vector{TraceKind::suspect_confirmed});
 }
 
-// He has missed the news, and would wait for his whole suspicion.
-TEST(SwimSuspect, WhoSuspectsSomebodyThatHasFailedIsToldSo) {
+// The accuser has missed the dead message and would otherwise wait out the whole suspicion.
+TEST(SwimSuspect, RepliesWithDeadMessageWhenDeadMemberIsSuspected) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.detect_others = {.within = 1s};
   LoneNode node(options);
@@ -50,7 +50,7 @@ TEST(SwimSuspect, WhoSuspectsSomebodyThatHasFailedIsToldSo) {
   node.receive_message(victim.alive(1));
   node.receive_message(late.alive(1));
   node.receive_message(dead("victim", 1, "other"));
-  node.advance(10s);  // it has been said often enough
+  node.advance(10s);  // the dead message reaches its transmit limit
   node.receive_message(late.alive(2));
   node.take_packets();
   for (int i = 0; i < 3; ++i) node.receive_message(suspect("victim", 1, "late"));
@@ -61,7 +61,7 @@ TEST(SwimSuspect, WhoSuspectsSomebodyThatHasFailedIsToldSo) {
   const auto said = decode_dead(body_of(told[0].messages.at(0)), scratch);
   EXPECT_EQ(said->node, "victim");
   node.receive_message(suspect("victim", 2, "late"));
-  EXPECT_TRUE(node.take_packets().empty()) << "of a life that we do not know";
+  EXPECT_TRUE(node.take_packets().empty()) << "no reply for an unknown incarnation";
 }
 
 }  // namespace

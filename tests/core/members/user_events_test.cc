@@ -1,4 +1,4 @@
-// User events: taken in once, stamped, passed on (protocol/serf section 9).
+// Tests of user event deduplication, stamping and gossip (protocol/serf section 9).
 #include "core/members/user_events.h"
 
 #include <gtest/gtest.h>
@@ -33,7 +33,7 @@ TEST(SerfEvents, AreDeliveredAndRebroadcastOnce) {
   EXPECT_EQ(delivered, 1u);
   EXPECT_EQ(gossiped(node, SerfType::user_event, 5s).size(), 4u);
   EXPECT_EQ(node.stats().event_time, 2u);
-  // Bytes are those that Serf sees, without memberlist's type byte.
+  // The byte counters exclude memberlist's type byte, as in Serf.
   const Counters counted = node.stats().counters;
   EXPECT_EQ(counted.serf_messages_in, 2u);
   EXPECT_EQ(counted.serf_message_bytes_in, 2 * (datagram.size() - 1));
@@ -41,7 +41,7 @@ TEST(SerfEvents, AreDeliveredAndRebroadcastOnce) {
   EXPECT_EQ(counted.serf_message_bytes_out, 4 * (datagram.size() - 1));
 }
 
-TEST(SerfEvents, FiredHereAreStampedDeliveredAndGossiped) {
+TEST(SerfEvents, LocalEventIsStampedDeliveredAndGossiped) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_packets();
@@ -59,7 +59,7 @@ TEST(SerfEvents, FiredHereAreStampedDeliveredAndGossiped) {
   EXPECT_EQ(node.stats().event_time, 2u);
 }
 
-TEST(SerfEvents, TooLargeOnesAreRefusedWithSerfsWords) {
+TEST(SerfEvents, OversizedEventIsRejectedWithSerfErrorText) {
   LoneNode node = quiet_node();
   node.command(
       {.request_id = 6,
@@ -71,7 +71,7 @@ TEST(SerfEvents, TooLargeOnesAreRefusedWithSerfsWords) {
   EXPECT_EQ(node.stats().event_time, 1u);
 }
 
-TEST(SerfEvents, OneThatIsTooLongForTheEventRingIsLostAndCounted) {
+TEST(SerfEvents, EventLargerThanRingIsDroppedAndCounted) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.event_ring_bytes = 64u << 10;  // a small appliance
   LoneNode node(options);
@@ -81,7 +81,7 @@ TEST(SerfEvents, OneThatIsTooLongForTheEventRingIsLostAndCounted) {
   out.u8(static_cast<std::uint8_t>(MessageType::user));
   encode(UserEvent{.time = LamportTime{1}, .name = "e", .payload = as_bytes(payload)}, out);
   node.receive(out.written());
-  node.advance(1s);  // it may wait for older ones
+  node.advance(1s);  // the event may be held back for older ones
   EXPECT_EQ(node.stats().counters.user_events_lost, 1u);
   node.receive(user_datagram(UserEvent{.time = LamportTime{2}, .name = "e", .payload = {}}));
   EXPECT_EQ(node.stats().counters.user_events_lost, 1u);

@@ -1,4 +1,4 @@
-// The order in which broadcasts leave (protocol/memberlist 14.2, protocol/serf 5), and who waits.
+// Tests of broadcast order (protocol/memberlist 14.2, protocol/serf 5) and broadcast waiters.
 #include "core/node/broadcast.h"
 
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Broadcasts, MembershipGoesBeforeIntentsBeforeQueriesBeforeEvents) {
+TEST(Broadcasts, SendsMembershipThenIntentsThenQueriesThenEvents) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(UserEvent{.time = LamportTime{1}, .name = "event", .payload = {}}));
   std::array<std::byte, 512> buffer;
@@ -20,7 +20,7 @@ TEST(Broadcasts, MembershipGoesBeforeIntentsBeforeQueriesBeforeEvents) {
   encode(Query{.time = LamportTime{1}, .id = 1, .name = "query"}, query,
          SignedStyle::unsigned_form);
   node.receive(query.written());
-  node.receive(user_datagram(JoinIntent{.time = LamportTime{1}, .node = "stranger"}));
+  node.receive(user_datagram(JoinIntent{.time = LamportTime{1}, .node = "unknown"}));
   node.receive_message(Peer{.name = "peer"}.alive(1));
   node.take_packets();
   node.advance(200ms);
@@ -52,7 +52,7 @@ TEST(Broadcasts, TransmitLimitsFollowTheMemberCount) {
       << "13 members: ceil(log10 14) = 2";
 }
 
-TEST(Broadcasts, AWaitEndsWhenItsMessageCannotBeSentInTime) {
+TEST(Broadcasts, WaitTimesOutIfMessageIsNeverSent) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();

@@ -9,7 +9,7 @@
 namespace starling::test {
 namespace {
 
-TEST(Cookie, IsOfAnAddressHoweverItIsWritten) {
+TEST(Cookie, DependsOnAddressButNotOnItsEncoding) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(ShardState::footprint(options) + (8 << 20));
   ShardState node(memory.arena(), options, Instant{},

@@ -1,5 +1,4 @@
-// Coordinates in acks, from probes, and as the owner asks for them; with one shard and with
-// several.
+// Tests of coordinates in acks, probes and commands, with one shard and with several.
 #include "core/node/coordinate_update.h"
 
 #include <limits>
@@ -38,7 +37,7 @@ Coordinate some_coordinate() {
   return coordinate;
 }
 
-// A node of one shard or several that knows `target` and probes it.
+// A node that knows `target` and probes it. The parameter is the number of shards.
 class Coordinates : public testing::TestWithParam<std::uint32_t> {
  protected:
   void start(const EngineOptions& options = quiet_options()) {
@@ -46,7 +45,7 @@ class Coordinates : public testing::TestWithParam<std::uint32_t> {
     node_->receive_message(0, target.alive(1));
     node_->take_packets();
   }
-  // The next ping of the target.
+  // Advances time until the node pings the target, and returns the sequence number.
   SequenceNumber wait_for_ping() {
     for (int i = 0; i < 20'000; ++i) {
       node_->advance(1ms);
@@ -63,7 +62,7 @@ class Coordinates : public testing::TestWithParam<std::uint32_t> {
     node_->advance(after);
     node_->receive_message(0, Ack{.sequence = sequence, .payload = payload});
   }
-  // What the node gives with an ack, asked at this shard's socket.
+  // Returns the payload of the node's ack to a ping received on `shard`.
   ByteVector ack_payload(std::size_t shard) {
     node_->take_packets();
     node_->receive_message(shard, Ping{.sequence = SequenceNumber{5}, .node = "me"});
@@ -79,24 +78,24 @@ class Coordinates : public testing::TestWithParam<std::uint32_t> {
     for (const KeptEvent& kept : node_->take_events()) {
       if (kept.is<events::Done>() && kept.request_id() == 77) return kept.payload();
     }
-    ADD_FAILURE() << "no answer";
+    ADD_FAILURE() << "no response";
     return {};
   }
 
   std::optional<ShardedNode> node_;
 };
 
-TEST_P(Coordinates, EveryAckCarriesOurs) {
+TEST_P(Coordinates, EveryAckCarriesLocalCoordinate) {
   start();
   for (std::uint32_t shard = 0; shard < GetParam(); ++shard) {
     EXPECT_EQ(ack_payload(shard), payload_of(Coordinate{}));
   }
   EXPECT_EQ(asked_for("me"), payload_of(Coordinate{}));
   EXPECT_TRUE(asked_for("target").empty()) << "never probed";
-  EXPECT_TRUE(asked_for("stranger").empty());
+  EXPECT_TRUE(asked_for("unknown").empty());
 }
 
-TEST_P(Coordinates, AProbeMovesOursAndShowsThePeers) {
+TEST_P(Coordinates, ProbeUpdatesLocalAndCachesPeerCoordinate) {
   start();
   answer_probe(20ms, payload_of(some_coordinate()));
   CoordinateClient expected(1);
@@ -115,14 +114,14 @@ TEST_P(Coordinates, AProbeMovesOursAndShowsThePeers) {
   EXPECT_EQ(counted.coordinate_zero_round_trips, 0u);
 }
 
-TEST_P(Coordinates, ARoundTripOfNoTimeIsTakenAndCounted) {
+TEST_P(Coordinates, ZeroRoundTripIsAcceptedAndCounted) {
   start();
   answer_probe(0ms, payload_of(some_coordinate()));
   EXPECT_EQ(node_->stats().counters.coordinates_updated, 1u);
   EXPECT_EQ(node_->stats().counters.coordinate_zero_round_trips, 1u);
 }
 
-TEST_P(Coordinates, AnAckThatComesAfterTheTimeoutMeasuresNothing) {
+TEST_P(Coordinates, AckAfterTimeoutIsNotMeasured) {
   start();
   answer_probe(600ms, payload_of(some_coordinate()));
   EXPECT_EQ(node_->stats().counters.acks_received, 1u);
@@ -130,7 +129,7 @@ TEST_P(Coordinates, AnAckThatComesAfterTheTimeoutMeasuresNothing) {
   EXPECT_EQ(ack_payload(0), payload_of(Coordinate{}));
 }
 
-TEST_P(Coordinates, WhatCannotBeIsCountedAndChangesNothing) {
+TEST_P(Coordinates, InvalidCoordinateIsCountedAndIgnored) {
   start();
   Coordinate infinite;
   infinite.vector[2] = std::numeric_limits<double>::infinity();
@@ -146,7 +145,7 @@ TEST_P(Coordinates, WhatCannotBeIsCountedAndChangesNothing) {
   EXPECT_EQ(ack_payload(0), payload_of(Coordinate{}));
 }
 
-TEST_P(Coordinates, SwitchedOffNothingIsSentOrKept) {
+TEST_P(Coordinates, NothingIsSentOrCachedWhenDisabled) {
   EngineOptions options = quiet_options();
   options.serf.coordinates = false;
   start(options);
@@ -156,31 +155,31 @@ TEST_P(Coordinates, SwitchedOffNothingIsSentOrKept) {
   EXPECT_TRUE(asked_for("target").empty());
 }
 
-TEST_P(Coordinates, OfAMemberThatIsReapedIsForgotten) {
+TEST_P(Coordinates, ReapedMemberIsRemovedFromCache) {
   EngineOptions options = quiet_options();
   options.serf.reconnect_timeout = 1s;
   options.serf.reap_interval = 1s;
   start(options);
   answer_probe(20ms, payload_of(some_coordinate()));
   ASSERT_FALSE(asked_for("target").empty());
-  node_->receive_message(0, dead("target", 1, "somebody"));
+  node_->receive_message(0, dead("target", 1, "accuser"));
   node_->advance(5s);
   EXPECT_EQ(node_->stats().members, 1u);
   EXPECT_TRUE(asked_for("target").empty());
 }
 
-TEST_P(Coordinates, NoMoreAreKeptThanTheOptionSays) {
+TEST_P(Coordinates, CacheIsLimitedToCoordinatesMax) {
   EngineOptions options = quiet_options();
   options.capacity.coordinates_max = 1;
   start(options);
   answer_probe(20ms, payload_of(some_coordinate()));
   node_->receive_message(0, Peer{.name = "second", .host = 3}.alive(1));
-  // Both are probed in turn; whoever answered last is known.
+  // The two members are probed alternately. Only the last one to respond stays cached.
   for (int probes = 0; probes < 6; ++probes) answer_probe(1ms, payload_of(some_coordinate()));
   EXPECT_NE(asked_for("target").empty(), asked_for("second").empty());
 }
 
-INSTANTIATE_TEST_SUITE_P(Of, Coordinates, testing::Values(1u, 3u));
+INSTANTIATE_TEST_SUITE_P(Shards, Coordinates, testing::Values(1u, 3u));
 
 }  // namespace
 }  // namespace starling::test

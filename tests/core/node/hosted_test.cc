@@ -1,4 +1,4 @@
-// Places, names and rows of hosted members.
+// Tests of the hosted member table.
 #include "core/node/hosted.h"
 
 #include <gtest/gtest.h>
@@ -42,7 +42,7 @@ TEST_F(HostedTest, FindsByNameAndByRowUntilRemoved) {
   EXPECT_EQ(hosted_.size(), 1u);
 }
 
-TEST_F(HostedTest, RefusesWhenAllPlacesAreTakenAndFillsTheLowestFirst) {
+TEST_F(HostedTest, RejectsWhenFullAndReusesLowestIndexFirst) {
   for (std::uint32_t i = 0; i < places; ++i) {
     ASSERT_NE(add("m" + std::to_string(i)), nullptr);
   }
@@ -54,7 +54,7 @@ TEST_F(HostedTest, RefusesWhenAllPlacesAreTakenAndFillsTheLowestFirst) {
   EXPECT_EQ(add("z"), nullptr);
 }
 
-TEST_F(HostedTest, SpeaksThroughTheFirstThatDoesNotLeave) {
+TEST_F(HostedTest, RepresentativeIsFirstMemberNotLeaving) {
   EXPECT_EQ(hosted_.speaker(), nullptr);
   Hosted* a = add("a");
   Hosted* b = add("b");
@@ -62,12 +62,12 @@ TEST_F(HostedTest, SpeaksThroughTheFirstThatDoesNotLeave) {
   hosted_.set_leave(*a, LeaveStage::intent);
   EXPECT_EQ(hosted_.speaker(), b);
   hosted_.set_leave(*b, LeaveStage::left);
-  EXPECT_EQ(hosted_.speaker(), a) << "when all leave, the first still answers";
+  EXPECT_EQ(hosted_.speaker(), a) << "if all members are leaving, the first is used";
   hosted_.remove(*a);
   EXPECT_EQ(hosted_.speaker(), b);
 }
 
-TEST_F(HostedTest, AgreesWithAMapOverRandomComingsAndGoings) {
+TEST_F(HostedTest, MatchesMapUnderRandomAddsAndRemoves) {
   Rng rng(42);
   std::map<std::string, std::uint32_t> expected;  // name to row
   for (int step = 0; step < 20'000; ++step) {
@@ -93,10 +93,10 @@ TEST_F(HostedTest, AgreesWithAMapOverRandomComingsAndGoings) {
   }
 }
 
-TEST_F(HostedTest, CountsWhoStaysAndWhoIsThere) {
+TEST_F(HostedTest, CountsStayingAndPresentMembers) {
   Hosted* const a = add("a");
   Hosted* const b = add("b");
-  EXPECT_EQ(hosted_.present(), 0u) << "only those with a row: the others are another shard's";
+  EXPECT_EQ(hosted_.present(), 0u) << "members without a row belong to another shard";
   hosted_.settle(*a, Slot{1});
   hosted_.settle(*b, Slot{2});
   hosted_.settle(*b, Slot{2});

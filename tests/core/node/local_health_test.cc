@@ -12,13 +12,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Health, GrowsWithEveryRefutationUpToItsBound) {
+TEST(LocalHealth, ScoreRisesWithEachRefutationUpToLimit) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.awareness_max_multiplier = 4;
   LoneNode node(options);
   std::vector<std::uint64_t> told;
   for (std::uint32_t accused = 1; accused <= 6; ++accused) {
-    node.receive_message(suspect("me", 10 * accused, "somebody"));
+    node.receive_message(suspect("me", 10 * accused, "accuser"));
     EXPECT_EQ(node.stats().health_score, std::min(accused, 3u));
   }
   for (const KeptEvent& kept : node.take_events()) {
@@ -26,7 +26,7 @@ TEST(Health, GrowsWithEveryRefutationUpToItsBound) {
       told.push_back(kept.number());
     }
   }
-  EXPECT_EQ(told, (std::vector<std::uint64_t>{1, 2, 3})) << "only changes are told";
+  EXPECT_EQ(told, (std::vector<std::uint64_t>{1, 2, 3})) << "only changes are reported";
 }
 
 }  // namespace

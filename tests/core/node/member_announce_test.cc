@@ -1,4 +1,4 @@
-// What gossip says of members, to whom in full and to whom by id.
+// Tests of which member updates are gossiped in full and which by id.
 #include "core/node/member_announce.h"
 
 #include <gtest/gtest.h>
@@ -21,11 +21,11 @@ Alive in_kind(Alive alive) {
   return alive;
 }
 
-// A node that knows `kin` members of its kind, at 127.0.0.2 and so on.
+// Returns a node that knows `starling_peers` starling peers, at 127.0.0.2 and up.
 LoneNode node_among(std::uint8_t starling_peers) {
   LoneNode node = quiet_node();
   for (std::uint8_t i = 0; i < starling_peers; ++i) {
-    const std::string name = "kin-" + std::to_string(i);
+    const std::string name = "starling-" + std::to_string(i);
     const Peer peer{.name = name, .host = static_cast<std::uint8_t>(i + 2)};
     node.receive_message(in_kind(peer.alive(1)));
   }
@@ -34,7 +34,7 @@ LoneNode node_among(std::uint8_t starling_peers) {
   return node;
 }
 
-// How often the node has told whom of `name`.
+// How often the node sent an update about one member to each peer.
 struct Told {
   std::map<Endpoint, int> in_full, by_id;
   std::set<SyncCookie> cookies;
@@ -63,20 +63,20 @@ Told told(SomeNode& node, std::string_view name) {
   return told;
 }
 
-TEST(MemberIds, AreAllThatMembersOfOurKindAreToldOfNewTagsAndMembers) {
+TEST(MemberAnnounce, StarlingPeersGetOnlyIdsForJoinsAndTagChanges) {
   LoneNode node = node_among(20);
-  const Peer changed{.name = "kin-3", .host = 5}, unheard_of{.name = "new", .host = 50};
+  const Peer changed{.name = "starling-3", .host = 5}, unheard_of{.name = "new", .host = 50};
   for (const Alive& news : {changed.alive(2, as_bytes("role=web")), unheard_of.alive(1)}) {
     node.receive_message(in_kind(news));
     node.advance(20s);
     const Told found = told(node, news.node);
     EXPECT_TRUE(found.in_full.empty()) << news.node;
-    EXPECT_EQ(found.count(), 8) << "as often as memberlist would: 4 ceil(log10(23))";
+    EXPECT_EQ(found.count(), 8) << "memberlist's transmit limit: 4 ceil(log10(23))";
     EXPECT_FALSE(found.cookies.contains(SyncCookie{}));
   }
 }
 
-TEST(MemberIds, AreNotEnoughForWhatIsUrgent) {
+TEST(MemberAnnounce, UrgentUpdatesAreSentInFull) {
   LoneNode node = node_among(20);
   const auto in_full_only = [&](std::string_view name, const char* why) {
     node.advance(200ms);
@@ -84,21 +84,22 @@ TEST(MemberIds, AreNotEnoughForWhatIsUrgent) {
     EXPECT_FALSE(found.in_full.empty()) << why;
     EXPECT_TRUE(found.by_id.empty()) << why;
   };
-  node.receive_message(suspect("kin-3", 1, "kin-4"));
-  in_full_only("kin-3", "a suspicion");
-  node.receive_message(in_kind(Peer{.name = "kin-3", .host = 5}.alive(2, as_bytes("role=web"))));
-  in_full_only("kin-3", "its end, whatever else it says");
-  node.receive_message(in_kind(Peer{.name = "kin-5", .host = 7}.alive(2)));
-  in_full_only("kin-5", "a refutation of something that we have not heard");
-  node.receive_message(dead("kin-6", 1, "kin-4"));
-  in_full_only("kin-6", "a death");
-  node.receive_message(in_kind(Peer{.name = "kin-6", .host = 8}.alive(2)));
-  in_full_only("kin-6", "a return");
-  node.receive_message(suspect("me", 1, "kin-4"));
-  in_full_only("me", "our own refutation");
+  node.receive_message(suspect("starling-3", 1, "starling-4"));
+  in_full_only("starling-3", "a suspicion");
+  node.receive_message(
+      in_kind(Peer{.name = "starling-3", .host = 5}.alive(2, as_bytes("role=web"))));
+  in_full_only("starling-3", "a refutation that also changes tags");
+  node.receive_message(in_kind(Peer{.name = "starling-5", .host = 7}.alive(2)));
+  in_full_only("starling-5", "a refutation of an unseen suspicion");
+  node.receive_message(dead("starling-6", 1, "starling-4"));
+  in_full_only("starling-6", "a death");
+  node.receive_message(in_kind(Peer{.name = "starling-6", .host = 8}.alive(2)));
+  in_full_only("starling-6", "a rejoin");
+  node.receive_message(suspect("me", 1, "starling-4"));
+  in_full_only("me", "a refutation by the local member");
 }
 
-TEST(MemberIds, AreNothingToMembersOfAnotherKind) {
+TEST(MemberAnnounce, SerfPeersGetFullMessages) {
   LoneNode node = node_among(20);
   node.receive_message(Peer{.name = "serf", .host = 100}.alive(1));
   node.advance(20s);
@@ -108,26 +109,26 @@ TEST(MemberIds, AreNothingToMembersOfAnotherKind) {
   constexpr std::uint32_t changes = 400;
   for (std::uint32_t i = 2; i < changes + 2; ++i) {
     const std::string meta = std::to_string(i);
-    node.receive_message(in_kind(Peer{.name = "kin-3", .host = 5}.alive(i, as_bytes(meta))));
+    node.receive_message(in_kind(Peer{.name = "starling-3", .host = 5}.alive(i, as_bytes(meta))));
     node.advance(3s);
-    const Told found = told(node, "kin-3");
+    const Told found = told(node, "starling-3");
     EXPECT_EQ(found.count(), 8);
-    EXPECT_FALSE(found.by_id.contains(stranger)) << "it would not understand";
+    EXPECT_FALSE(found.by_id.contains(stranger)) << "Serf cannot decode ids";
     for (const auto& [to, times] : found.in_full) {
       EXPECT_EQ(to, stranger);
       copies += times;
     }
   }
-  EXPECT_NEAR(copies, changes * 8.0 / 21, 45) << "as among its like";
+  EXPECT_NEAR(copies, changes * 8.0 / 21, 45) << "as many as in a pure Serf cluster";
 }
 
-// An update is sent four times, which is enough for four members, whichever shards own them.
-TEST(MemberIds, ReachEverybodyOfASmallClusterFromSeveralShards) {
+// An update is sent four times, which must reach four members whichever shards own them.
+TEST(MemberAnnounce, ReachesAllMembersOfSmallClusterWithSeveralShards) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   for (const std::uint32_t shards : {2u, 3u}) {
     ShardedNode node(options, shards);
-    const std::array<std::string, 4> names{"kin-1", "serf-1", "kin-2", "serf-2"};
+    const std::array<std::string, 4> names{"starling-1", "serf-1", "starling-2", "serf-2"};
     const auto hear = [&](std::size_t i, std::uint32_t incarnation, const std::string& meta) {
       const Peer peer{.name = names[i], .host = static_cast<std::uint8_t>(i + 2)};
       const Alive alive = peer.alive(incarnation, as_bytes(meta));
@@ -141,13 +142,13 @@ TEST(MemberIds, ReachEverybodyOfASmallClusterFromSeveralShards) {
       node.advance(3s);
       const Told found = told(node, names[i % 4]);
       EXPECT_EQ(found.in_full.size() + found.by_id.size(), 4u) << shards << " shards, change " << i;
-      EXPECT_EQ(found.by_id.size(), 2u) << "our kind";
+      EXPECT_EQ(found.by_id.size(), 2u) << "the starling peers";
     }
   }
 }
 
-// However long a shard had nobody else to talk to.
-TEST(MemberIds, ReachTheSecondMemberAsSoonAsTheFirst) {
+// A long period with a single peer must not skew the later distribution of packets.
+TEST(MemberAnnounce, ReachesNewMembersAfterLongTimeWithOnePeer) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   ShardedNode node(options, 2);
@@ -159,7 +160,7 @@ TEST(MemberIds, ReachTheSecondMemberAsSoonAsTheFirst) {
   };
   hear(2, 1);
   for (int hour = 0; hour < 3; ++hour) node.advance(1h);
-  // Members of both shards.
+  // Add members to both shards.
   for (std::uint8_t host = 3; host < 8; ++host) hear(host, 1);
   node.advance(20s);
   for (std::uint8_t host = 2; host < 8; ++host) {
@@ -170,12 +171,12 @@ TEST(MemberIds, ReachTheSecondMemberAsSoonAsTheFirst) {
   }
 }
 
-// Many at once: what packets to us save must not shorten what others get.
-TEST(MemberIds, LeaveMembersOfAnotherKindTheirCopiesOfManyChangesAtOnce) {
+// The space saved in packets to starling peers must not reduce the copies that Serf peers get.
+TEST(MemberAnnounce, SerfPeersGetUsualCopiesDuringBurstOfUpdates) {
   const auto copies_of = [](bool ours_by_id) {
     LoneNode node = node_among(0);
     std::vector<std::string> names;
-    for (int i = 0; i < 20; ++i) names.push_back("kin-" + std::to_string(i));
+    for (int i = 0; i < 20; ++i) names.push_back("starling-" + std::to_string(i));
     const auto hear = [&](std::size_t i, std::uint32_t incarnation, Bytes meta) {
       const Peer peer{.name = names[i], .host = static_cast<std::uint8_t>(i + 2)};
       const Alive alive = peer.alive(incarnation, meta);

@@ -8,7 +8,7 @@
 namespace starling::test {
 namespace {
 
-TEST(Outbox, KeepsPacketsForTimersWhateverIsAskedFor) {
+TEST(Outbox, ReservesTxBuffersForTimers) {
   std::vector<std::byte> memory(4'096);
   Arena arena(memory);
   Outbox out(arena, 8);
@@ -27,7 +27,7 @@ TEST(Outbox, KeepsPacketsForTimersWhateverIsAskedFor) {
     EXPECT_EQ(fill(), 16u);
   }
   out.lend(std::span(tx_buffers).first(1));
-  EXPECT_EQ(fill(), 1u) << "half of one is none";
+  EXPECT_EQ(fill(), 1u) << "a single buffer is not reserved";
 }
 
 }  // namespace

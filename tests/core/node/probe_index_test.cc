@@ -1,4 +1,4 @@
-// Which probe an answer ends (protocol/memberlist section 11).
+// Tests of matching acks to probes (protocol/memberlist section 11).
 #include "core/node/probe_index.h"
 
 #include <gtest/gtest.h>
@@ -20,11 +20,11 @@ SequenceNumber next_ping(LoneNode& node) {
       return decode_ping(body_of(message), scratch)->sequence;
     }
   }
-  ADD_FAILURE() << "nobody is probed";
+  ADD_FAILURE() << "no probe was sent";
   return {};
 }
 
-TEST(Probes, AnAnswerEndsTheProbeWhoseNumberItCarriesAndNoOther) {
+TEST(ProbeIndex, AckEndsOnlyProbeWithSameSequenceNumber) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = Duration::zero();
   LoneNode node(options);

@@ -1,4 +1,4 @@
-// Members that are pruned (protocol/serf section 6).
+// Tests of pruning members (protocol/serf section 6).
 #include "core/node/remove.h"
 
 #include <gtest/gtest.h>
@@ -18,8 +18,8 @@ Peer numbered(const std::string& name, std::uint32_t number) {
                                    static_cast<std::uint8_t>(number))};
 }
 
-// Pruned while they leave: each waits until it has left memberlist as well.
-TEST(SerfPrune, MoreMembersThanCanWaitForItAreForgottenAllTheSame) {
+// A member that is pruned while leaving is removed only after it has also left memberlist.
+TEST(SerfPrune, ReaperRemovesMembersBeyondPruneLimit) {
   constexpr std::uint32_t members = 3 * Reaping::prunes_max;
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = members + 1;

@@ -1,4 +1,4 @@
-// What the owner hears when it drains slowly.
+// Tests of the events that an application receives when it drains the ring slowly.
 #include "core/node/reporter.h"
 
 #include <gtest/gtest.h>
@@ -27,7 +27,7 @@ class SlowApplication : public testing::Test {
   void report(std::size_t i, std::optional<MemberEventKind> change) {
     reporter_.member(Instant{}, members_, serf_, slots_[i], change, counters_);
   }
-  // Everything the owner sees until nothing more comes.
+  // Drains and flushes until no events remain, and returns the member events.
   std::vector<std::pair<std::string, std::optional<MemberEventKind>>> drain_all() {
     std::vector<std::pair<std::string, std::optional<MemberEventKind>>> seen;
     for (int i = 0; i < 1000; ++i) {
@@ -53,10 +53,10 @@ class SlowApplication : public testing::Test {
   Reporter reporter_;
   Counters counters_;
   std::vector<Slot> slots_;
-  std::vector<Slot> sent_;  // rows that had to wait
+  std::vector<Slot> sent_;  // rows that were deferred
 };
 
-TEST_F(SlowApplication, HearsOfEveryMemberOnce) {
+TEST_F(SlowApplication, ReceivesEveryMemberOnce) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   EXPECT_GT(counters_.member_events_deferred, 0u) << "the ring must have been too small";
   EXPECT_FALSE(reporter_.calm());
@@ -68,18 +68,18 @@ TEST_F(SlowApplication, HearsOfEveryMemberOnce) {
   }
 }
 
-TEST_F(SlowApplication, HearsTheNewestChangeOfAMemberThatHadToWait) {
+TEST_F(SlowApplication, ReceivesLatestChangeOfDeferredMember) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   ASSERT_TRUE(reporter_.pending(slots_[63]));
   report(63, MemberEventKind::failed);
-  report(63, std::nullopt);  // a mere status must not hide the failure
+  report(63, std::nullopt);  // a status change must not hide the failure
   const auto seen = drain_all();
   ASSERT_EQ(seen.size(), slots_.size());
   EXPECT_EQ(seen.back().second, MemberEventKind::failed);
   EXPECT_FALSE(reporter_.pending(slots_[63]));
 }
 
-TEST_F(SlowApplication, HearsThatAMemberJoinedThoughItHasChangedMeanwhile) {
+TEST_F(SlowApplication, UpdateDoesNotReplaceDeferredJoin) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   report(63, MemberEventKind::update);
   report(62, MemberEventKind::failed);
@@ -89,17 +89,17 @@ TEST_F(SlowApplication, HearsThatAMemberJoinedThoughItHasChangedMeanwhile) {
   EXPECT_EQ(seen[63].second, MemberEventKind::join);
   EXPECT_EQ(seen[62].second, MemberEventKind::update);
   ASSERT_FALSE(sent_.empty());
-  EXPECT_EQ(sent_.back(), slots_[63]) << "its row may go now";
+  EXPECT_EQ(sent_.back(), slots_[63]) << "the row can now be freed";
 }
 
-TEST_F(SlowApplication, HearsEveryAnswerInOrderBeforeTheMembersThatWait) {
+TEST_F(SlowApplication, ReceivesAllResponsesInOrderBeforeDeferredMembers) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   constexpr std::uint64_t answers = 100;
   for (std::uint64_t request_id = 1; request_id <= answers; ++request_id) {
     reporter_.done(Instant{}, request_id, CommandResult::ok, 0, std::string(200, 'x'));
   }
-  EXPECT_TRUE(reporter_.behind()) << "no further command is to be taken";
-  EXPECT_FALSE(reporter_.send(Instant{}, events::User{})) << "what may be lost gives way";
+  EXPECT_TRUE(reporter_.behind()) << "no further command may be accepted";
+  EXPECT_FALSE(reporter_.send(Instant{}, events::User{})) << "best-effort events are dropped";
   std::vector<std::uint64_t> request_ids;
   std::size_t members = 0, members_before_the_last = 0;
   for (int i = 0; i < 1000 && reporter_.waits(); ++i) {
@@ -118,8 +118,8 @@ TEST_F(SlowApplication, HearsEveryAnswerInOrderBeforeTheMembersThatWait) {
   EXPECT_FALSE(reporter_.behind());
 }
 
-// It would wait for ever, and no command would be taken any more.
-TEST_F(SlowApplication, NeverWaitsForRoomForAnAnswerThatIsLongerThanTheRingTakes) {
+// Such a response would be deferred forever and block all further commands.
+TEST_F(SlowApplication, ResponseLargerThanRingIsDroppedNotDeferred) {
   const std::string payload(1500, 'x');
   const events::QueryResponse response{.request_id = 7, .from = {}, .payload = as_bytes(payload)};
   ASSERT_FALSE(reporter_.ever_takes(response));
@@ -127,7 +127,7 @@ TEST_F(SlowApplication, NeverWaitsForRoomForAnAnswerThatIsLongerThanTheRingTakes
   EXPECT_FALSE(reporter_.behind());
 }
 
-TEST_F(SlowApplication, LosesWhatOthersSayToAQueryBeforeItsEnd) {
+TEST_F(SlowApplication, DropsExcessQueryResponsesButDeliversQueryDone) {
   const std::string payload(100, 'x');
   const events::QueryResponse response{.request_id = 7, .from = {}, .payload = as_bytes(payload)};
   std::size_t kept = 0;
@@ -142,7 +142,7 @@ TEST_F(SlowApplication, LosesWhatOthersSayToAQueryBeforeItsEnd) {
     flush();
   }
   EXPECT_EQ(responses, kept);
-  EXPECT_EQ(ends, 1u) << "and it comes last";
+  EXPECT_EQ(ends, 1u) << "QueryDone must arrive last";
 }
 
 TEST_F(SlowApplication, LosesTracesBeforeMembers) {
@@ -151,10 +151,10 @@ TEST_F(SlowApplication, LosesTracesBeforeMembers) {
   }
   EXPECT_GT(counters_.traces_lost, 0u);
   report(0, MemberEventKind::join);
-  EXPECT_FALSE(reporter_.pending(slots_[0])) << "there was room left for it";
+  EXPECT_FALSE(reporter_.pending(slots_[0])) << "traces must leave space for member events";
 }
 
-TEST_F(SlowApplication, HearsOnlyTheTracesItWants) {
+TEST_F(SlowApplication, ReceivesOnlyEnabledTraces) {
   reporter_.want_traces(trace_bit(TraceKind::refuted));
   reporter_.trace(Instant{}, TraceKind::probe, {.name = "x"}, counters_);
   reporter_.trace(Instant{}, TraceKind::refuted, {.name = "y"}, counters_);
@@ -162,7 +162,7 @@ TEST_F(SlowApplication, HearsOnlyTheTracesItWants) {
   reader_.drain(
       10, [&](const Event& event) { seen.push_back(std::get<events::Trace>(event.what).kind); });
   EXPECT_EQ(seen, std::vector{TraceKind::refuted});
-  EXPECT_EQ(counters_.traces_lost, 0u) << "nobody wanted it";
+  EXPECT_EQ(counters_.traces_lost, 0u) << "disabled traces do not count as lost";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Which shard a message belongs to.
+// Tests of routing messages to shards.
 #include "core/node/route.h"
 
 #include <gtest/gtest.h>
@@ -56,7 +56,7 @@ class Routing : public testing::Test {
   ShardState node_;
 };
 
-TEST_F(Routing, FactsAndIntentsGoToTheOwnerOfTheirSubject) {
+TEST_F(Routing, UpdatesAndIntentsGoToOwnerOfSubject) {
   std::array<int, shards> owned{};
   for (int i = 0; i < 400; ++i) {
     const std::string name = "member" + std::to_string(i);
@@ -71,23 +71,23 @@ TEST_F(Routing, FactsAndIntentsGoToTheOwnerOfTheirSubject) {
   for (const int count : owned) EXPECT_NEAR(count, 100, 45);
 }
 
-TEST_F(Routing, AnAliveThatIsNotLaidOutAsGoDoesIsDecoded) {
+TEST_F(Routing, AliveWithNonCanonicalLayoutIsDecoded) {
   // {"Node": "x", "Incarnation": 1}, in this order.
   const ByteVector odd = from_hex("0482a44e6f6465a178ab496e6361726e6174696f6e01");
   EXPECT_EQ(route_of(node_, odd).owner, node_.buckets.owner(hash_name("x")));
 }
 
-TEST_F(Routing, AcksGoWhereTheirNumberSays) {
+TEST_F(Routing, AcksGoToShardInSequenceNumber) {
   for (std::uint32_t shard = 0; shard < shards; ++shard) {
     const SequenceNumber sequence{shard << 24 | 99};
     EXPECT_EQ(owner(Ack{.sequence = sequence, .payload = {}}), ShardId{std::uint8_t(shard)});
     EXPECT_EQ(owner(Nack{.sequence = sequence}), ShardId{std::uint8_t(shard)});
   }
   EXPECT_EQ(owner(Ack{.sequence = SequenceNumber{0xff00'0001}, .payload = {}}), node_.id)
-      << "no such shard: it stays, and nobody waits for it";
+      << "an ack for a nonexistent shard stays on this shard";
 }
 
-TEST_F(Routing, EventsGoToTheFrontAndTheRestStays) {
+TEST_F(Routing, EventsGoToShardZeroAndOtherMessagesStay) {
   EXPECT_EQ(owner_of_user(UserEvent{.time = LamportTime{1}, .name = "e", .payload = {}}),
             shard_zero);
   EXPECT_EQ(owner(Ping{.sequence = SequenceNumber{1}, .node = "me", .source = {}}), node_.id);
@@ -96,7 +96,7 @@ TEST_F(Routing, EventsGoToTheFrontAndTheRestStays) {
   }
 }
 
-TEST(TwoNames, InOneAliveMessageMakeNoRowInTheWrongShard) {
+TEST(ShardedRouting, AliveWithTwoNamesCreatesNoRowInWrongShard) {
   ShardedNode node(LoneNode::options_named("me"), 4);
   for (char first = 'a'; first < 'q'; ++first) {
     std::array<std::byte, 256> buffer;

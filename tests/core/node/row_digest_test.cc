@@ -1,4 +1,4 @@
-// Whatever happens to rows, the digest is the one that a fresh look at all rows gives.
+// Tests that the incrementally updated digest always equals one computed from all rows.
 #include "core/node/row_digest.h"
 
 #include <gtest/gtest.h>
@@ -45,7 +45,7 @@ class Digested : public testing::Test {
   ShardState node_;
 };
 
-TEST_F(Digested, StaysRightOverRandomHistories) {
+TEST_F(Digested, MatchesRecomputedDigestAfterRandomUpdates) {
   Rng rng(11);
   Instant now{};
   for (int step = 0; step < 4'000; ++step) {
@@ -88,13 +88,13 @@ TEST_F(Digested, StaysRightOverRandomHistories) {
   EXPECT_GT(node_.sync->digest.count(), 1u);
 }
 
-TEST_F(Digested, SuspicionChangesNothingAndDeathTakesTheRowOut) {
+TEST_F(Digested, SuspicionKeepsDigestAndDeathRemovesRow) {
   apply_alive(node_, Instant{}, Peer{.name = "a"}.alive(1), {});
   const Root alive = node_.sync->digest.root();
   apply_suspect(node_, Instant{}, suspect("a", 1, "x"));
   EXPECT_EQ(node_.sync->digest.root(), alive);
   apply_dead(node_, Instant{}, dead("a", 1, "x"), 0);
-  EXPECT_EQ(node_.sync->digest.count(), 1u) << "ourselves";
+  EXPECT_EQ(node_.sync->digest.count(), 1u) << "only the local member remains";
 }
 
 }  // namespace

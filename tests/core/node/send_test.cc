@@ -1,4 +1,4 @@
-// Packets as they leave (protocol/memberlist sections 4.3, 4.6, 14.1-14.3).
+// Tests of outgoing packets (protocol/memberlist sections 4.3, 4.6, 14.1-14.3).
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A node with far more to say than one packet holds.
+// Returns a node with far more queued gossip than fits in one packet.
 LoneNode talkative(EngineOptions options) {
   options.swim.gossip_bytes_per_second_max = 0;  // no surplus rounds
   options.swim.probe_interval = Duration::zero();
@@ -25,7 +25,7 @@ LoneNode talkative(EngineOptions options) {
   return node;
 }
 
-TEST(GossipPackets, FillTheBudgetAndKeepIt) {
+TEST(GossipPackets, FillButDoNotExceedSizeLimit) {
   for (const bool encrypted : {false, true}) {
     for (const std::string label : {"", "a-label"}) {
       EngineOptions options = LoneNode::options_named("me");
@@ -44,19 +44,19 @@ TEST(GossipPackets, FillTheBudgetAndKeepIt) {
       const std::vector<SentPacket> sent = node.take_packets();
       ASSERT_EQ(sent.size(), 3u) << "one tick, three members";
       for (const SentPacket& packet : sent) {
-        // The checksum is not in the budget, as in Go.
+        // As in Go, the checksum does not count toward the limit.
         EXPECT_LE(packet.bytes.size(), 1400u + 5u);
         EXPECT_GT(packet.bytes.size(), 1200u);
         EXPECT_LE(packet.messages.size(), compound_parts_max);
       }
-      // Without what encryption and the label add.
+      // gossip_bytes excludes encryption and label overhead.
       EXPECT_GT(node.stats().counters.gossip_bytes, 3u * 1100u);
       EXPECT_LE(node.stats().counters.gossip_bytes, 3u * 1400u);
     }
   }
 }
 
-TEST(GossipPackets, CarryAChecksumOnlyForPeersThatKnowIt) {
+TEST(GossipPackets, CarryChecksumOnlyForPeersThatSupportIt) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -74,7 +74,7 @@ TEST(GossipPackets, CarryAChecksumOnlyForPeersThatKnowIt) {
   }
 }
 
-TEST(Piggyback, AnAckTakesGossipAlong) {
+TEST(Piggyback, AckCarriesQueuedGossip) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "peer"}.alive(1));
   node.take_packets();
@@ -89,7 +89,8 @@ TEST(Piggyback, AnAckTakesGossipAlong) {
 TEST(Compression, IsUsedOnlyWhenItMakesThePacketSmaller) {
   EngineOptions options = LoneNode::options_named("me");
   options.compress = true;
-  EngineOptions without_coordinate = options;  // the first one has zeros that compress well
+  // the initial coordinate is mostly zeros and compresses well
+  EngineOptions without_coordinate = options;
   without_coordinate.serf.coordinates = false;
   LoneNode node(without_coordinate);
   node.advance(10ms);
@@ -104,7 +105,7 @@ TEST(Compression, IsUsedOnlyWhenItMakesThePacketSmaller) {
   EXPECT_EQ(large[0].bytes.at(5), std::byte{9}) << "compressed, inside the checksum";
 }
 
-TEST(GossipPackets, AreNotSpentOnABurstOfPingsFromOneAddress) {
+TEST(Piggyback, IsLimitedForBurstOfPingsFromOneAddress) {
   LoneNode node = talkative(LoneNode::options_named("me"));
   const auto acks_with_news = [&] {
     for (std::uint32_t i = 0; i < 20; ++i) {
@@ -114,7 +115,7 @@ TEST(GossipPackets, AreNotSpentOnABurstOfPingsFromOneAddress) {
         node.take_packets(), [](const SentPacket& packet) { return packet.messages.size() > 1; });
   };
   EXPECT_EQ(acks_with_news(), 2);
-  node.receive_message(suspect("me", 1, "somebody"));
+  node.receive_message(suspect("me", 1, "accuser"));
   EXPECT_EQ(acks_with_news(), 1) << "for the refutation";
   node.advance(10ms);
   EXPECT_EQ(acks_with_news(), 2);

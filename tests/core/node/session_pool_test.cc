@@ -1,4 +1,4 @@
-// The pool of stream sessions.
+// Tests of the stream session pool.
 #include "core/node/session_pool.h"
 
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 namespace starling::test {
 namespace {
 
-TEST(Sessions, AreLentAndTakenBack) {
+TEST(Sessions, AcquireAndReleaseReuseSessionsAndBuffers) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);
   Cipher cipher(options.keyring);
@@ -17,7 +17,7 @@ TEST(Sessions, AreLentAndTakenBack) {
   Sessions sessions(memory.arena(), options, policy, cipher);
   EXPECT_LE(memory.arena().used(), Sessions::footprint(options) + 64);
 
-  EXPECT_TRUE(sessions.made().empty()) << "none before it is wanted";
+  EXPECT_TRUE(sessions.made().empty()) << "sessions are constructed on first use";
   std::vector<Session*> taken;
   while (Session* session = sessions.acquire(Session::Kind::inbound)) {
     session->id = StreamId{static_cast<std::uint32_t>(taken.size()) | stream_accepted_bit};
@@ -32,14 +32,14 @@ TEST(Sessions, AreLentAndTakenBack) {
   for (Session* session : taken) images += sessions.lend_local_state(*session).empty() ? 0 : 1;
   EXPECT_EQ(images, Sessions::local_states_max);
   sessions.release(*taken[0]);
-  EXPECT_EQ(sessions.find(taken[0]->id), nullptr) << "it has ended";
+  EXPECT_EQ(sessions.find(taken[0]->id), nullptr) << "the stream has ended";
   Session* again = sessions.acquire(Session::Kind::push_pull);
   ASSERT_EQ(again, taken[0]);
-  EXPECT_FALSE(sessions.lend_local_state(*again).empty()) << "its image came back with it";
+  EXPECT_FALSE(sessions.lend_local_state(*again).empty()) << "release() returned its buffer";
   EXPECT_EQ(sessions.used(), options.capacity.streams_max);
 }
 
-TEST(Sessions, CountWhoWaitsFromWhere) {
+TEST(Sessions, CountsWaitingStreamsPerSource) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);
   Cipher cipher(options.keyring);
@@ -64,7 +64,7 @@ TEST(Sessions, CountWhoWaitsFromWhere) {
   EXPECT_EQ(sessions.waiting(one), 0u);
 }
 
-TEST(Sessions, DialledIdsNeverLookAccepted) {
+TEST(Sessions, DialedIdsNeverHaveAcceptedBit) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);
   Cipher cipher(options.keyring);

@@ -1,4 +1,4 @@
-// Mail between the shards of a node.
+// Tests of the queues between the shards of a node.
 #include "core/node/shard_queues.h"
 
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t ring_bytes = 1u << 16;
 
-TEST(ShardMessage, ArrivesAsItWasSent) {
+TEST(ShardMessage, ArrivesUnchanged) {
   ArenaBlock memory(shard_queues_footprint(3, ring_bytes));
   std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 3, ring_bytes);
   const shard_messages::Host sent{.id = HostedId{77},
@@ -42,7 +42,7 @@ TEST(ShardMessage, ArrivesAsItWasSent) {
   EXPECT_FALSE(boxes[0].waiting());
 }
 
-TEST(ShardMessage, ABundleKeepsItsMessagesAndWhomTheyAreAbout) {
+TEST(ShardMessage, BatchPreservesMessagesAndSubjects) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
   std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
   const Endpoint from{IpAddress::v4(10, 1, 2, 3), 7946};
@@ -69,7 +69,7 @@ TEST(ShardMessage, ABundleKeepsItsMessagesAndWhomTheyAreAbout) {
   EXPECT_EQ(shard_messages, 1u);
 }
 
-TEST(ShardMessage, AFullRingLosesABundleAsAWhole) {
+TEST(ShardMessage, FullRingDropsWholeBatch) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
   std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
   const std::string body(5'000, 'x');
@@ -87,7 +87,7 @@ TEST(ShardMessage, AFullRingLosesABundleAsAWhole) {
   EXPECT_EQ(arrived, sent);
 }
 
-TEST(ShardMessage, AFullRingLosesFactsAndStillTakesCommands) {
+TEST(ShardMessage, FullRingDropsLowPriorityMessagesButAcceptsCommands) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
   std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
   const std::string body(500, 'x');
@@ -98,14 +98,14 @@ TEST(ShardMessage, AFullRingLosesFactsAndStillTakesCommands) {
   EXPECT_FALSE(boxes[0].roomy());
   EXPECT_FALSE(boxes[0].send(ShardId{1}, shard_messages::Gossip{.body = as_bytes(body)}));
   EXPECT_TRUE(boxes[0].send(ShardId{1}, shard_messages::Command{.record = as_bytes(body)}));
-  EXPECT_TRUE(boxes[1].drain(10, [](ShardId, const ShardMessage&) {})) << "there is more";
+  EXPECT_TRUE(boxes[1].drain(10, [](ShardId, const ShardMessage&) {})) << "more records remain";
   while (boxes[1].drain(10, [](ShardId, const ShardMessage&) {})) {
   }
   EXPECT_TRUE(boxes[0].roomy());
   EXPECT_TRUE(boxes[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)}));
 }
 
-TEST(ShardMessage, ARecordLargerThanTheRingIsRefused) {
+TEST(ShardMessage, RejectsRecordLargerThanRing) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
   std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
   const std::string body(ring_bytes, 'x');

@@ -1,4 +1,4 @@
-// What shard 0 wants of the others arrives, though mail is lost.
+// Tests that requests from shard 0 complete even if shard messages are dropped.
 #include "core/node/shard_requests.h"
 
 #include <gtest/gtest.h>
@@ -12,15 +12,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(OtherShards, AreVisitedOnceEachInOrder) {
+TEST(ShardRequests, ForEachShardVisitsEachOnceInOrder) {
   std::vector<ShardId> visited;
   for_each_shard(bit_of(ShardId{0}) | bit_of(ShardId{5}) | bit_of(ShardId{31}),
                  [&](ShardId shard) { visited.push_back(shard); });
   EXPECT_EQ(visited, (std::vector{ShardId{0}, ShardId{5}, ShardId{31}}));
-  for_each_shard(0, [](ShardId) { ADD_FAILURE() << "none was named"; });
+  for_each_shard(0, [](ShardId) { ADD_FAILURE() << "the mask is empty"; });
 }
 
-// A peer wants our state.
+// Simulates an inbound push/pull request.
 void want_state(HandNode& node, std::uint32_t number) {
   const StreamId id{stream_accepted_bit | number};
   std::array<std::byte, 64> buffer;
@@ -34,7 +34,7 @@ void want_state(HandNode& node, std::uint32_t number) {
       {.kind = StreamEvent::Kind::readable, .stream = id, .peer = {}, .bytes = request.written()});
 }
 
-// True when it gets it.
+// Returns true if the node responds to a push/pull request.
 bool answers_push_pull(HandNode& node, std::uint32_t number) {
   const std::size_t before = node.stream_ops(StreamOp::Kind::write);
   want_state(node, number);
@@ -43,8 +43,8 @@ bool answers_push_pull(HandNode& node, std::uint32_t number) {
   return node.stream_ops(StreamOp::Kind::write) > before;
 }
 
-// The other shard's mail is full of what must get through while shard 0 stands still.
-TEST(Requests, AStateIsGatheredThoughAnAnswerWasLost) {
+// While shard 0 is stalled, shard 1 fills its ring with high-priority messages.
+TEST(ShardRequests, LocalStateIsGatheredAfterLostResponse) {
   EngineOptions options = LoneNode::options_named("me");
   options.shards = 2;
   options.capacity.members_max = 4'096;
@@ -52,7 +52,7 @@ TEST(Requests, AStateIsGatheredThoughAnAnswerWasLost) {
   options.swim.probe_interval = 100ms;
   options.swim.probe_timeout = 50ms;
   options.swim.suspicion_mult = 10;
-  options.swim.suspicion_max_timeout_mult = 100'000;  // nobody dies of it
+  options.swim.suspicion_max_timeout_mult = 100'000;  // suspicions never expire
   options.swim.push_pull_interval = Duration::zero();
   options.swim.gossip_interval = Duration::zero();
   HandNode node(options);
@@ -62,19 +62,19 @@ TEST(Requests, AStateIsGatheredThoughAnAnswerWasLost) {
   }
   node.turn_all(10);
   node.drain();
-  ASSERT_TRUE(answers_push_pull(node, 1)) << "at rest";
+  ASSERT_TRUE(answers_push_pull(node, 1)) << "before the ring is full";
   ASSERT_EQ(node.stats().counters.shard_messages_dropped, 0u);
-  // Nobody answers its probes, and each asks shard 0 for a ping over a stream.
+  // All probes fail, and each one requests a TCP fallback ping from shard 0.
   for (int i = 0; i < 40'000; ++i) {
     node.pass(20ms);
-    node.turn(1);
+    node.poll(1);
     node.drain();
   }
   want_state(node, 2);
-  node.turn(1);
+  node.poll(1);
   node.turn_all(500);
   node.drain();
-  EXPECT_GT(node.stats().counters.shard_messages_dropped, 0u) << "or the test shows nothing";
+  EXPECT_GT(node.stats().counters.shard_messages_dropped, 0u) << "the test must cause drops";
   node.pass(60s);
   node.turn_all(500);
   node.drain();

@@ -1,4 +1,4 @@
-// The memory of a shard is what its footprint says.
+// Tests of ShardState: footprint, clocks, nonces and sequence numbers.
 #include "core/node/shard_state.h"
 
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 namespace starling::test {
 namespace {
 
-TEST(NodeFootprint, IsExactlyWhatItTakes) {
+TEST(ShardState, FootprintMatchesArenaUsage) {
   for (const std::uint32_t members : {1u, 64u, 16'384u, 1'000'000u}) {
     EngineOptions options = LoneNode::options_named("me");
     options.capacity.members_max = members;
@@ -26,7 +26,7 @@ TEST(NodeFootprint, IsExactlyWhatItTakes) {
   }
 }
 
-TEST(NodeClocks, StartAtOneOrBeyondWhatWasSeenBefore) {
+TEST(ShardState, ClocksStartAtOneOrAfterRestoredTime) {
   EngineOptions options = LoneNode::options_named("me");
   EXPECT_EQ(LoneNode(options).stats().member_time, 1u);
   options.serf.member_clock = LamportTime{7};
@@ -38,9 +38,9 @@ TEST(NodeClocks, StartAtOneOrBeyondWhatWasSeenBefore) {
   EXPECT_EQ(restored.stats().query_time, 10u);
 }
 
-// In a cluster whose clocks were pushed far ahead a node that starts again must not begin at 1: it
-// would take the events of its earlier life for new ones.
-TEST(NodeClocks, AreRestoredHoweverFarTheyAre) {
+// If the cluster's clocks are far ahead, a restarted node must not start at 1. It would treat the
+// events of its previous run as new.
+TEST(ShardState, RestoresVeryLargeClocks) {
   constexpr LamportTime far{std::uint64_t{1} << 40};
   EngineOptions options = LoneNode::options_named("me");
   options.serf.member_clock = options.serf.event_clock = options.serf.query_clock = far;
@@ -50,10 +50,10 @@ TEST(NodeClocks, AreRestoredHoweverFarTheyAre) {
   EXPECT_EQ(restored.stats().event_time, to_number(far) + 1);
   EXPECT_EQ(restored.stats().query_time, to_number(far) + 1);
   restored.receive(user_datagram(UserEvent{.time = far, .name = "deploy", .payload = {}}));
-  EXPECT_EQ(restored.stats().counters.user_events, 0u) << "its earlier life has seen it";
+  EXPECT_EQ(restored.stats().counters.user_events, 0u) << "the previous run already delivered it";
 }
 
-// The nonces of 20 packets that a node with a key answers with.
+// Returns the nonces of 20 acks sent by a node with an encryption key.
 std::set<std::string> nonces_of(EngineOptions options) {
   std::array<std::byte, 16> key{};
   EXPECT_TRUE(options.keyring.add(*AesKey::from(key)));
@@ -72,17 +72,17 @@ std::set<std::string> nonces_of(EngineOptions options) {
   return nonces;
 }
 
-TEST(NodeNonces, AreNeverTheSameForTwoStarts) {
+TEST(ShardState, NoncesDependOnEntropyNotSeed) {
   EngineOptions options = LoneNode::options_named("a");
   const std::set<std::string> first = nonces_of(options);
-  EXPECT_EQ(nonces_of(options), first) << "a simulated run can be repeated";
+  EXPECT_EQ(nonces_of(options), first) << "simulated runs must be reproducible";
   options.seed += 1;
-  EXPECT_EQ(nonces_of(options), first) << "the seed has no part in it";
+  EXPECT_EQ(nonces_of(options), first) << "the seed must not affect nonces";
   options.entropy[31] ^= std::byte{1};
   for (const std::string& nonce : nonces_of(options)) EXPECT_FALSE(first.contains(nonce));
 }
 
-TEST(NodeOptions, KeepNoKeyThatMayBeRemovedLater) {
+TEST(ShardState, StoredOptionsContainNoKeys) {
   EngineOptions options = LoneNode::options_named("me");
   std::array<std::byte, 16> key{};
   ASSERT_TRUE(options.keyring.add(*AesKey::from(key)));
@@ -93,7 +93,7 @@ TEST(NodeOptions, KeepNoKeyThatMayBeRemovedLater) {
   EXPECT_TRUE(node.cipher.enabled());
 }
 
-TEST(NodeSequences, CarryTheShardAndNeverBecomeZero) {
+TEST(ShardState, SequenceNumberWrapsWithinShardAndSkipsZero) {
   EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(ShardState::footprint(options) + (1 << 20));
   auto [writer, reader] = make_ring(memory.arena(), 4096);

@@ -1,4 +1,4 @@
-// Cells are let go when they cost more than they are worth, and are there when they are wanted.
+// Tests that coded symbols are dropped while unused and rebuilt on demand.
 #include "core/node/sync_cells.h"
 
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@ namespace {
 
 class CellsOfPair : public testing::TestWithParam<std::uint32_t> {
  protected:
-  // Both nodes come to know so many members, one after the other, without asking each other.
+  // Returns two nodes that have each learned `members` members independently.
   static NodePair both_know(std::uint32_t members) {
     NodePair pair({.shards_a = GetParam(), .shards_b = GetParam(), .strangers_answer = true});
     NodePair::teach(pair.a, 0, members);
@@ -19,9 +19,9 @@ class CellsOfPair : public testing::TestWithParam<std::uint32_t> {
   }
 };
 
-// Far more changes than cells are kept for. Ten rows differ; without cells the peers would send
-// each other all rows of ten buckets and of their neighbours, or whole tables.
-TEST_P(CellsOfPair, AreThereForAnExchangeAfterManyChanges) {
+// There are enough changes for the symbols to be dropped. Ten rows differ. Without symbols, the
+// peers would exchange all rows of ten buckets and their neighbors, or their whole tables.
+TEST_P(CellsOfPair, AreRebuiltForExchangeAfterManyChanges) {
   NodePair pair = both_know(7'000);
   NodePair::teach(pair.a, 0, 10, 7);
   ASSERT_FALSE(pair.equal());
@@ -32,7 +32,7 @@ TEST_P(CellsOfPair, AreThereForAnExchangeAfterManyChanges) {
 
 INSTANTIATE_TEST_SUITE_P(Shards, CellsOfPair, testing::Values(1u, 2u));
 
-// What the node itself does with them.
+// Tests on a single ShardState.
 class LoneCells : public testing::Test {
  protected:
   LoneCells()
@@ -48,7 +48,7 @@ class LoneCells : public testing::Test {
   ShardState node_;
 };
 
-TEST_F(LoneCells, ComeWhenWantedAndGoAfterManyChangesUnlessSomebodyReadsThem) {
+TEST_F(LoneCells, AreBuiltOnDemandAndDroppedAfterManyUnreadChanges) {
   EXPECT_EQ(held(), 0u);
   EXPECT_TRUE(cells_ready(node_, Instant{}));
   EXPECT_GT(held(), 0u);

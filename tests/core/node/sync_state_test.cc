@@ -1,4 +1,4 @@
-// When digests are kept, and with how much memory.
+// Tests of when digests are enabled and how much memory they use.
 #include "core/node/sync_state.h"
 
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 namespace starling::test {
 namespace {
 
-TEST(SyncState, IsForOrdinaryDatagrams) {
+TEST(SyncState, RequiresDigestsOptionAndLargeEnoughDatagrams) {
   EngineOptions options = LoneNode::options_named("me");
   EXPECT_TRUE(SyncState::possible(options));
   options.swim.digests = false;
@@ -19,7 +19,7 @@ TEST(SyncState, IsForOrdinaryDatagrams) {
   EXPECT_FALSE(SyncState::possible(options));
 }
 
-TEST(SyncState, TakesWhatItsFootprintSays) {
+TEST(SyncState, FootprintMatchesArenaUsage) {
   for (const std::uint32_t members : {1u, 16'384u, 1'000'000u}) {
     EngineOptions options = LoneNode::options_named("me");
     options.capacity.members_max = members;
@@ -31,8 +31,8 @@ TEST(SyncState, TakesWhatItsFootprintSays) {
   }
 }
 
-// Cells of shards are added, so each shard has as many as one shard with all members would.
-TEST(SyncState, ShardsHaveAsManyCellsAsTheNodeNeeds) {
+// The symbols of all shards are summed, so each shard needs as many as one shard with all members.
+TEST(SyncState, EachShardHasSymbolsForWholeNode) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 1'000'000;
   const std::size_t alone = SyncState::footprint(options);
@@ -41,7 +41,7 @@ TEST(SyncState, ShardsHaveAsManyCellsAsTheNodeNeeds) {
   EXPECT_EQ(SyncState::footprint(options), alone);
 }
 
-TEST(SyncState, LeavesRoomForWhatWrapsAMessage) {
+TEST(SyncState, LeavesSpaceForEnvelope) {
   EngineOptions options = LoneNode::options_named("me");
   options.label = std::string(200, 'l');
   EXPECT_LE(SyncState::space(options) + 200 + 29, options.swim.udp_buffer_bytes);

@@ -1,5 +1,5 @@
-// Which news is urgent (core/node/urgent_queue.h); what follows is
-// tests/core/rounds/urgent_test.cc.
+// Tests of which updates are urgent (core/node/urgent_queue.h). tests/core/rounds/urgent_test.cc
+// covers how they are sent.
 #include "core/node/urgent_queue.h"
 
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Whether the node says something in the turn in which it hears this.
+// Whether the node sends a packet in the same poll in which it receives `message`.
 template <class Message>
 bool at_once(const Message& message) {
   LoneNode node = quiet_node();
@@ -24,10 +24,10 @@ bool at_once(const Message& message) {
   return !node.take_packets().empty();
 }
 
-TEST(Urgent, DeathsAndTheWordAgainstThem) {
+TEST(UrgentQueue, OnlyDeathsAndTheirRefutationsAreUrgent) {
   EXPECT_TRUE(at_once(dead("a", 1, "b")));
   EXPECT_TRUE(at_once(dead("me", 1, "b")));
-  EXPECT_FALSE(at_once(dead("a", 1, "a"))) << "it has left";
+  EXPECT_FALSE(at_once(dead("a", 1, "a"))) << "a graceful leave";
   EXPECT_FALSE(at_once(suspect("a", 1, "b")));
   EXPECT_FALSE(at_once(suspect("me", 1, "b")));
 }

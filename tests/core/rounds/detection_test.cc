@@ -1,5 +1,5 @@
-// Detection times among peers whose answers take as long as the test says, or never come: watching,
-// quorum_probes, comebacks and fallen hosts together (core/rounds/heartbeat.h).
+// Tests heartbeats, quorum probes, flap damping and host failure together
+// (core/rounds/heartbeat.h), among simulated peers whose acks each test delays or drops.
 #include <gtest/gtest.h>
 
 #include <functional>
@@ -32,7 +32,8 @@ EngineOptions quiet_options() {
   return options;
 }
 
-// Peers p0, p1, ... at hosts 10, 11, ...; each answer comes after a delay, or never (nullopt).
+// Simulates peers p0, p1, ... at hosts 10, 11, ... Each ack arrives after a delay, or never
+// (nullopt).
 struct World {
   using Delay = std::function<std::optional<Duration>(int peer)>;
   using Relay = std::function<std::optional<Duration>(int voter, int accused)>;
@@ -92,7 +93,7 @@ struct World {
       }
     }
   }
-  // Only these do not answer.
+  // Makes exactly these peers unresponsive.
   void silent(std::set<int> who) {
     direct = [who](int peer) { return who.contains(peer) ? std::nullopt : std::optional(0ms); };
     relay = [who](int voter, int accused) {
@@ -109,8 +110,8 @@ struct World {
   std::uint32_t own_alive = 0, left_with = 0, suspected_with = 0, deaths_told = 0;
 };
 
-// The usual course of a death: another watcher is first, while our jury still sits.
-TEST(Detection, WatchingGoesOnAfterSomebodyElsesVerdict) {
+// The usual case: another observer declares the death while the local quorum probe is running.
+TEST(Detection, HeartbeatsResumeAfterDeathDeclaredByAnotherObserver) {
   LoneNode node(quiet_options());
   World world(node, 20, "1s");
   world.run(3s);
@@ -131,8 +132,8 @@ TEST(Detection, WatchingGoesOnAfterSomebodyElsesVerdict) {
   EXPECT_TRUE(world.failed.contains("p0"));
 }
 
-// Jurors far away, the accused near, only our way to it is broken.
-TEST(Detection, DistantJurorsCondemnNobodyWhomTheyReach) {
+// The voters are distant, the target is close, and only the direct path to the target is broken.
+TEST(Detection, MemberReachedByDistantVotersDoesNotFail) {
   for (const Duration trip : {100ms, 150ms, 170ms, 200ms, 240ms}) {
     LoneNode node(quiet_options());
     World world(node, 20, "", "1s");
@@ -148,8 +149,8 @@ TEST(Detection, DistantJurorsCondemnNobodyWhomTheyReach) {
   }
 }
 
-// Two members; every second ping is answered.
-TEST(Detection, OfTwoMembersOneThatAnswersHalfOfThePingsHasNotFailed) {
+// The only peer acks about half of the pings.
+TEST(Detection, OnlyPeerWithFiftyPercentLossDoesNotFail) {
   LoneNode node(quiet_options());
   World world(node, 1, "1s");
   world.run(3s);
@@ -159,12 +160,12 @@ TEST(Detection, OfTwoMembersOneThatAnswersHalfOfThePingsHasNotFailed) {
     return (state >> 24) % 2 == 0 ? std::optional(1ms) : std::nullopt;
   };
   world.run(60s);
-  // SWIM, which hears no refutation here, may find otherwise.
+  // SWIM may still declare the peer dead, because this test sends no refutations.
   EXPECT_EQ(node.stats().counters.heartbeat_failures, 0u);
 }
 
-// Dead for five minutes, back, and dead again.
-TEST(Detection, WhoReturnsAfterMinutesIsWatchedAtOnce) {
+// Four members are dead for five minutes, return, and die again.
+TEST(Detection, HeartbeatsResumePromptlyAfterLongOutage) {
   LoneNode node(quiet_options());
   World world(node, 20, "1s");
   world.run(3s);
@@ -180,8 +181,7 @@ TEST(Detection, WhoReturnsAfterMinutesIsWatchedAtOnce) {
   EXPECT_EQ(world.failed.size(), 4u);
 }
 
-// A shorter time counts from when it is told.
-TEST(Detection, AShorterTimeCountsAtOnce) {
+TEST(Detection, ShorterDetectionTimeAppliesImmediately) {
   LoneNode node(quiet_options());
   World world(node, 20, "1m");
   world.run(30s);
@@ -192,8 +192,8 @@ TEST(Detection, AShorterTimeCountsAtOnce) {
   EXPECT_EQ(world.failed.size(), 4u);
 }
 
-// A stranger without a key: an address that is not his, and answers in its name.
-TEST(Detection, AStrangerDoesNotTurnUsOnSomebody) {
+// An untrusted sender in an unencrypted cluster announces a victim's address and forges its acks.
+TEST(Detection, ForgedMemberCausesBoundedTrafficToVictim) {
   LoneNode node(quiet_options());
   World world(node, 20, "");
   world.run(3s);
@@ -213,12 +213,12 @@ TEST(Detection, AStrangerDoesNotTurnUsOnSomebody) {
     world.run(1s);
   }
   const int at_victim = world.packets[89] + world.relayed[89];
-  EXPECT_LE(at_victim, 10 * sent) << sent << " from the stranger; to the victim "
-                                  << world.packets[89] << " and by others " << world.relayed[89];
+  EXPECT_LE(at_victim, 10 * sent) << sent << " forged packets; sent to the victim directly: "
+                                  << world.packets[89] << ", through voters: " << world.relayed[89];
 }
 
-// Called dead twice, then leaves, while others are asked.
-TEST(Detection, WhoHasLeftDoesNotComeBack) {
+// The member is declared dead twice, then leaves while the reachability check is running.
+TEST(Detection, NoRefutationAfterLeaveDuringFlapDamping) {
   EngineOptions options = quiet_options();
   const ByteVector meta = meta_of("5s");
   options.meta = as_text(meta);
@@ -232,11 +232,11 @@ TEST(Detection, WhoHasLeftDoesNotComeBack) {
   node.command({.request_id = 9, .what = commands::Leave{}});
   world.run(3s);
   EXPECT_GT(world.left_with, 0u);
-  EXPECT_LE(world.own_alive, world.left_with) << "alive again after the leave";
+  EXPECT_LE(world.own_alive, world.left_with) << "refuted after leaving";
 }
 
-// The same, and its engine lets go of it.
-TEST(Detection, WhoIsAbandonedMeanwhileIsNotRefutedFor) {
+// The member is declared dead twice, then abandoned while the reachability check is running.
+TEST(Detection, NoRefutationAfterAbandonDuringFlapDamping) {
   EngineOptions options = quiet_options();
   const ByteVector meta = meta_of("5s");
   options.meta = as_text(meta);
@@ -254,14 +254,14 @@ TEST(Detection, WhoIsAbandonedMeanwhileIsNotRefutedFor) {
   EXPECT_EQ(world.own_alive, refuted_with);
 }
 
-// Two members at one address: one wants to be missed soon, the other says nothing.
-TEST(Detection, WhoSaysNothingIsNotMissedSoonerForTheSakeOfItsNeighbour) {
+// Four members share an address, but only p0 has a short detection time.
+TEST(Detection, ShortDetectionTimeDoesNotApplyToOthersAtSameAddress) {
   LoneNode node(quiet_options());
   World world(node, 20, "", "50ms");
   node.receive_message(Peer{.name = "neighbour", .host = 10}.alive(1));
   const ByteVector patient = meta_of("1m");
   node.receive_message(Peer{.name = "patient", .host = 10}.alive(1, patient));
-  const ByteVector dry_run = meta_of("1s,trial");
+  const ByteVector dry_run = meta_of("1s,dry-run");
   node.receive_message(Peer{.name = "trial", .host = 10}.alive(1, dry_run));
   world.run(5s);
   world.silent({0});
@@ -274,14 +274,14 @@ TEST(Detection, WhoSaysNothingIsNotMissedSoonerForTheSakeOfItsNeighbour) {
   }
 }
 
-// Members whose watchers die with them, in a cluster of starlings.
-TEST(Detection, WhoseWatchersDieWithItIsFoundByTheNext) {
+// Four adjacent starling peers on the hash ring die together, so some lose their observers.
+TEST(Detection, NextObserverTakesOverWhenObserversAlsoFail) {
   LoneNode node(quiet_options());
   World world(node, 0, "");
   const VersionNumbers versions =
       write_versions({.abilities = std::uint8_t{ability_extensions | ability_heartbeats}});
   const ByteVector meta = meta_of("1s");
-  std::map<std::uint64_t, int> order;  // by distance behind us
+  std::map<std::uint64_t, int> order;  // by ring distance from this node
   for (int i = 0; i < 40; ++i) {
     const Peer peer = World::peer(i);
     Alive alive = peer.alive(1, meta);
@@ -307,8 +307,7 @@ TEST(Detection, WhoseWatchersDieWithItIsFoundByTheNext) {
   }
 }
 
-// Returns from death are urgent.
-TEST(Detection, AReturnIsUrgentHoweverLongItTook) {
+TEST(Detection, RecoveryIsUrgentRegardlessOfDowntime) {
   for (const Duration away : {10s, 60s}) {
     LoneNode node(quiet_options());
     World world(node, 20, "1s");
@@ -323,9 +322,10 @@ TEST(Detection, AReturnIsUrgentHoweverLongItTook) {
   }
 }
 
-// Who was cut off for long takes everybody for dead and gossips to nobody: only the ack of the ping
-// that comes with the accusation can say that he is back, whichever shard it reaches.
-TEST(Detection, TheAckTellsTheAccuserOfTheRefutation) {
+// After a long isolation, a node has marked all peers dead and has no gossip targets. Its
+// refutation can only travel with the ack to the ping that accompanied the dead message. This must
+// work on every shard.
+TEST(Detection, AckCarriesRefutationToAccuser) {
   const Endpoint accuser = World::peer(5).endpoint();
   for (const std::uint32_t shards : {1U, 4U}) {
     for (std::size_t shard = 0; shard < shards; ++shard) {
@@ -354,8 +354,8 @@ TEST(Detection, TheAckTellsTheAccuserOfTheRefutation) {
   }
 }
 
-// And the accusation's ping has to leave room for it.
-TEST(Detection, WhoHasFailedIsAskedForMoreThanAnAck) {
+// The ping to a failed member must not be brief, because the ack must carry the refutation.
+TEST(Detection, FailedMemberReceivesNoBriefPings) {
   LoneNode node(quiet_options());
   World world(node, 20, "1s");
   world.run(3s);
@@ -367,7 +367,7 @@ TEST(Detection, WhoHasFailedIsAskedForMoreThanAnAck) {
   EXPECT_EQ(world.watched[0], 0) << "no brief pings";
 }
 
-TEST(Detection, AGatewayIsOneJurorAmongOthersHoweverManyItHosts) {
+TEST(Detection, GatewayCountsAsOneVoter) {
   EngineOptions options = quiet_options();
   options.capacity.members_max = 4'000;
   LoneNode node(options);
@@ -376,13 +376,13 @@ TEST(Detection, AGatewayIsOneJurorAmongOthersHoweverManyItHosts) {
     node.receive_message(Peer{.name = "guest" + std::to_string(i), .host = 17}.alive(1));
   }
   world.run(10s);
-  world.silent({0, 1, 2, 3, 4, 5, 6});  // we are cut off, with the gateway
+  world.silent({0, 1, 2, 3, 4, 5, 6});  // isolates this node together with the gateway
   world.run(3s);
   EXPECT_GT(node.stats().counters.quorum_probes, 0u);
   EXPECT_TRUE(world.failed.empty());
 }
 
-TEST(Detection, WhoseRefutationWasLostIsMadeToSpeakAgain) {
+TEST(Detection, LostRefutationTriggersSuspectWithHigherIncarnation) {
   LoneNode node(quiet_options());
   World world(node, 20, "1s");
   world.run(3s);
@@ -390,10 +390,10 @@ TEST(Detection, WhoseRefutationWasLostIsMadeToSpeakAgain) {
   world.run(2s);
   world.silent({});
   world.run(1500ms);
-  EXPECT_GE(world.suspected_with, 2u) << "it has refuted 1 already";
+  EXPECT_GE(world.suspected_with, 2u) << "the member has already refuted incarnation 1";
 }
 
-TEST(Detection, WhoIsCutOffTellsNobodyOfTheDeathsThatItSees) {
+TEST(Detection, IsolatedNodeDoesNotBroadcastDeaths) {
   LoneNode node(quiet_options());
   World world(node, 6, "1s");
   world.run(3s);
@@ -405,7 +405,7 @@ TEST(Detection, WhoIsCutOffTellsNobodyOfTheDeathsThatItSees) {
   EXPECT_EQ(world.deaths_told, 0u);
 }
 
-TEST(Detection, ABrokenWayIsTriedAgainAfterHundredsOfJuries) {
+TEST(Detection, BrokenPathIsStillPingedAfter256QuorumProbes) {
   LoneNode node(quiet_options());
   World world(node, 5, "", "32ms");
   world.run(3s);
@@ -417,13 +417,13 @@ TEST(Detection, ABrokenWayIsTriedAgainAfterHundredsOfJuries) {
   EXPECT_GT(world.watched[0], 0);
 }
 
-TEST(Detection, AShortGapBehindABrokenWayIsNoFailure) {
+TEST(Detection, ShortOutageBehindBrokenPathIsNotAFailure) {
   LoneNode node(quiet_options());
   World world(node, 20, "", "1s");
   world.run(3s);
   world.direct = [](int peer) { return peer == 0 ? std::nullopt : std::optional(0ms); };
   world.run(1500ms);
-  std::optional<Instant> gap;  // begins with the next jury
+  std::optional<Instant> gap;  // starts with the next quorum probe
   world.relay = [&](int, int) {
     if (!gap) gap = node.now();
     return node.now() - *gap < 450ms ? std::nullopt : std::optional(0ms);
@@ -432,7 +432,7 @@ TEST(Detection, AShortGapBehindABrokenWayIsNoFailure) {
   EXPECT_TRUE(gap && world.failed.empty());
 }
 
-TEST(Detection, NoJuryCondemnsAnIncarnationThatIsYoungerThanItself) {
+TEST(Detection, QuorumProbeDoesNotFailNewerIncarnation) {
   LoneNode node(quiet_options());
   World world(node, 20, "1s");
   world.run(3s);
@@ -443,7 +443,7 @@ TEST(Detection, NoJuryCondemnsAnIncarnationThatIsYoungerThanItself) {
   EXPECT_TRUE(world.failed.empty());
 }
 
-TEST(Detection, WhoWasNeverHeardHasHalfOfItsTimeToo) {
+TEST(Detection, MemberThatNeverAckedGetsHalfItsDetectionTime) {
   LoneNode node(quiet_options());
   World world(node, 20, "", "10s");
   world.silent({0});
@@ -452,7 +452,7 @@ TEST(Detection, WhoWasNeverHeardHasHalfOfItsTimeToo) {
   EXPECT_EQ(node.stats().counters.heartbeat_failures, 0u);
 }
 
-TEST(Detection, AHostThatReturnsIsShownOurTableForTheSakeOfItsGuests) {
+TEST(Detection, RecoveredStarlingPeerTriggersPushPull) {
   LoneNode node(quiet_options());
   World world(node, 20, "1s");
   world.run(3s);

@@ -1,4 +1,4 @@
-// For tests of a node among peers p0, p1, ... of which only some hear it.
+// Helpers for testing a node among peers p0, p1, ..., of which only some are reachable.
 #pragma once
 
 #include <chrono>
@@ -16,7 +16,7 @@ inline EngineOptions without_probes() {
   return options;
 }
 
-// Who hears.
+// Predicates that select the reachable peers.
 inline constexpr auto everybody = [](std::size_t) { return true; };
 inline constexpr auto nobody = [](std::size_t) { return false; };
 inline constexpr auto all_but_the_first = [](std::size_t peer) { return peer != 0; };

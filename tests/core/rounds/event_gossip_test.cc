@@ -1,4 +1,4 @@
-// Rounds of events among members of our kind.
+// Tests event gossip among starling peers (core/rounds/event_gossip.h).
 #include "core/rounds/event_gossip.h"
 
 #include <gtest/gtest.h>
@@ -25,7 +25,7 @@ Alive starling_peers(const std::string& name, const IpAddress& address, std::uin
           .versions = starling_versions};
 }
 
-// What went to whom.
+// The events, ids and cookies that the node sent, by destination.
 struct Said {
   std::map<Endpoint, int> events, ids;
   std::set<Endpoint> with_cookie;
@@ -54,7 +54,7 @@ template <class SomeNode>
 void meet(SomeNode& node, int count, auto&& receive) {
   for (int i = 0; i < count; ++i) {
     const IpAddress address = IpAddress::v4(10, 0, 1, static_cast<std::uint8_t>(i + 1));
-    receive(starling_peers("kin-" + std::to_string(i), address));
+    receive(starling_peers("peer-" + std::to_string(i), address));
   }
   node.advance(20s);
   node.take_packets();
@@ -65,17 +65,17 @@ LoneNode node_among(int count) {
   return node;
 }
 
-TEST(EventGossipTest, WhoSendsAnEventTellsItToAsManyAsReachEverybodyAtOnce) {
+TEST(EventGossipTest, OriginPushesEventOnceToFullFanout) {
   LoneNode node = node_among(99);
   node.command({.request_id = 1, .what = commands::UserEvent{.name = "deploy", .payload = {}}});
   const Said at_once = said(node);
   EXPECT_EQ(at_once.events.size(), event_fanout(100));
   node.advance(10s);
   const Said later = said(node);
-  EXPECT_TRUE(later.events.empty() && later.ids.empty()) << "and never again";
+  EXPECT_TRUE(later.events.empty() && later.ids.empty()) << "there is only one round";
 }
 
-TEST(EventGossipTest, WhoHearsOfAnEventTellsItsIdOnce) {
+TEST(EventGossipTest, ReceiverAnnouncesIdOnce) {
   LoneNode node = node_among(99);
   const ByteVector event =
       user_datagram(UserEvent{.time = LamportTime{1}, .name = "deploy", .payload = as_bytes("v1")});
@@ -101,7 +101,7 @@ TEST(EventGossipTest, FrequentEventsSharePackets) {
   EXPECT_LE(packets, 3 * event_fanout(100));
 }
 
-TEST(EventGossipTest, AMemberOfAnotherKindGetsAsManyCopiesAsAmongItsLike) {
+TEST(EventGossipTest, SerfPeerReceivesUsualNumberOfCopies) {
   LoneNode node = node_among(20);
   node.receive_message(Peer{.name = "serf", .host = 2}.alive(1));
   node.advance(20s);
@@ -114,15 +114,15 @@ TEST(EventGossipTest, AMemberOfAnotherKindGetsAsManyCopiesAsAmongItsLike) {
     node.advance(2s);
     const Said told = said(node);
     copies += told.events.contains(stranger) ? told.events.at(stranger) : 0;
-    EXPECT_LE(told.events.size(), 1u) << "nobody of our kind gets it this way";
-    EXPECT_FALSE(told.ids.contains(stranger)) << "it would not understand";
+    EXPECT_LE(told.events.size(), 1u) << "starling peers get no copy from the broadcast queue";
+    EXPECT_FALSE(told.ids.contains(stranger)) << "a Serf peer cannot decode IHAVE";
   }
-  // 4 * ceil(log10(22 + 1)) packets among 21 others.
+  // 4 * ceil(log10(22 + 1)) packets, spread over 21 peers.
   EXPECT_NEAR(copies, events * 8.0 / 21, 45);
 }
 
-// A packet to one of our kind may be empty; the next one is not.
-TEST(EventGossipTest, InASmallMixedClusterNoMemberOfAnotherKindIsLeftOut) {
+// An empty packet for a starling peer must not end the round before the Serf peer is served.
+TEST(EventGossipTest, SerfPeerInSmallMixedClusterReceivesEveryEvent) {
   LoneNode node = node_among(3);
   node.receive_message(Peer{.name = "serf", .host = 2}.alive(1));
   node.advance(20s);
@@ -135,7 +135,7 @@ TEST(EventGossipTest, InASmallMixedClusterNoMemberOfAnotherKindIsLeftOut) {
   }
 }
 
-TEST(EventGossipTest, OfManyEventsAtOnceMostAreToldByTheirIds) {
+TEST(EventGossipTest, BurstOfEventsIsMostlyAnnouncedById) {
   LoneNode node = node_among(99);
   const std::string payload(20, 'x');
   for (int i = 0; i < 60; ++i) {
@@ -152,7 +152,7 @@ TEST(EventGossipTest, OfManyEventsAtOnceMostAreToldByTheirIds) {
   EXPECT_GT(ids, events);
 }
 
-TEST(EventGossipTest, AMemberWithoutDigestsGossipsAsEver) {
+TEST(EventGossipTest, UsesMemberlistGossipWhenDigestsAreDisabled) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.swim.digests = false;
@@ -165,7 +165,7 @@ TEST(EventGossipTest, AMemberWithoutDigestsGossipsAsEver) {
   EXPECT_TRUE(told.ids.empty());
 }
 
-TEST(EventGossipTest, TheRuleOfAnEventTravelsWithIt) {
+TEST(EventGossipTest, ForwardedEventCarriesRuleAndHopCount) {
   LoneNode node = node_among(99);
   node.command(
       {.request_id = 1,
@@ -181,7 +181,7 @@ TEST(EventGossipTest, TheRuleOfAnEventTravelsWithIt) {
   const Bytes part = find_event_part(decoded->parts, EventPart::gossip);
   EXPECT_EQ(to_vector(part), (ByteVector{std::byte{3}, std::byte{5}, std::byte{0}, std::byte{1}}));
 
-  // Another passes the event itself on, one hop farther.
+  // The next node forwards the full event with the hop count incremented.
   LoneNode next = node_among(99);
   next.receive(event);
   std::size_t copies = 0;
@@ -197,21 +197,21 @@ TEST(EventGossipTest, TheRuleOfAnEventTravelsWithIt) {
   EXPECT_EQ(copies, event_fanout(100));
 }
 
-// An event with this rule, as another member tells it.
+// Returns a datagram that carries an event with this stop rule.
 ByteVector event_by(StopRule rule) {
   GossipPartBuffer buffer;
   return user_datagram(UserEvent{
       .time = LamportTime{1}, .name = "e", .payload = {}, .parts = gossip_part(rule, buffer)});
 }
 
-TEST(EventGossipTest, TheFirstCopyIsNoneThatWasHeardAgain) {
+TEST(EventGossipTest, FirstCopyDoesNotCountAsDuplicate) {
   LoneNode node = node_among(99);
   const ByteVector event = event_by({.kind = StopKind::saturate});
   node.receive(event);
   for (int again = 1; again <= 3; ++again) {
     said(node);
     node.advance(300ms);
-    EXPECT_FALSE(said(node).events.empty()) << "told " << again - 1 << " times more";
+    EXPECT_FALSE(said(node).events.empty()) << "stopped after " << again - 1 << " duplicates";
     node.receive(event);
   }
   said(node);
@@ -219,8 +219,8 @@ TEST(EventGossipTest, TheFirstCopyIsNoneThatWasHeardAgain) {
   EXPECT_TRUE(said(node).events.empty());
 }
 
-// For how many rounds a node shows its checksum, if so many of the three that see it say each time
-// that it is theirs, too, and the other answers are lost.
+// Returns the number of rounds in which a node sends its event checksum. In each round, `answers`
+// of the three targets reply that their checksum is equal, and the other replies are lost.
 std::uint32_t rounds_of_checksums(std::size_t answers) {
   LoneNode node = node_among(99);
   node.receive(event_by({.kind = StopKind::digest}));
@@ -245,13 +245,13 @@ std::uint32_t rounds_of_checksums(std::size_t answers) {
   return sums / 3;
 }
 
-TEST(EventGossipTest, AChecksumWhoseAnswerIsLostCountsNeitherWay) {
+TEST(EventGossipTest, RoundWithLostChecksumReplyIsNotIdle) {
   EXPECT_EQ(rounds_of_checksums(3), 3u);
-  EXPECT_EQ(rounds_of_checksums(2), stop_rounds(3, 100)) << "until all rules end";
+  EXPECT_EQ(rounds_of_checksums(2), stop_rounds(3, 100)) << "only the overall round limit applies";
 }
 
-// What members of Serf's kind never see must not make an event too large for them.
-TEST(EventGossipTest, TheRuleOfAnEventDoesNotCountTowardsItsSize) {
+// Serf ignores the stop rule, so the rule must not push an event over Serf's size limit.
+TEST(EventGossipTest, StopRuleDoesNotCountTowardEventSize) {
   LoneNode node = node_among(3);
   std::string payload(node.options().serf.user_event_bytes_max - 40, 'x');
   const auto send = [&](StopRule rule) {
@@ -267,7 +267,7 @@ TEST(EventGossipTest, TheRuleOfAnEventDoesNotCountTowardsItsSize) {
   EXPECT_TRUE(send({.kind = StopKind::hops, .limit = 9, .fanout = 9}));
 }
 
-TEST(EventGossipTest, AnEngineThatHostsManyHearsAThingOnce) {
+TEST(EventGossipTest, GatewayReceivesOneAnnouncement) {
   LoneNode node = quiet_node();
   const IpAddress gateway = IpAddress::v4(10, 0, 2, 1);
   for (int i = 0; i < 40; ++i)
@@ -279,13 +279,13 @@ TEST(EventGossipTest, AnEngineThatHostsManyHearsAThingOnce) {
   for (const auto& [to, ids] : told.ids) EXPECT_EQ(ids, 1) << to.address.bytes().size();
 }
 
-TEST(EventGossipTest, OfTheFrontShardGoToTheMembersOfAllShards) {
+TEST(EventGossipTest, RoundReachesMembersOfAllShards) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   ShardedNode node(options, 3);
   meet(node, 5, [&](const Alive& alive) { node.receive_message(0, alive); });
   node.command({.request_id = 1, .what = commands::UserEvent{.name = "deploy", .payload = {}}});
-  EXPECT_EQ(said(node).events.size(), 5u) << "everybody, in so small a cluster";
+  EXPECT_EQ(said(node).events.size(), 5u) << "the fan-out covers this small cluster";
   node.receive(1, user_datagram(UserEvent{.time = LamportTime{9}, .name = "other", .payload = {}}));
   node.advance(1s);
   const Said told = said(node);

@@ -1,4 +1,4 @@
-// Coming back: who is called dead again looks first (core/rounds/flap_damping.h).
+// Tests flap damping (core/rounds/flap_damping.h).
 #include "core/rounds/flap_damping.h"
 
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A node with a detection time among twenty others, of whose pings only some reach it.
+// A node with a detection time among twenty peers. Only some of their indirect pings reach it.
 class Returner {
  public:
   explicit Returner(std::string_view time = "1s") : node_(options(time)) {
@@ -23,13 +23,13 @@ class Returner {
     node_.take_packets();
   }
 
-  // The incarnation with which it refutes within `time`, 0: it does not. Every `reached`th question
-  // that others are asked leads to an answer; 0: none.
+  // Declares the node dead and runs for up to `time`. Returns the incarnation of the refutation, or
+  // 0 if there is none. One in `reached` indirect pings succeeds; 0 means that all fail.
   std::uint32_t called_dead(Duration time, unsigned reached) {
     node_.receive_message(dead("me", incarnation_, "p0"));
     return look(time, reached);
   }
-  // The same without an accusation.
+  // Like called_dead, but sends no dead message.
   std::uint32_t look(Duration time, unsigned reached) {
     std::uint32_t refuted = 0;
     for (const Instant end = node_.now() + time; node_.now() < end && refuted == 0;) {
@@ -86,37 +86,37 @@ class Returner {
   unsigned questions_ = 0;
 };
 
-TEST(FlapDamping, TheFirstTimeItRefutesAtOnce) {
+TEST(FlapDamping, RefutesFirstDeathImmediately) {
   Returner member;
   EXPECT_NE(member.called_dead(2ms, 0), 0U);
   EXPECT_EQ(member.asked, 0U);
 }
 
-TEST(FlapDamping, TheSecondTimeItRefutesAtOnceAndAsksWhetherItIsReached) {
+TEST(FlapDamping, RefutesSecondDeathImmediatelyAndChecksReachability) {
   Returner member;
   ASSERT_NE(member.called_dead(2ms, 0), 0U);
   ASSERT_NE(member.called_dead(2ms, 0), 0U);
   member.look(1s, 1);
   EXPECT_GE(member.asked, 16U);
-  EXPECT_NE(member.called_dead(2ms, 0), 0U) << "others reach it";
+  EXPECT_NE(member.called_dead(2ms, 0), 0U) << "the node is reachable";
 }
 
-TEST(FlapDamping, TheThirdTimeItWaitsForTheJuryThatSits) {
+TEST(FlapDamping, ThirdRefutationWaitsForRunningCheck) {
   Returner member;
   for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 1), 0U);
   EXPECT_EQ(member.called_dead(50ms, 1), 0U);
   EXPECT_NE(member.look(1s, 1), 0U);
 }
 
-TEST(FlapDamping, WhoIsHardlyReachedStaysAway) {
+TEST(FlapDamping, DoesNotRefuteWhileMostlyUnreachable) {
   Returner member;
   for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
   member.look(1s, 5);
-  EXPECT_EQ(member.called_dead(10s, 5), 0U) << "a fifth of the questions";
-  EXPECT_NE(member.called_dead(10s, 3), 0U) << "a third";
+  EXPECT_EQ(member.called_dead(10s, 5), 0U) << "1 in 5 pings succeeds";
+  EXPECT_NE(member.called_dead(10s, 3), 0U) << "1 in 3 pings succeeds";
 }
 
-TEST(FlapDamping, AfterAMinuteItSaysNoComeWhatMay) {
+TEST(FlapDamping, RefutesAfterOneMinuteEvenIfUnreachable) {
   Returner member;
   for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
   member.look(1s, 0);
@@ -124,14 +124,14 @@ TEST(FlapDamping, AfterAMinuteItSaysNoComeWhatMay) {
   EXPECT_NE(member.called_dead(20s, 0), 0U);
 }
 
-TEST(FlapDamping, AMinuteLaterAllIsForgiven) {
+TEST(FlapDamping, ResetsAfterOneMinuteWithoutDeath) {
   Returner member;
   ASSERT_NE(member.called_dead(2ms, 0), 0U);
   member.wait(61s);
   EXPECT_NE(member.called_dead(2ms, 0), 0U);
 }
 
-TEST(FlapDamping, WhoIsReachedAgainIsBackWithinSeconds) {
+TEST(FlapDamping, RefutesWithinSecondsOfBecomingReachable) {
   Returner member;
   for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
   member.look(1s, 0);
@@ -139,7 +139,7 @@ TEST(FlapDamping, WhoIsReachedAgainIsBackWithinSeconds) {
   EXPECT_NE(member.look(6s, 1), 0U);
 }
 
-TEST(FlapDamping, WhoOversleepsItsJuryCallsAnotherAtOnce) {
+TEST(FlapDamping, RestartsCheckImmediatelyAfterStall) {
   Returner member;
   for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 1), 0U);
   EXPECT_EQ(member.called_dead(20ms, 1), 0U);
@@ -147,12 +147,12 @@ TEST(FlapDamping, WhoOversleepsItsJuryCallsAnotherAtOnce) {
   EXPECT_NE(member.look(800ms, 1), 0U);
 }
 
-TEST(FlapDamping, WithoutADetectionTimeOrOnTrialItRefutesAtOnceAlways) {
-  for (const std::string_view time : {"", "1s,trial"}) {
+TEST(FlapDamping, AlwaysRefutesWithoutDetectionTimeOrInDryRun) {
+  for (const std::string_view time : {"", "1s,dry-run"}) {
     Returner member(time);
     for (int i = 0; i < 5; ++i) {
       EXPECT_NE(member.called_dead(2ms, 0), 0U) << time;
-      member.wait(1s);  // more often it waits for the next round of gossip
+      member.wait(1s);  // more frequent refutations wait for the next gossip round
     }
   }
 }

@@ -1,4 +1,4 @@
-// Gossip ticks (protocol/memberlist section 14).
+// Tests gossip ticks (protocol/memberlist section 14).
 #include <gtest/gtest.h>
 
 #include <map>
@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SwimGossip, SendsAnUpdateAsOftenAsTheLimitSays) {
+TEST(SwimGossip, SendsUpdateUpToRetransmitLimit) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -31,7 +31,7 @@ TEST(SwimGossip, SendsAnUpdateAsOftenAsTheLimitSays) {
   EXPECT_EQ(node.stats().membership_queue, 0u);
 }
 
-TEST(SwimGossip, OfFiveMembersFourGetAnUpdateThatIsSentFourTimes) {
+TEST(SwimGossip, FourTransmissionsReachFourDistinctMembers) {
   LoneNode node = quiet_node();
   for (std::uint8_t host = 2; host <= 6; ++host) {
     node.receive_message(
@@ -55,8 +55,8 @@ TEST(SwimGossip, OfFiveMembersFourGetAnUpdateThatIsSentFourTimes) {
   for (const auto& [endpoint, times] : told) EXPECT_NEAR(times, updates * 4 / 5, 50);
 }
 
-// Whoever gets a datagram through may hand on what no datagram has room for, four packets of it.
-TEST(SwimGossip, WhatIsTooLongForADatagramWaitsForNothing) {
+// Any sender can supply a message that is too long to forward. It must not stay in the queue.
+TEST(SwimGossip, OversizedMessageDoesNotStayQueued) {
   for (const bool encrypted : {false, true}) {
     EngineOptions options = LoneNode::options_named("me");
     options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
@@ -82,11 +82,11 @@ TEST(SwimGossip, WhatIsTooLongForADatagramWaitsForNothing) {
   }
 }
 
-TEST(SwimGossip, EventsMayBeAsLongAsIntents) {
+TEST(SwimGossip, EventsAndIntentsHaveSameMaximumSize) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
   node.advance(10s);
-  std::map<std::byte, std::size_t> longest;  // by Serf's type
+  std::map<std::byte, std::size_t> longest;  // by Serf message type
   for (std::size_t bytes = 1'340; bytes < 1'400; ++bytes) {
     const std::string text(bytes, 'x');
     node.receive(user_datagram(LeaveIntent{.time = LamportTime{bytes}, .node = text}));
@@ -105,7 +105,7 @@ TEST(SwimGossip, EventsMayBeAsLongAsIntents) {
   EXPECT_EQ(longest.begin()->second, longest.rbegin()->second);
 }
 
-TEST(SwimGossip, GoesToTheDeadOnlyForAWhile) {
+TEST(SwimGossip, DeadMembersReceiveGossipForLimitedTime) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -114,15 +114,15 @@ TEST(SwimGossip, GoesToTheDeadOnlyForAWhile) {
   node.receive_message(a.alive(1));
   node.receive_message(dead("a", 1, "b"));
   node.advance(5s);
-  EXPECT_FALSE(node.take_packets().empty()) << "the recently dead hear of it";
+  EXPECT_FALSE(node.take_packets().empty()) << "a recently dead member receives gossip";
   node.advance(40s);
   node.take_packets();
-  node.receive_message(suspect("me", 1, "b"));  // something new to say
+  node.receive_message(suspect("me", 1, "b"));  // queues a refutation
   node.advance(5s);
-  EXPECT_TRUE(node.take_packets().empty()) << "the long dead do not";
+  EXPECT_TRUE(node.take_packets().empty()) << "a long-dead member receives no gossip";
 }
 
-// A stream of news about a table of members, as churn makes it. Virtual time, a step a millisecond.
+// Feeds a node a steady stream of membership updates, in virtual time.
 class Churn {
  public:
   static constexpr std::uint32_t members = 1100;
@@ -134,14 +134,14 @@ class Churn {
     for (std::uint32_t i = 0; i < members; ++i) update();
     drain();
   }
-  // Waits until nothing is queued, and forgets what was sent.
+  // Runs until the queue is empty, then discards the sent packets and events.
   void drain() {
     for (int second = 0; second < 600 && queued() > 0; ++second) node_.advance(1s);
     EXPECT_EQ(queued(), 0u);
     node_.take_packets();
     node_.take_events();
   }
-  // `per_second` news a second, each about another member than the last thousand.
+  // Delivers `per_second` updates per second, cycling through all members.
   void run(Duration duration, std::uint32_t per_second) {
     const Instant end = node_.now() + duration;
     while (node_.now() < end) {
@@ -179,25 +179,25 @@ class Churn {
   std::uint32_t deepest_ = 0;
 };
 
-TEST(SwimGossip, AThousandUpdatesASecondKeepABoundedQueue) {
+TEST(SwimGossip, QueueStaysBoundedAtThousandUpdatesPerSecond) {
   Churn churn(4'000'000);
   churn.run(5s, 1000);
   const std::uint32_t after_five = churn.deepest();
   churn.node().take_packets();
   churn.run(5s, 1000);
-  // What comes in during a tick, and what the packets of a tick hold.
+  // The updates that arrive during one tick, plus those that fit in the packets of one tick.
   EXPECT_LT(churn.deepest(), 400u);
-  EXPECT_LT(churn.deepest(), after_five + 50) << "it does not grow";
+  EXPECT_LT(churn.deepest(), after_five + 50) << "the queue must not grow";
   EXPECT_EQ(churn.node().stats().broadcasts_dropped, 0u);
 }
 
-TEST(SwimGossip, WithoutSurplusTheSameQueueGrows) {
+TEST(SwimGossip, QueueGrowsWithoutSurplusRounds) {
   Churn churn(0);
   churn.run(3s, 1000);
-  EXPECT_GT(churn.queued(), 900u) << "nearly every member waits: only replacement bounds it";
+  EXPECT_GT(churn.queued(), 900u) << "only replacement per member bounds the queue";
 }
 
-TEST(SwimGossip, AnUpdateIsSentAsOftenAsEverHoweverSoon) {
+TEST(SwimGossip, SurplusRoundsKeepRetransmitCount) {
   Churn churn(4'000'000);
   for (std::uint32_t i = 0; i < 500; ++i) churn.update();
   std::map<std::string, std::uint32_t> sent;
@@ -210,7 +210,7 @@ TEST(SwimGossip, AnUpdateIsSentAsOftenAsEverHoweverSoon) {
   for (const auto& [name, times] : sent) EXPECT_EQ(times, Churn::transmits) << name;
 }
 
-TEST(SwimGossip, AShardThatIsOverrunSendsNoSurplus) {
+TEST(SwimGossip, OverloadedShardSendsNoSurplusRounds) {
   Churn churn(4'000'000);
   for (std::uint32_t i = 0; i < 1000; ++i) churn.update();
   churn.node().take_packets();
@@ -231,30 +231,30 @@ TEST(SwimGossip, AShardThatIsOverrunSendsNoSurplus) {
     churn.node().receive_burst(ping.written(), 1 + others, 0ms);
     return churn.node().take_packets().front().bytes.size();
   };
-  EXPECT_GT(answer_to_ping(0), 1000u) << "an ack takes along what fits";
+  EXPECT_GT(answer_to_ping(0), 1000u) << "the ack carries as much gossip as fits";
   for (int turn = 0; turn < 200; ++turn) {
     churn.node().receive_burst(out.written(), burst_usual, 5ms);
   }
-  EXPECT_GE(churn.node().take_packets().size(), 15u) << "the ordinary packets of a second go on";
+  EXPECT_GE(churn.node().take_packets().size(), 15u) << "regular gossip continues";
   EXPECT_GT(churn.queued(), before - 200);
-  EXPECT_LT(answer_to_ping(burst_usual), 300u) << "an overrun shard answers quickly";
+  EXPECT_LT(answer_to_ping(burst_usual), 300u) << "an overloaded shard sends short acks";
   churn.node().advance(1s);
-  EXPECT_GT(churn.node().take_packets().size(), 200u) << "afterwards it catches up";
+  EXPECT_GT(churn.node().take_packets().size(), 200u) << "the shard catches up after the overload";
 }
 
-TEST(SwimGossip, StaysBelowTheByteRate) {
+TEST(SwimGossip, SurplusRoundsRespectByteRate) {
   for (const std::uint64_t rate : {100'000u, 400'000u}) {
     Churn churn(rate);
     const std::uint64_t before = churn.node().stats().counters.bytes_out;
-    churn.run(4s, 2000);  // more than the rate lets through
+    churn.run(4s, 2000);  // more than the rate allows
     const std::uint64_t sent = churn.node().stats().counters.bytes_out - before;
-    // A burst of one tick may come on top, and the ordinary packets come whatever the rate says.
+    // Allow for one tick's burst, and for the regular packets, which ignore the rate.
     EXPECT_LE(sent, rate * 4 + rate / 5 + 3 * 1500);
-    EXPECT_GT(sent, rate * 3) << "it uses what it may";
+    EXPECT_GT(sent, rate * 3) << "most of the allowance is used";
   }
 }
 
-TEST(SwimGossip, TheShardsOfANodeShareItsByteRate) {
+TEST(SwimGossip, ShardsShareTheByteRate) {
   constexpr std::uint64_t rate = 400'000;
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 2000;
@@ -276,10 +276,10 @@ TEST(SwimGossip, TheShardsOfANodeShareItsByteRate) {
   }
   const std::uint64_t sent = node.stats().counters.bytes_out - before;
   EXPECT_LT(sent, rate * 4 * 3 / 2);
-  EXPECT_GT(sent, rate * 2) << "it uses what it may";
+  EXPECT_GT(sent, rate * 2) << "at least half of the allowance is used";
 }
 
-TEST(SwimGossip, DoesNotChangeWhileTheQueueFitsTheOrdinaryPackets) {
+TEST(SwimGossip, NoSurplusRoundsWhileQueueFitsOneTick) {
   const auto packets_of = [](std::uint64_t rate) {
     Churn churn(rate);
     std::vector<std::pair<Endpoint, ByteVector>> packets;

@@ -1,4 +1,4 @@
-// Watching: who is silent, who is asked, and what is said of it (core/rounds/heartbeat.h).
+// Tests heartbeats (core/rounds/heartbeat.h).
 #include "core/rounds/heartbeat.h"
 
 #include <gtest/gtest.h>
@@ -24,8 +24,8 @@ ByteVector meta_with(std::string_view detect) {
   return to_vector(out.written());
 }
 
-// A node among peers p0, p1, ... that answer pings, and pass indirect ones on, as `hears` says.
-// What somebody does not hear waits for him, as in the socket of a process that stands still.
+// A node among peers p0, p1, ... Peers that satisfy `reachable` ack pings and relay indirect pings.
+// Pings to the other peers are buffered, as in the socket of a paused process.
 template <class Tested>
 class Ward {
  public:
@@ -57,10 +57,10 @@ class Ward {
     }
   }
 
-  std::map<std::string, Instant> failed;  // when
-  std::map<std::string, int> deads_said;  // how often, by member
-  std::map<std::string, int> watched;     // pings without a word more, by member
-  std::vector<std::string> tried;         // would have failed
+  std::map<std::string, Instant> failed;      // time of failure, by member
+  std::map<std::string, int> deads_said;      // dead messages sent, by member
+  std::map<std::string, int> watched;         // heartbeats sent, by member
+  std::vector<std::string> dry_run_failures;  // dry-run failures
   std::size_t voters_asked = 0;
 
  private:
@@ -70,7 +70,7 @@ class Ward {
   }
   void note(const KeptEvent& kept) {
     if (kept.is(MemberEventKind::failed)) failed.emplace(kept.name(), node_.now());
-    if (kept.is(TraceKind::dry_run_failure)) tried.push_back(kept.name());
+    if (kept.is(TraceKind::dry_run_failure)) dry_run_failures.push_back(kept.name());
   }
   void answer(const SentPacket& packet, const Hears& hears) {
     const std::size_t peer = std::to_integer<std::size_t>(packet.to.address.bytes()[3]) - 10;
@@ -97,7 +97,7 @@ class Ward {
   std::vector<std::pair<std::size_t, SequenceNumber>> waiting_;
 };
 
-TEST(Watch, TheFailureOfWhoIsSilentIsKnownWithinItsTime) {
+TEST(Heartbeat, UnresponsiveMemberFailsWithinDetectionTime) {
   for (const auto& [text, time] : {std::pair("1s", 1000ms), {"200ms", 200ms}, {"50ms", 50ms}}) {
     LoneNode node(without_probes());
     Ward ward(node, 20, text);
@@ -107,11 +107,11 @@ TEST(Watch, TheFailureOfWhoIsSilentIsKnownWithinItsTime) {
     EXPECT_LE(ward.failed["p0"] - silent, time * 4 / 5) << text;
     EXPECT_GE(ward.failed["p0"] - silent, time / 2 - 2ms) << text;
     EXPECT_EQ(ward.failed.size(), 1U);
-    EXPECT_GT(ward.deads_said["p0"], 0) << "others are told";
+    EXPECT_GT(ward.deads_said["p0"], 0) << "the death is broadcast";
   }
 }
 
-TEST(Watch, NobodyIsWatchedWithoutATime) {
+TEST(Heartbeat, NoHeartbeatsWithoutDetectionTime) {
   LoneNode node(without_probes());
   Ward ward(node, 20, "");
   ward.run(3s, all_but_the_first);
@@ -119,7 +119,7 @@ TEST(Watch, NobodyIsWatchedWithoutATime) {
   EXPECT_TRUE(ward.failed.empty());
 }
 
-TEST(Watch, OthersAreWatchedWhereTheOptionsSaySo) {
+TEST(Heartbeat, DetectOthersAppliesToUntaggedMembers) {
   EngineOptions options = without_probes();
   options.swim.detect_others = {.within = 1s};
   LoneNode node(options);
@@ -128,7 +128,7 @@ TEST(Watch, OthersAreWatchedWhereTheOptionsSaySo) {
   EXPECT_TRUE(ward.failed.contains("p0"));
 }
 
-TEST(Watch, WhoAnswersBeforeHalfItsTimeIsOverHasNotFailed) {
+TEST(Heartbeat, PauseBelowHalfDetectionTimeIsTolerated) {
   LoneNode node(without_probes());
   Ward ward(node, 20, "1s");
   for (int pause = 0; pause < 10; ++pause) {
@@ -139,7 +139,7 @@ TEST(Watch, WhoAnswersBeforeHalfItsTimeIsOverHasNotFailed) {
   EXPECT_TRUE(ward.deads_said.empty());
 }
 
-TEST(Watch, WhoIsCutOffItselfCallsNobodyFailed) {
+TEST(Heartbeat, IsolatedNodeDeclaresNoFailures) {
   LoneNode node(without_probes());
   Ward ward(node, 20, "1s");
   ward.run(3s, nobody);
@@ -147,18 +147,18 @@ TEST(Watch, WhoIsCutOffItselfCallsNobodyFailed) {
   EXPECT_GT(node.stats().counters.quorum_probes, 0U);
 }
 
-TEST(Watch, OfTwoMembersEachDecidesAlone) {
+TEST(Heartbeat, TwoMemberClusterDecidesWithoutVoters) {
   LoneNode node(without_probes());
   Ward ward(node, 1, "1s");
   ward.run(1s, nobody);
   EXPECT_TRUE(ward.failed.contains("p0"));
 }
 
-TEST(Watch, WhoOversleepsBeginsAgain) {
+TEST(Heartbeat, DetectionRestartsAfterLocalStall) {
   LoneNode node(without_probes());
   Ward ward(node, 20, "1s");
-  ward.run(400ms, all_but_the_first);  // in doubt, or before a jury
-  // We stand still for longer than the rest would have taken.
+  ward.run(400ms, all_but_the_first);  // retries or a quorum probe are in progress
+  // Stall this node for longer than the remaining detection time.
   const ByteVector ack = datagram_of(Ack{.sequence = SequenceNumber{1}, .payload = {}});
   node.receive_burst(ack, 1, 2s);
   ward.run(300ms, all_but_the_first);
@@ -167,18 +167,18 @@ TEST(Watch, WhoOversleepsBeginsAgain) {
   EXPECT_TRUE(ward.failed.contains("p0"));
 }
 
-TEST(Watch, OnTrialNothingFollows) {
+TEST(Heartbeat, DryRunOnlyCountsAndTraces) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "1s,trial");
+  Ward ward(node, 20, "1s,dry-run");
   ward.run(2s, all_but_the_first);
   EXPECT_EQ(node.stats().counters.heartbeat_failures_dry_run, 1U);
   EXPECT_TRUE(ward.failed.empty());
   EXPECT_TRUE(ward.deads_said.empty());
   ward.run(1s, everybody);
-  EXPECT_EQ(ward.tried, std::vector<std::string>{"p0"});
+  EXPECT_EQ(ward.dry_run_failures, std::vector<std::string>{"p0"});
 }
 
-TEST(Watch, WhoWasCalledDeadIsToldSoUntilItRefutes) {
+TEST(Heartbeat, DeadMemberIsNotifiedUntilItRefutes) {
   LoneNode node(without_probes());
   Ward ward(node, 20, "1s");
   ward.run(1s, all_but_the_first);
@@ -195,13 +195,13 @@ TEST(Watch, WhoWasCalledDeadIsToldSoUntilItRefutes) {
   ward.run(2s, everybody);
   EXPECT_TRUE(ward.deads_said.empty());
   ward.run(1s, all_but_the_first);
-  EXPECT_TRUE(ward.failed.contains("p0")) << "it is watched again";
+  EXPECT_TRUE(ward.failed.contains("p0")) << "heartbeats have resumed";
 }
 
-TEST(Watch, DistantMembersAreAskedMoreSlowlyOrNotAtAll) {
+TEST(Heartbeat, DistantMemberIsReportedOnceAndDoesNotFail) {
   LoneNode node(without_probes());
   node.receive_message(Peer{.name = "far", .host = 10}.alive(1, meta_with("200ms")));
-  // Answers take longer than half of its time.
+  // The round trip takes longer than half the detection time.
   std::vector<std::pair<Instant, SequenceNumber>> on_the_way;
   std::size_t far_told = 0;
   for (const Instant end = node.now() + 10s; node.now() < end;) {
@@ -222,7 +222,7 @@ TEST(Watch, DistantMembersAreAskedMoreSlowlyOrNotAtAll) {
   EXPECT_EQ(far_told, 1U);
 }
 
-TEST(Watch, OneSlowFirstAnswerIsNoDistance) {
+TEST(Heartbeat, SlowFirstAckIsNotReportedAsDistant) {
   LoneNode node(without_probes());
   node.receive_message(Peer{.name = "near", .host = 10}.alive(1, meta_with("200ms")));
   bool first = true;
@@ -239,7 +239,7 @@ TEST(Watch, OneSlowFirstAnswerIsNoDistance) {
   EXPECT_FALSE(first);
 }
 
-TEST(Watch, AShortQuestionGetsAShortAnswer) {
+TEST(Heartbeat, BriefPingGetsAckWithoutGossip) {
   LoneNode node(without_probes());
   node.receive_message(Peer{.name = "news", .host = 10}.alive(1));
   node.take_packets();
@@ -253,7 +253,7 @@ TEST(Watch, AShortQuestionGetsAShortAnswer) {
   EXPECT_LE(packets[0].bytes.size(), 32U);
 }
 
-TEST(Watch, WhoNeverAnswersIsAskedOnceASecond) {
+TEST(Heartbeat, MemberThatNeverAcksIsPingedOncePerSecond) {
   LoneNode node(without_probes());
   node.receive_message(Peer{.name = "forged", .host = 99}.alive(1, meta_with("20ms")));
   node.advance(1s);
@@ -267,11 +267,11 @@ TEST(Watch, WhoNeverAnswersIsAskedOnceASecond) {
       bytes += packet.bytes.size();
     }
   }
-  EXPECT_LE(packets, 150U) << "SWIM's probes and its suspicion among them";
+  EXPECT_LE(packets, 150U) << "includes SWIM probes and suspect messages";
   EXPECT_LE(bytes, 30'000U);
 }
 
-TEST(Watch, EachShardLooksAfterItsOwnMembers) {
+TEST(Heartbeat, EachShardObservesItsOwnMembers) {
   EngineOptions options = without_probes();
   ShardedNode node(options, 2);
   Ward ward(node, 20, "1s");

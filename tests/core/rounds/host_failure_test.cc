@@ -1,4 +1,4 @@
-// Those who live where somebody has failed (core/rounds/host_failure.h).
+// Tests host failure detection (core/rounds/host_failure.h).
 #include "core/rounds/host_failure.h"
 
 #include <gtest/gtest.h>
@@ -14,7 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A gateway at 127.0.0.9 with a detection time and so many guests without one, among twenty others.
+// A gateway at 127.0.0.9 among twenty other peers. The gateway has a detection time; its hosted
+// members have none.
 template <class Tested>
 class Gateway {
  public:
@@ -34,7 +35,7 @@ class Gateway {
     run(3s, {"gateway", "guest-0", ""});
   }
 
-  // The address answers pings to these names; "" are those to anybody.
+  // The gateway acks pings for the names in `answers`. "" stands for pings without a name.
   void run(Duration time, const std::set<std::string>& answers) {
     for (const Instant end = node_.now() + time; node_.now() < end;) {
       node_.advance(1ms);
@@ -48,7 +49,7 @@ class Gateway {
   }
 
   std::set<std::string> failed;
-  std::set<std::string> told_to_p0, told_to_gateway;  // members that each has heard news of
+  std::set<std::string> told_to_p0, told_to_gateway;  // subjects of the messages sent to each
   bool others_answer = true;
 
  private:
@@ -90,7 +91,7 @@ EngineOptions roomy_without_streams() {
   return options;
 }
 
-TEST(HostFailures, GuestsFailWithTheirHost) {
+TEST(HostFailures, HostedMembersFailWithGateway) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   gateway.run(1500ms, {});
@@ -98,8 +99,8 @@ TEST(HostFailures, GuestsFailWithTheirHost) {
   EXPECT_EQ(node.stats().counters.host_failure_members, 30U);
 }
 
-// The one whom the jury is about fails by himself meanwhile.
-TEST(HostFailures, AnotherWitnessTakesThePlaceOfOneWhoFails) {
+// The target of the quorum probe is declared dead by its own heartbeats in the meantime.
+TEST(HostFailures, FailedWitnessIsReplaced) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   std::array<std::byte, 64> buffer;
@@ -112,31 +113,31 @@ TEST(HostFailures, AnotherWitnessTakesThePlaceOfOneWhoFails) {
   EXPECT_EQ(gateway.failed.size(), 32U);
 }
 
-TEST(HostFailures, NotWhileAnybodyAnswersThere) {
+TEST(HostFailures, HostedMembersSurviveWhileAddressResponds) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   gateway.run(1500ms, {""});
   EXPECT_EQ(gateway.failed, std::set<std::string>{"gateway"});
 }
 
-TEST(HostFailures, OfAllShards) {
+TEST(HostFailures, CoversMembersOfAllShards) {
   ShardedNode node(roomy_without_streams(), 2);
   Gateway gateway(node, 30);
   gateway.run(1600ms, {});
   EXPECT_EQ(gateway.failed.size(), 31U);
 }
 
-TEST(HostFailures, FollowersHearOfEachOfAThousand) {
+TEST(HostFailures, SuccessorsAreNotifiedOfThousandDeaths) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
   gateway.told_to_p0.clear();
   gateway.run(4s, {});
   EXPECT_EQ(gateway.failed.size(), 1'001U);
-  EXPECT_GE(gateway.told_to_p0.size(), 990U) << "SWIM has found a few before";
+  EXPECT_GE(gateway.told_to_p0.size(), 990U) << "SWIM detects a few members first";
 }
 
-TEST(HostFailures, AJuryThatWasBusyIsNotTheLast) {
+TEST(HostFailures, InconclusiveQuorumProbeIsRetried) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 30);
   while (gateway.failed.empty()) gateway.run(1ms, {});
@@ -147,7 +148,7 @@ TEST(HostFailures, AJuryThatWasBusyIsNotTheLast) {
   EXPECT_EQ(gateway.failed.size(), 31U);
 }
 
-TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
+TEST(Urgent, LoneSuccessorReceivesEveryUpdateAmongGateways) {
   ShardedNode node(roomy_without_streams(), 2);
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
@@ -160,7 +161,7 @@ TEST(Urgent, BesideAGatewayOrdinaryMembersAreToldAllNews) {
   }
 }
 
-TEST(HostFailures, NobodyMoreOnceTheHostIsBack) {
+TEST(HostFailures, StopsDeclaringDeathsWhenGatewayReturns) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 1'000);
   while (gateway.failed.size() < 100) gateway.run(1ms, {});
@@ -169,7 +170,7 @@ TEST(HostFailures, NobodyMoreOnceTheHostIsBack) {
   EXPECT_LT(gateway.failed.size(), 500U);
 }
 
-TEST(Urgent, WhatLoneFollowersAreToldReachesGatewaysAsWell) {
+TEST(Urgent, UpdatesSentToLoneSuccessorsAlsoReachGateway) {
   LoneNode node(roomy_without_streams());
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});

@@ -1,4 +1,4 @@
-// Streams to those whom we watch, and what follows when one ends (core/rounds/liveness_dial.h).
+// Tests outbound liveness connections (core/rounds/liveness_dial.h).
 #include "core/rounds/liveness_dial.h"
 
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Members that a node watches, and what their machines do.
+// Simulates the members that a node observes, and their TCP stacks.
 template <class Tested>
 class Neighbours {
  public:
@@ -45,7 +45,8 @@ class Neighbours {
     tell(alive);
   }
 
-  // Lets time pass; who answers pings does so at once, and who is `open` accepts streams.
+  // Advances time. Hosts ack pings immediately unless `silent`, and accept streams unless
+  // `refusing`.
   void run(Duration duration) {
     for (const Instant end = node_.now() + duration; node_.now() < end;) {
       node_.advance(duration > 30s ? Duration(20ms) : Duration(500us));
@@ -70,7 +71,7 @@ class Neighbours {
     }
   }
 
-  // The process there is killed: streams end, pings and streams find nobody.
+  // Simulates a killed process: its streams close, pings are ignored and connections are refused.
   void kill(std::uint8_t host) {
     silent.insert(host);
     refusing.insert(host);
@@ -85,7 +86,8 @@ class Neighbours {
     }
   }
 
-  std::set<std::uint8_t> silent, refusing, closing;  // hosts: to pings, streams; accept and close
+  // Hosts that ignore pings, that refuse connections, and that accept and then close them.
+  std::set<std::uint8_t> silent, refusing, closing;
   std::map<StreamId, std::uint8_t> held;
   std::map<std::uint8_t, std::vector<Instant>> dials;
   std::map<std::uint8_t, int> pings;
@@ -136,10 +138,10 @@ EngineOptions watching_options() {
   return options;
 }
 
-TEST(LivenessConnections, AreHeldToStarlingsThatHaveATime) {
+TEST(LivenessConnections, OpenedOnlyToStarlingPeersWithDetectionTime) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2},
-                          {.name = "b", .host = 3, .detect = "1s,trial"},
+                          {.name = "b", .host = 3, .detect = "1s,dry-run"},
                           {.name = "c", .host = 4, .detect = ""},
                           {.name = "d", .host = 5, .starling = false}});
   cluster.run(4s);
@@ -147,14 +149,14 @@ TEST(LivenessConnections, AreHeldToStarlingsThatHaveATime) {
   EXPECT_EQ(cluster.held.begin()->second, 2);
   ASSERT_EQ(cluster.greetings.size(), 1u);
   const auto said = decode_liveness_hello(Bytes(cluster.greetings[0]).subspan(1));
-  EXPECT_EQ(said, (LivenessHello{.meant = to_number(hash_name("a")),
+  EXPECT_EQ(said, (LivenessHello{.target = to_number(hash_name("a")),
                                  .from = to_number(hash_name("me"))}));
   cluster.run(20s);
-  EXPECT_EQ(cluster.dials[2].size(), 1u) << "it stays";
+  EXPECT_EQ(cluster.dials[2].size(), 1u) << "the connection stays open";
 }
 
-// So long a list of followers is read only every fourth second.
-TEST(LivenessConnections, AreHeldToANewcomerSoonHoweverManyAreLookedAfter) {
+// A successor list of this size is rebuilt only every four seconds.
+TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLongSuccessorList) {
   constexpr std::uint32_t crowd = 50'000;
   EngineOptions options = watching_options();
   options.capacity.members_max = options.capacity.heartbeat_targets_max = crowd + 64;
@@ -166,7 +168,7 @@ TEST(LivenessConnections, AreHeldToANewcomerSoonHoweverManyAreLookedAfter) {
   }
   cluster.come({.name = "old", .host = 3, .detect = ""}, 1);
   cluster.run(3s);
-  // One of them comes just after a reading.
+  // One of these members joins just after a rebuild.
   for (std::uint8_t host = 3; host < 8; ++host) {
     const std::string name = host == 3 ? "old" : "new-" + std::to_string(host);
     cluster.come({.name = name, .host = host}, 2);
@@ -176,7 +178,7 @@ TEST(LivenessConnections, AreHeldToANewcomerSoonHoweverManyAreLookedAfter) {
     EXPECT_TRUE(cluster.ended.contains(name)) << name;
   }
   EXPECT_EQ(cluster.failed.size(), 5u);
-  // So is one that leaves and comes again.
+  // A member that leaves and rejoins is also observed promptly.
   cluster.come({.name = "restless", .host = 9}, 1);
   cluster.run(5s);
   for (std::uint32_t incarnation = 1; incarnation < 5; ++incarnation) {
@@ -190,7 +192,7 @@ TEST(LivenessConnections, AreHeldToANewcomerSoonHoweverManyAreLookedAfter) {
   }
 }
 
-TEST(LivenessConnections, AProcessThatEndsHasFailedSomeMillisecondsLater) {
+TEST(LivenessConnections, ProcessExitIsDetectedWithinMilliseconds) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}, {.name = "b", .host = 3}});
   cluster.run(4s);
@@ -199,20 +201,20 @@ TEST(LivenessConnections, AProcessThatEndsHasFailedSomeMillisecondsLater) {
   cluster.run(20ms);
   ASSERT_TRUE(cluster.failed.contains("a"));
   EXPECT_LE(cluster.failed["a"] - death, 10ms);
-  EXPECT_GE(cluster.failed["a"] - death, 3ms) << "it has had time to answer";
+  EXPECT_GE(cluster.failed["a"] - death, 3ms) << "the member gets time to ack";
   EXPECT_TRUE(cluster.ended.contains("a"));
   EXPECT_EQ(node.stats().counters.quorum_probes, 0u);
   cluster.run(5s);
   EXPECT_FALSE(cluster.failed.contains("b"));
-  // It comes back, and is held again.
+  // The member restarts and gets a new connection.
   cluster.silent.clear();
   cluster.refusing.clear();
   cluster.come({.name = "a", .host = 2}, 2);
   cluster.run(3s);
-  EXPECT_EQ(cluster.held.size(), 3u) << "two tethers, and a push/pull for the sake of its guests";
+  EXPECT_EQ(cluster.held.size(), 3u) << "two liveness connections and one push/pull";
 }
 
-TEST(LivenessConnections, WhoAnswersPingsIsNotGoneAndIsLeftAloneForTenMinutes) {
+TEST(LivenessConnections, RefusingMemberThatAcksIsRedialedAfterTenMinutes) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
@@ -229,7 +231,7 @@ TEST(LivenessConnections, WhoAnswersPingsIsNotGoneAndIsLeftAloneForTenMinutes) {
   EXPECT_EQ(cluster.held.size(), 1u);
 }
 
-TEST(LivenessConnections, ARefusalByWhoNeverAcceptedOneProvesNothing) {
+TEST(LivenessConnections, RefusalIsIgnoredIfNeverAccepted) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}});
   cluster.refusing.insert(2);
@@ -239,11 +241,11 @@ TEST(LivenessConnections, ARefusalByWhoNeverAcceptedOneProvesNothing) {
   cluster.run(100ms);
   EXPECT_TRUE(cluster.failed.empty());
   cluster.run(2s);
-  EXPECT_TRUE(cluster.failed.contains("a")) << "its silence does";
+  EXPECT_TRUE(cluster.failed.contains("a")) << "missed heartbeats detect the failure";
   EXPECT_TRUE(cluster.ended.empty());
 }
 
-TEST(LivenessConnections, WhoIsThereAgainAtOnceIsHeldAgain) {
+TEST(LivenessConnections, ReconnectsAfterQuickRestart) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
@@ -251,7 +253,7 @@ TEST(LivenessConnections, WhoIsThereAgainAtOnceIsHeldAgain) {
   cluster.run(10s);
   EXPECT_TRUE(cluster.failed.empty());
   EXPECT_EQ(cluster.held.size(), 1u);
-  // Or a little later: refused, but it answers.
+  // A slightly slower restart: the connection is refused, but pings are acked.
   cluster.refusing.insert(2);
   cluster.end_streams(2);
   cluster.run(2ms);
@@ -261,7 +263,7 @@ TEST(LivenessConnections, WhoIsThereAgainAtOnceIsHeldAgain) {
   EXPECT_EQ(cluster.held.size(), 1u);
 }
 
-TEST(LivenessConnections, AreDialledAFewTimesWhenTheyEndAtOnce) {
+TEST(LivenessConnections, ImmediateClosesCauseLimitedRetries) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}});
   cluster.closing.insert(2);
@@ -274,14 +276,14 @@ TEST(LivenessConnections, AreDialledAFewTimesWhenTheyEndAtOnce) {
   EXPECT_TRUE(cluster.failed.empty());
 }
 
-TEST(LivenessConnections, EverybodyAtTheAddressHasEnded) {
+TEST(LivenessConnections, ProcessExitFailsAllMembersAtAddress) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2},
                           {.name = "b", .host = 2},
                           {.name = "c", .host = 2, .detect = ""},
                           {.name = "d", .host = 3}});
   cluster.run(4s);
-  EXPECT_EQ(cluster.held.size(), 2u) << "one for each address";
+  EXPECT_EQ(cluster.held.size(), 2u) << "one connection per address";
   cluster.kill(2);
   cluster.run(20ms);
   EXPECT_EQ(cluster.ended.size(), 1u);
@@ -290,7 +292,7 @@ TEST(LivenessConnections, EverybodyAtTheAddressHasEnded) {
   EXPECT_EQ(node.stats().counters.quorum_probes, 0u);
 }
 
-TEST(LivenessConnections, WhoHasLeftHasNotFailed) {
+TEST(LivenessConnections, ExitAfterLeaveIsNotAFailure) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
@@ -299,24 +301,24 @@ TEST(LivenessConnections, WhoHasLeftHasNotFailed) {
   cluster.run(2s);
   EXPECT_TRUE(cluster.ended.empty());
   EXPECT_TRUE(cluster.held.empty());
-  EXPECT_EQ(cluster.dials[2].size(), 2u) << "nobody dials it any more";
+  EXPECT_EQ(cluster.dials[2].size(), 2u) << "no further connection attempts";
 }
 
-TEST(LivenessConnections, AWatcherThatStoodStillAsksAgain) {
+TEST(LivenessConnections, StalledObserverRestartsPings) {
   LoneNode node(watching_options());
   Vicinity cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
   cluster.refusing.insert(2);
   cluster.silent.insert(2);
   cluster.end_streams(2);
-  cluster.run(1ms);  // refused, and pinged
-  node.receive_burst(datagram_of(suspect("nobody", 1, "x")), 1, 3s);
+  cluster.run(1ms);  // the connection is refused and the first ping is sent
+  node.receive_burst(datagram_of(suspect("unknown", 1, "x")), 1, 3s);
   cluster.silent.clear();
   cluster.run(1s);
   EXPECT_TRUE(cluster.failed.empty());
 }
 
-TEST(LivenessConnections, OfSeveralShardsAreTheFrontShards) {
+TEST(LivenessConnections, ProcessExitIsDetectedWithSeveralShards) {
   ShardedNode node(watching_options(), 2);
   std::vector<Neighbours<ShardedNode>::Member> members;
   for (std::uint8_t i = 0; i < 8; ++i) {

@@ -1,4 +1,4 @@
-// One probe from its tick to its end (protocol/memberlist sections 6.2-6.4, 11 and 12).
+// Tests SWIM probes (protocol/memberlist sections 6.2-6.4, 11 and 12).
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
@@ -13,7 +13,8 @@ using namespace std::chrono_literals;
 const Peer target{.name = "target", .host = 2};
 const Peer helper{.name = "helper", .host = 3};
 
-// A node whose only peers are `target` and (optionally) `helper`, quiet but for its probes.
+// Returns a node whose only peers are `target` and optionally `helper`. Gossip and push/pull are
+// off.
 LoneNode prober(bool with_helper, EngineOptions options = LoneNode::options_named("me")) {
   options.swim.gossip_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -25,7 +26,7 @@ LoneNode prober(bool with_helper, EngineOptions options = LoneNode::options_name
   return node;
 }
 
-// Lets time pass, answering every ping of `helper`, until `target` is pinged.
+// Advances time until `target` is pinged, acking every ping to `helper`.
 SequenceNumber wait_for_ping_of_target(LoneNode& node) {
   for (int i = 0; i < 10'000; ++i) {
     node.advance(1ms);
@@ -48,7 +49,7 @@ bool traced(LoneNode& node, TraceKind kind, std::string_view name) {
   return found;
 }
 
-TEST(Probe, FirstPingComesOneIntervalAfterTheStart) {
+TEST(Probe, FirstPingIsSentAfterOneInterval) {
   LoneNode node = prober(false);
   node.advance(999ms);
   EXPECT_TRUE(node.take_messages(MessageType::ping).empty());
@@ -63,7 +64,7 @@ TEST(Probe, FirstPingComesOneIntervalAfterTheStart) {
   EXPECT_EQ(ping->source.port, 7946);
 }
 
-TEST(Probe, AnAckEndsItAndLowersTheHealthScore) {
+TEST(Probe, AckEndsProbeAndLowersHealthScore) {
   LoneNode node = prober(false);
   node.receive_message(suspect("me", 1, "target"));
   EXPECT_EQ(node.stats().health_score, 1u);
@@ -72,10 +73,10 @@ TEST(Probe, AnAckEndsItAndLowersTheHealthScore) {
   EXPECT_EQ(node.stats().health_score, 0u);
   EXPECT_TRUE(traced(node, TraceKind::probe_acked, "target"));
   node.receive_message(Ack{.sequence = sequence, .payload = {}});
-  EXPECT_EQ(node.stats().counters.acks_unmatched, 1u) << "the first ack has used it up";
+  EXPECT_EQ(node.stats().counters.acks_unmatched, 1u) << "a duplicate ack matches no probe";
 }
 
-TEST(Probe, ItsTimeIsAddedUpHoweverItEnds) {
+TEST(Probe, DurationIsRecordedOnSuccessAndFailure) {
   LoneNode node = prober(false);
   const SequenceNumber sequence = wait_for_ping_of_target(node);
   node.advance(30ms);
@@ -89,10 +90,10 @@ TEST(Probe, ItsTimeIsAddedUpHoweverItEnds) {
   EXPECT_EQ(counters.probe_nanoseconds, 1'030'000'000u);
   EXPECT_EQ(counters.probes_within_25ms, 0u);
   EXPECT_EQ(counters.probes_within_50ms, 1u);
-  EXPECT_EQ(counters.probes_within_500ms, 1u) << "the other one took longer";
+  EXPECT_EQ(counters.probes_within_500ms, 1u) << "the failed probe took longer";
 }
 
-TEST(Probe, AsksOthersAndDialsWhenNoAckComes) {
+TEST(Probe, TimeoutTriggersIndirectAndTcpPings) {
   LoneNode node = prober(true);
   const SequenceNumber sequence = wait_for_ping_of_target(node);
   node.advance(499ms);
@@ -107,14 +108,14 @@ TEST(Probe, AsksOthersAndDialsWhenNoAckComes) {
   EXPECT_EQ(indirect->node, "target");
   EXPECT_EQ(IpAddress(indirect->target), target.address);
   EXPECT_EQ(indirect->port, 7946);
-  EXPECT_TRUE(indirect->nack) << "the helper speaks version 4 or later";
+  EXPECT_TRUE(indirect->nack) << "the helper supports protocol version 4";
   const std::vector<StreamOp> ops = node.take_stream_ops();
   ASSERT_EQ(ops.size(), 1u);
   EXPECT_EQ(ops[0].kind, StreamOp::Kind::connect);
   EXPECT_EQ(ops[0].to, target.endpoint());
 }
 
-TEST(Probe, ARelayedAckSavesTheTarget) {
+TEST(Probe, RelayedAckPreventsSuspicion) {
   LoneNode node = prober(true);
   const SequenceNumber sequence = wait_for_ping_of_target(node);
   node.advance(700ms);
@@ -124,14 +125,14 @@ TEST(Probe, ARelayedAckSavesTheTarget) {
   EXPECT_FALSE(traced(node, TraceKind::suspect_started, "target"));
 }
 
-TEST(Probe, SuspectsWhoNobodyReachesAndCountsNacks) {
+TEST(Probe, FailureStartsSuspicionAndMissingNacksRaiseHealthScore) {
   LoneNode with_nack = prober(true);
   const SequenceNumber sequence = wait_for_ping_of_target(with_nack);
   with_nack.advance(600ms);
   with_nack.receive_message(Nack{.sequence = sequence});
   with_nack.advance(400ms);
   EXPECT_TRUE(traced(with_nack, TraceKind::suspect_started, "target"));
-  EXPECT_EQ(with_nack.stats().health_score, 0u) << "every nack came: the fault is not ours";
+  EXPECT_EQ(with_nack.stats().health_score, 0u) << "all nacks arrived";
 
   LoneNode mute = prober(true);
   wait_for_ping_of_target(mute);
@@ -141,12 +142,12 @@ TEST(Probe, SuspectsWhoNobodyReachesAndCountsNacks) {
   LoneNode alone = prober(false);
   wait_for_ping_of_target(alone);
   alone.advance(1s);
-  EXPECT_EQ(alone.stats().health_score, 1u) << "nobody to ask";
+  EXPECT_EQ(alone.stats().health_score, 1u) << "there are no relays";
 }
 
-TEST(Probe, TellsASuspectThatItIsSuspected) {
+TEST(Probe, PingToSuspectCarriesSuspectMessage) {
   LoneNode node = prober(false);
-  node.receive_message(suspect("target", 1, "somebody"));
+  node.receive_message(suspect("target", 1, "accuser"));
   node.advance(1s);
   const std::vector<SentPacket> sent = node.take_packets();
   ASSERT_FALSE(sent.empty());
@@ -156,10 +157,10 @@ TEST(Probe, TellsASuspectThatItIsSuspected) {
   Scratch scratch;
   const auto accusation = decode_suspect(body_of(sent[0].messages[1]), scratch);
   EXPECT_EQ(accusation->from, "me");
-  EXPECT_EQ(sent[0].bytes.front(), std::byte{12}) << "with a checksum, as the peer understands it";
+  EXPECT_EQ(sent[0].bytes.front(), std::byte{12}) << "the peer supports the CRC envelope";
 }
 
-TEST(Probe, AnUnwellNodeProbesMoreSlowly) {
+TEST(Probe, HealthScoreExtendsProbeDeadline) {
   LoneNode node = prober(false);
   for (std::uint32_t i = 0; i < 3; ++i) node.receive_message(suspect("me", 10 * (i + 1), "x"));
   EXPECT_EQ(node.stats().health_score, 3u);
@@ -173,7 +174,7 @@ TEST(Probe, AnUnwellNodeProbesMoreSlowly) {
   EXPECT_TRUE(traced(node, TraceKind::suspect_started, "target")) << "interval * (score + 1)";
 }
 
-TEST(ProbeForOthers, RelaysTheAckAndSendsANackOtherwise) {
+TEST(ProbeRelay, ForwardsAckOrSendsNackOnTimeout) {
   LoneNode node = prober(false);
   const Peer requester{.name = "requester", .host = 5};
   const IndirectPing request{
@@ -203,7 +204,7 @@ TEST(ProbeForOthers, RelaysTheAckAndSendsANackOtherwise) {
   EXPECT_EQ(to_number(decode_nack(body_of(nacks[0]))->sequence), 99u);
 }
 
-TEST(ProbeForOthers, UsesItsOwnPortWhenNoneIsNamed) {
+TEST(ProbeRelay, UsesBindPortWhenTargetPortIsZero) {
   LoneNode node = prober(false);
   node.receive_message(IndirectPing{.sequence = SequenceNumber{1},
                                     .target = target.address.bytes(),
@@ -214,7 +215,7 @@ TEST(ProbeForOthers, UsesItsOwnPortWhenNoneIsNamed) {
   EXPECT_EQ(sent[0].to, target.endpoint());
 }
 
-TEST(SwimPing, AnswersItsOwnNameAndNoName) {
+TEST(SwimPing, AcksOnlyOwnOrEmptyName) {
   LoneNode node = node_named("me");
   node.receive_message(Ping{.sequence = SequenceNumber{7}, .node = "me"});
   node.receive_message(Ping{.sequence = SequenceNumber{8}, .node = ""});
@@ -229,7 +230,7 @@ TEST(SwimPing, AnswersItsOwnNameAndNoName) {
   EXPECT_EQ(to_number(decode_ack(body_of(sent[1].messages[0]), scratch)->sequence), 8u);
 }
 
-TEST(SwimPing, AnswersToTheSourceThatThePingNames) {
+TEST(SwimPing, AcksToSourceAddressInPing) {
   LoneNode node = node_named("me");
   const Peer peer{.name = "peer", .host = 3};
   node.receive_message(

@@ -1,4 +1,4 @@
-// Juries: who is asked what, and what follows (core/rounds/quorum_probe.h).
+// Tests quorum probes for suspected members (core/rounds/quorum_probe.h).
 #include "core/rounds/quorum_probe.h"
 
 #include <gtest/gtest.h>
@@ -16,13 +16,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A node among so many peers p0, p1, ..., and what each of them does with a ping.
+// A node among simulated peers p0, p1, ...
 template <class Tested>
 class Court {
  public:
   using Hears = std::function<bool(std::size_t peer)>;
 
-  // The first `together` of them live at the address of peer 0, as members behind a gateway do.
+  // The first `together` peers share the address of peer 0, like members behind a gateway.
   Court(Tested& node, std::size_t peers, std::size_t together = 1)
       : node_(node), together_(together), names_(peers) {
     for (std::size_t i = 0; i < peers; ++i) {
@@ -32,7 +32,7 @@ class Court {
     node_.take_events();
   }
 
-  // Lets time pass; peers for which `hears` holds answer pings, and pass indirect ones on.
+  // Advances time. Peers that satisfy `reachable` ack pings and relay indirect pings.
   void run(Duration duration, const Hears& hears) {
     for (const Instant end = node_.now() + duration; node_.now() < end;) {
       node_.advance(5ms);
@@ -47,7 +47,7 @@ class Court {
       }
     }
   }
-  // An accusation that the node has made, too: it does not wait for others.
+  // Makes the node one of the accusers, so that it does not wait for other accusers.
   void suspect_of_our_own(std::string_view name) {
     tell(suspect(name, 1, "p1"));
     tell(suspect(name, 1, "me"));
@@ -61,10 +61,10 @@ class Court {
     }
   }
 
-  bool way_to_the_first_is_lost = false;  // from us; the others reach it
+  bool way_to_the_first_is_lost = false;  // only the direct path; voters still reach p0
   std::vector<std::string> findings;
   std::set<std::string> failed;
-  std::set<IpAddress> asked;                      // who got an indirect ping
+  std::set<IpAddress> asked;                      // recipients of indirect pings
   std::map<std::string, std::size_t> deads_said;  // messages sent, by member
 
  private:
@@ -99,7 +99,7 @@ class Court {
   std::vector<std::string> names_;
 };
 
-TEST(QuorumProbe, WhoIsGoneIsDeclaredDeadWhenTheSuspicionEnds) {
+TEST(QuorumProbe, UnreachableSuspectIsDeclaredDead) {
   LoneNode node(without_probes());
   Court court(node, 20);
   court.suspect_of_our_own("p0");
@@ -111,7 +111,7 @@ TEST(QuorumProbe, WhoIsGoneIsDeclaredDeadWhenTheSuspicionEnds) {
   EXPECT_EQ(node.stats().counters.quorum_probes, 1U);
 }
 
-TEST(QuorumProbe, WhoAnswersAnybodyIsNot) {
+TEST(QuorumProbe, SuspectReachedByVoterStaysAlive) {
   LoneNode node(without_probes());
   Court court(node, 20);
   court.way_to_the_first_is_lost = true;
@@ -123,24 +123,24 @@ TEST(QuorumProbe, WhoAnswersAnybodyIsNot) {
   for (const std::string& finding : court.findings) EXPECT_EQ(finding, "alive");
 }
 
-TEST(QuorumProbe, WhoHearsNobodyKeepsItsBeliefToItself) {
+TEST(QuorumProbe, IsolatedNodeMarksFailedLocallyWithoutBroadcast) {
   LoneNode node(without_probes());
   Court court(node, 20);
   court.suspect_of_our_own("p0");
   court.run(60s, nobody);
   ASSERT_GE(court.findings.size(), 2U);
-  for (const std::string& finding : court.findings) EXPECT_EQ(finding, "unclear");
-  EXPECT_TRUE(court.failed.contains("p0")) << "to us it is gone";
-  EXPECT_TRUE(court.deads_said.empty()) << "nobody could confirm it, so nobody is told";
+  for (const std::string& finding : court.findings) EXPECT_EQ(finding, "inconclusive");
+  EXPECT_TRUE(court.failed.contains("p0")) << "the member is marked failed locally";
+  EXPECT_TRUE(court.deads_said.empty()) << "an unconfirmed death is not broadcast";
 }
 
-TEST(QuorumProbe, HearsayWaitsForTheWordOfTheAccusers) {
+TEST(QuorumProbe, NonAccuserWaitsForDeadMessageFromAccusers) {
   LoneNode node(without_probes());
   Court court(node, 20);
   for (const std::string_view accuser : {"p1", "p2", "p3"}) {
     court.tell(suspect("p0", 1, accuser));
   }
-  // Four seconds and a bit of suspicion in a cluster of 21; nobody was probed by us meanwhile.
+  // The suspicion lasts just over four seconds with 21 members. No local probe fails meanwhile.
   court.run(5s, everybody);
   EXPECT_EQ(node.stats().counters.quorum_probes, 0U);
   court.tell(dead("p0", 1, "p1"));
@@ -149,7 +149,7 @@ TEST(QuorumProbe, HearsayWaitsForTheWordOfTheAccusers) {
   EXPECT_TRUE(court.failed.contains("p0"));
 }
 
-TEST(QuorumProbe, SitsInEachShardWithJurorsOfAll) {
+TEST(QuorumProbe, UsesVotersFromAllShards) {
   ShardedNode node(without_probes(), 4);
   Court court(node, 24);
   court.suspect_of_our_own("p0");
@@ -157,11 +157,11 @@ TEST(QuorumProbe, SitsInEachShardWithJurorsOfAll) {
   ASSERT_FALSE(court.findings.empty());
   EXPECT_EQ(court.findings.front(), "gone");
   EXPECT_TRUE(court.failed.contains("p0"));
-  EXPECT_GE(court.asked.size(), 14U) << "the members of one shard alone are six";
+  EXPECT_GE(court.asked.size(), 14U) << "one shard owns only about six members";
 }
 
-// More than quorum_probes can sit at a time, and all of them gone.
-TEST(QuorumProbe, ManyAreJudgedByTheFirstOfThem) {
+// There are more suspects than concurrent quorum probes, and all of them are down.
+TEST(QuorumProbe, MassFailureSkipsRemainingQuorumProbes) {
   EngineOptions options = without_probes();
   options.capacity.members_max = 512;
   LoneNode node(options);
@@ -169,11 +169,12 @@ TEST(QuorumProbe, ManyAreJudgedByTheFirstOfThem) {
   for (std::size_t i = 0; i < 200; ++i) court.suspect_of_our_own("p" + std::to_string(i));
   court.run(60s, all_but_the_first);
   EXPECT_EQ(court.failed.size(), 200U);
-  EXPECT_LT(node.stats().counters.quorum_probes, 150U) << "the rest is not in doubt";
+  EXPECT_LT(node.stats().counters.quorum_probes, 150U)
+      << "the remaining suspects need no quorum probe";
 }
 
-// The same accusations, and all of them wrong.
-TEST(QuorumProbe, ManyWrongAccusationsFindNobodyGone) {
+// There are more suspects than concurrent quorum probes, and all of them are healthy.
+TEST(QuorumProbe, MassFalseSuspicionCausesNoFailures) {
   EngineOptions options = without_probes();
   options.capacity.members_max = 512;
   LoneNode node(options);

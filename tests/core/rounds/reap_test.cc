@@ -1,4 +1,4 @@
-// Reaping and reconnecting (protocol/serf section 8).
+// Tests reaping (protocol/serf section 8).
 #include <gtest/gtest.h>
 
 #include "core/node/shard_state.h"
@@ -37,9 +37,9 @@ Peer numbered(const std::string& name, std::uint32_t number) {
                                    static_cast<std::uint8_t>(number))};
 }
 
-// memberlist waits for the end of a round of probes, here a hundred seconds; with rows to spare so
-// do we. A table that is nearly full drops the dead as soon as they may go.
-TEST(SwimReap, ATableShortOfRowsForgetsTheDeadBeforeTheRoundEnds) {
+// memberlist reaps at the end of a probe round, which takes 100 seconds here. Starling does the
+// same unless the table is nearly full.
+TEST(SwimReap, NearlyFullTableReapsBeforeProbeRoundEnds) {
   for (const bool crowded : {false, true}) {
     EngineOptions options = LoneNode::options_named("me");
     options.capacity.members_max = crowded ? 104 : 1000;
@@ -59,8 +59,9 @@ TEST(SwimReap, ATableShortOfRowsForgetsTheDeadBeforeTheRoundEnds) {
   }
 }
 
-// Above some thousands a sweep takes several probe ticks; nobody alive is lost in it.
-TEST(SwimReap, ALongListIsSweptInPortions) {
+// A sweep of more than a few thousand nodes takes several probe ticks and must keep every live
+// node.
+TEST(SwimReap, LongListIsSweptInBatches) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 10'300;
   options.capacity.event_ring_bytes = 64 << 20;
@@ -78,16 +79,16 @@ TEST(SwimReap, ALongListIsSweptInPortions) {
   EXPECT_LE(after_one, 10'001u);
   node.advance(1s);
   const std::uint32_t after_two = node.stats().nodes;
-  EXPECT_GT(after_two, 5001u) << "a portion, not all at once";
+  EXPECT_GT(after_two, 5001u) << "one tick sweeps only one batch";
   EXPECT_LT(after_two, 10'001u);
   node.take_events();
-  node.advance(6s);  // and a further sweep for those who were too fresh for the first
+  node.advance(6s);  // a second sweep reaps the nodes that had died too recently
   EXPECT_EQ(node.stats().nodes, 5001u);
 }
 
-// The owner is late while the reaper forgets them: their last reports wait, and their rows with
-// them.
-TEST(SerfReap, RowsAreFreeAgainThoughTheOwnerWasLate) {
+// The application drains events slowly during reaping. The reap events are deferred, and their rows
+// stay allocated until then.
+TEST(SerfReap, RowsAreFreedDespiteSlowApplication) {
   constexpr std::uint32_t members = 400;
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = members + 1;
@@ -108,7 +109,7 @@ TEST(SerfReap, RowsAreFreeAgainThoughTheOwnerWasLate) {
     int turns = 0;
     for (Duration passed{}; passed < duration; passed += 100ms) {
       node.pass(100ms);
-      node.turn();
+      node.poll();
       if (++turns % turns_between_drains == 0) node.drain();
     }
   };
@@ -124,8 +125,7 @@ TEST(SerfReap, RowsAreFreeAgainThoughTheOwnerWasLate) {
   EXPECT_EQ(node.stats().members, members + 1);
 }
 
-// A node with as many shards, and peers that answer its pings. Nothing but the round of probes
-// forgets members here.
+// A sharded node whose peers ack its pings. Only the end of a probe round reaps nodes here.
 struct Cluster {
   explicit Cluster(std::uint32_t shards) : node(options(), shards) {}
   static EngineOptions options() {
@@ -148,9 +148,9 @@ struct Cluster {
 };
 class ShardsThatForget : public testing::TestWithParam<std::uint32_t> {};
 
-// Each of four members dies in turn and comes back at another address. Some shards own none that
-// lives meanwhile.
-TEST_P(ShardsThatForget, AMemberComesBackAtAnotherAddress) {
+// Four members die one after another and return at new addresses. At times, some shards own no live
+// member.
+TEST_P(ShardsThatForget, ReapedMemberRejoinsAtNewAddress) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
   for (std::uint8_t i = 0; i < 4; ++i) {
@@ -158,7 +158,7 @@ TEST_P(ShardsThatForget, AMemberComesBackAtAnotherAddress) {
   }
   for (std::uint8_t i = 0; i < 4; ++i) {
     const std::string name = "peer" + std::to_string(i);
-    node.receive_message(0, dead(name, 1, "somebody"));
+    node.receive_message(0, dead(name, 1, "accuser"));
     cluster.run(60s);
     node.receive_message(0, numbered(name, 100u + i).alive(2));
   }
@@ -166,7 +166,7 @@ TEST_P(ShardsThatForget, AMemberComesBackAtAnotherAddress) {
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
 }
 
-TEST_P(ShardsThatForget, WhatAMemberSpokeThatHasGoneStopsNoPushPull) {
+TEST_P(ShardsThatForget, VersionsOfReapedMemberDoNotBlockPushPull) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
   node.receive_message(0, numbered("old", 1).alive(1));

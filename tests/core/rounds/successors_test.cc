@@ -1,4 +1,4 @@
-// Followers: each member has three watchers (core/rounds/successors.h).
+// Tests the assignment of observers (core/rounds/successors.h).
 #include "core/rounds/successors.h"
 
 #include <gtest/gtest.h>
@@ -21,7 +21,7 @@ const VersionNumbers of_starlings =
 std::string name_of(std::size_t member) {
   return "member-" + std::to_string(member);
 }
-// What is told is in `name` and `peer`.
+// The returned message points into `name` and `peer`.
 Alive alive_of(std::size_t member, bool starling, std::string& name, Peer& peer) {
   name = name_of(member);
   peer = {.name = name, .host = static_cast<std::uint8_t>(2 + member)};
@@ -30,7 +30,7 @@ Alive alive_of(std::size_t member, bool starling, std::string& name, Peer& peer)
   return alive;
 }
 
-// Whom each of the first `starlings` members pings, by the name of the pinged.
+// Returns the observers of each member, by name. The first `starlings` members are starling nodes.
 template <class Tested, class... Shards>
 std::map<std::string, std::set<std::string>> observers(std::size_t members, std::size_t starlings,
                                                        Shards... shards) {
@@ -52,7 +52,7 @@ std::map<std::string, std::set<std::string>> observers(std::size_t members, std:
         node.receive_message(alive);
       }
     }
-    // Shards know of each other's starlings from the second look on.
+    // Shards see each other's starling peers from the second rebuild on.
     const Instant settled = node.now() + 2100ms;
     while (node.now() < settled + 1s) {
       node.advance(1ms);
@@ -73,7 +73,7 @@ std::map<std::string, std::set<std::string>> observers(std::size_t members, std:
   return found;
 }
 
-TEST(Successors, EachMemberHasThreeWatchers) {
+TEST(Successors, EachMemberHasThreeObservers) {
   for (const auto& [members, starlings] : {std::pair(12, 12), {60, 9}, {40, 4}, {130, 7}}) {
     const auto found =
         observers<LoneNode>(static_cast<std::size_t>(members), static_cast<std::size_t>(starlings));
@@ -82,19 +82,19 @@ TEST(Successors, EachMemberHasThreeWatchers) {
   }
 }
 
-TEST(Successors, WithShardsAsWell) {
+TEST(Successors, EachMemberHasThreeObserversWithShards) {
   const auto found = observers<ShardedNode>(12, 12, 2u);
   EXPECT_EQ(found.size(), 12U);
   for (const auto& [name, by] : found) EXPECT_EQ(by.size(), 3U) << name;
 }
 
-TEST(Successors, WhereThereAreFewerStarlingsAllOfThemWatch) {
+TEST(Successors, AllStarlingNodesObserveWhenFewerThanThree) {
   for (const auto& [name, by] : observers<LoneNode>(10, 2)) {
     EXPECT_EQ(by.size(), name == name_of(0) || name == name_of(1) ? 1U : 2U) << name;
   }
 }
 
-TEST(Successors, OfTheMembersOfAnEngineTheFirstOneWatches) {
+TEST(Successors, OnlyFirstHostedMemberAdvertisesHeartbeats) {
   EngineOptions options = LoneNode::options_named("me");
   options.hosted.push_back({.name = "guest", .advertise = options.advertise, .meta = {}});
   LoneNode node(options);

@@ -1,4 +1,4 @@
-// When a suspicion ends in a death (protocol/memberlist section 13).
+// Tests suspicion timeouts (protocol/memberlist section 13).
 #include "core/rounds/suspicion_timeout.h"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SwimSuspicion, ShortensWithEveryIndependentAccuser) {
+TEST(SwimSuspicion, TimeoutShortensWithEachIndependentAccuser) {
   for (const std::size_t accusers : {1u, 2u, 3u}) {
     LoneNode node = node_named("me");
     for (std::uint8_t host = 2; host < 7; ++host) {
@@ -32,8 +32,8 @@ TEST(SwimSuspicion, ShortensWithEveryIndependentAccuser) {
     while (!declared && waited < 60s) {
       node.advance(step);
       waited += step;
-      // Everybody answers our own probes, so that we do not become an accuser ourselves. The jury
-      // gets no answer of the accused.
+      // Ack all regular probes, so that this node does not become an accuser. Do not ack the quorum
+      // probe's pings to the suspect.
       for (const ByteVector& message : node.take_messages(MessageType::ping)) {
         Scratch scratch;
         const auto ping = decode_ping(body_of(message), scratch);
@@ -44,8 +44,8 @@ TEST(SwimSuspicion, ShortensWithEveryIndependentAccuser) {
         declared |= kept.is(TraceKind::suspect_timed_out) && kept.name() == "c";
       }
     }
-    // n = 6: min 4 s, max 24 s, k = 2 (section 13's example, plus one tick). We have only heard of
-    // it: a second for the word of the accusers, and half of one for the jury.
+    // n = 6: min 4 s, max 24 s, k = 2 (the example in section 13, plus one tick). This node is not
+    // an accuser, which adds 1 s of waiting for the accusers and 0.5 s for the quorum probe.
     const Duration expected[] = {25'500ms, 12'881ms, 5'500ms};
     EXPECT_NEAR(static_cast<double>(waited.count()),
                 static_cast<double>(expected[accusers - 1].count()), 25e6)

@@ -1,4 +1,4 @@
-// Urgent news: a death does not wait for a tick (core/rounds/urgent.h).
+// Tests urgent updates, which are sent without waiting for a gossip tick (core/rounds/urgent.h).
 #include "core/rounds/urgent.h"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A node among so many others, at rest.
+// Adds `peers` members to the node and lets the resulting gossip finish.
 template <class Tested, class Tell>
 void settle(Tested& node, std::size_t peers, Tell&& tell) {
   for (std::size_t i = 0; i < peers; ++i) {
@@ -24,7 +24,7 @@ void settle(Tested& node, std::size_t peers, Tell&& tell) {
   node.take_packets();
 }
 
-// Who was told of a death, each packet.
+// Returns the destination of each dead message about `name`.
 std::vector<Endpoint> told_of(const std::vector<SentPacket>& packets, std::string_view name) {
   std::vector<Endpoint> told;
   for (const SentPacket& packet : packets) {
@@ -44,7 +44,7 @@ EngineOptions without_push_pulls() {
   return options;
 }
 
-TEST(Urgent, ADeathIsPassedOnInTheSameTurnAndNoMoreOftenThanEver) {
+TEST(Urgent, DeathIsForwardedInSamePollWithinRetransmitLimit) {
   EngineOptions options = without_push_pulls();
   options.swim.stream_pings = false;
   LoneNode node(options);
@@ -52,16 +52,17 @@ TEST(Urgent, ADeathIsPassedOnInTheSameTurnAndNoMoreOftenThanEver) {
   settle(node, 40, tell);
   node.receive_message(dead("p0", 1, "p1"));
   const std::size_t at_once = told_of(node.take_packets(), "p0").size();
-  EXPECT_GE(at_once, 3U + 39U) << "three by chance, and all who follow: nobody else is a starling";
+  EXPECT_GE(at_once, 3U + 39U)
+      << "3 random targets, plus 39 successors because no peer is a starling node";
   node.advance(200ms);
   const std::size_t by_chance = told_of(node.take_packets(), "p0").size();
-  EXPECT_GE(by_chance + 3, 8U) << "as often as memberlist says, sooner";
+  EXPECT_GE(by_chance + 3, 8U) << "the retransmit limit is reached within 200 ms";
   node.advance(10s);
   // A ping may carry the last copies.
   EXPECT_LE(by_chance + 3 + told_of(node.take_packets(), "p0").size(), 10U);
 }
 
-TEST(Urgent, AReturnIsAsWell) {
+TEST(Urgent, RecoveryIsUrgentButSuspicionIsNot) {
   LoneNode node(without_push_pulls());
   const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
   settle(node, 10, tell);
@@ -70,14 +71,14 @@ TEST(Urgent, AReturnIsAsWell) {
   node.take_packets();
   node.receive_message(Peer{.name = "p0", .host = 10}.alive(2));
   EXPECT_GE(node.take_messages(MessageType::alive).size(), 3U);
-  // News of other kinds waits for its tick.
+  // Other updates wait for the gossip tick.
   node.advance(1s);
   node.take_packets();
   node.receive_message(suspect("p1", 1, "p2"));
   EXPECT_TRUE(node.take_packets().empty());
 }
 
-TEST(Urgent, ManyGoInFullPackets) {
+TEST(Urgent, SuccessorReceivesEveryDeathInBoundedPackets) {
   LoneNode node(without_push_pulls());
   const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
   settle(node, 40, tell);
@@ -96,12 +97,13 @@ TEST(Urgent, ManyGoInFullPackets) {
       heard.emplace(decode_dead(body_of(message), scratch)->node);
     }
   }
-  EXPECT_EQ(heard.size(), 30U) << "who follows us hears of each";
+  EXPECT_EQ(heard.size(), 30U) << "a successor receives every death";
   EXPECT_LE(packets, 40U);
 }
 
-// The shard gives up in the middle of telling its followers; what comes later begins anew.
-TEST(Urgent, WhatAnOverrunShardLeavesDoesNotReachIntoTheNextNews) {
+// The shard becomes overloaded while it notifies its successors. The next update must start again
+// at the first successor.
+TEST(Urgent, OverloadResetsPartialSuccessorNotification) {
   EngineOptions options = without_push_pulls();
   options.swim.stream_pings = false;
   options.capacity.members_max = 400;
@@ -112,7 +114,7 @@ TEST(Urgent, WhatAnOverrunShardLeavesDoesNotReachIntoTheNextNews) {
     node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
   }
   node.advance(5s);
-  // Many deaths in one datagram: more packets than a turn has blanks.
+  // Many deaths in one datagram need more packets than one poll has tx buffers.
   std::array<std::byte, 16'384> buffer, one;
   CompoundBuilder many(buffer);
   for (int i = 0; i < 30; ++i) {
@@ -132,7 +134,7 @@ TEST(Urgent, WhatAnOverrunShardLeavesDoesNotReachIntoTheNextNews) {
   EXPECT_GE(told_of(node.take_packets(), last).size(), 3U + 239U - 30U);
 }
 
-TEST(Urgent, TheFollowersOfAllShardsAreTold) {
+TEST(Urgent, SuccessorsOfAllShardsAreNotified) {
   ShardedNode node(without_push_pulls(), 2);
   const auto tell = [&](const Alive& alive) { node.receive_message(0, alive); };
   settle(node, 20, tell);

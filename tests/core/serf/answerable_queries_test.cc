@@ -14,7 +14,7 @@ struct AnswerableTable {
   AnswerableQueries queries;
 };
 
-TEST(AnswerableQueries, AreFoundByTheirNumberOnly) {
+TEST(AnswerableQueries, FindsQueryByAssignedNumber) {
   AnswerableTable table({.queries_max = 4, .name_bytes_max = 8});
   EXPECT_EQ(table.queries.find(0), nullptr);
   EXPECT_EQ(table.queries.find(1), nullptr);
@@ -32,7 +32,7 @@ TEST(AnswerableQueries, AreFoundByTheirNumberOnly) {
   EXPECT_EQ(table.queries.find(second + 1), nullptr);
 }
 
-TEST(AnswerableQueries, NewerOnesTakeThePlaceOfTheOldest) {
+TEST(AnswerableQueries, OverwritesOldestWhenFull) {
   AnswerableTable table({.queries_max = 2, .name_bytes_max = 8});
   const std::uint64_t first = table.queries.add({.id = 1}, "a").number;
   const std::uint64_t second = table.queries.add({.id = 2}, "b").number;

@@ -9,7 +9,7 @@ namespace starling::test {
 
 class ArenaMemory {
  public:
-  // As much as the objects say they need, and a cache line to align the start.
+  // Allocates `footprint` bytes plus one cache line for alignment.
   explicit ArenaMemory(std::size_t footprint)
       : block_(footprint + cache_line_bytes), arena_(block_) {}
   Arena& arena() { return arena_; }

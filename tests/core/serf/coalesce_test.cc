@@ -29,7 +29,7 @@ MemberEventKind kind_from(std::string_view text) {
   return {};
 }
 
-// "member-join:[\"a\",\"b\"]", as the recorded rounds have it.
+// Flushes and formats each event as in the recorded rounds: "member-join:[\"a\",\"b\"]".
 std::multiset<std::string> flushed(Members& coalescer) {
   std::multiset<std::string> events;
   coalescer.flush([&](MemberEventKind kind, std::vector<std::string>&& members) {
@@ -43,13 +43,13 @@ std::vector<std::string> flushed(Users& coalescer) {
   return events;
 }
 
-// Go never empties its table of latest events, so a member whose latest event is an update is
-// reported again by every later flush. We do not copy that: these are the recorded rounds, by
-// number, whose output holds such an echo, and the echo. No other entry is left out.
+// Serf never clears its table of latest events, so every later flush reports a member again if its
+// latest event is an update. starling does not copy that. This lists the round number and the
+// repeated event of each such echo. All other recorded output must match.
 const std::multimap<std::size_t, std::string> echoes = {{9, R"(member-update:["c"])"},
                                                         {10, R"(member-update:["c"])"}};
 
-TEST(MemberCoalescer, FollowsTheRecordedRounds) {
+TEST(MemberCoalescer, MatchesSerfRecording) {
   Members coalescer(periods, {});
   const auto& rounds = test::load_vectors("serf.json")["coalesce_member_rounds"];
   ASSERT_EQ(rounds.size(), 13u);
@@ -71,7 +71,7 @@ TEST(MemberCoalescer, FollowsTheRecordedRounds) {
   }
 }
 
-TEST(UserCoalescer, FollowsTheRecordedRounds) {
+TEST(UserCoalescer, MatchesSerfRecording) {
   Users coalescer(periods, 100);
   for (const auto& round : test::load_vectors("serf.json")["coalesce_user_rounds"]) {
     SCOPED_TRACE(round.dump());
@@ -80,14 +80,14 @@ TEST(UserCoalescer, FollowsTheRecordedRounds) {
       ASSERT_TRUE(coalescer.add(LamportTime{std::stoull(event.substr(at + 1))}, event.substr(0, at),
                                 event, start));
     }
-    // In Go names come in any order.
+    // Serf's order of names is unspecified.
     std::vector<std::string> events = flushed(coalescer);
     std::ranges::sort(events);
     EXPECT_EQ(events, round["flushed"].get<std::vector<std::string>>());
   }
 }
 
-TEST(CoalesceTimer, QuietEndsItEarlyAndTheQuantumEndsItAnyway) {
+TEST(CoalesceTimer, ExpiresAtQuiescenceOrEndOfQuantum) {
   CoalesceTimer timer(periods);
   EXPECT_EQ(timer.due(), std::nullopt);
   timer.event(start);
@@ -102,7 +102,7 @@ TEST(CoalesceTimer, QuietEndsItEarlyAndTheQuantumEndsItAnyway) {
   EXPECT_EQ(timer.due(), start + seconds(11));
 }
 
-TEST(MemberCoalescer, AFailureFollowedByALeaveIsOneLeave) {
+TEST(MemberCoalescer, FailureThenLeaveReportsOnlyLeave) {
   Members coalescer(periods, {});
   coalescer.add(MemberEventKind::failed, "a", "a", start);
   coalescer.add(MemberEventKind::leave, "a", "a again", start);
@@ -112,14 +112,14 @@ TEST(MemberCoalescer, AFailureFollowedByALeaveIsOneLeave) {
   EXPECT_TRUE(flushed(coalescer).empty());
 }
 
-TEST(MemberCoalescer, AJoinWithAnUpdateIsAJoinWithTheNewestTags) {
+TEST(MemberCoalescer, JoinThenUpdateReportsJoinWithNewestTags) {
   Members coalescer(periods, {});
   coalescer.add(MemberEventKind::join, "a", "a", start);
   coalescer.add(MemberEventKind::update, "a", "a with tags", start);
   coalescer.add(MemberEventKind::update, "b", "b with tags", start);
   EXPECT_EQ(flushed(coalescer), (std::multiset<std::string>{R"(member-join:["a with tags"])",
                                                             R"(member-update:["b with tags"])"}));
-  // Nobody has heard that it was gone for a moment.
+  // The failure is never reported, so the rejoin is a repeat and only the update remains.
   coalescer.add(MemberEventKind::failed, "a", "a", start);
   coalescer.add(MemberEventKind::join, "a", "a", start);
   coalescer.add(MemberEventKind::update, "a", "a again", start);
@@ -140,7 +140,7 @@ TEST(MemberCoalescer, RefusesWhenFullUntilFlushed) {
   EXPECT_TRUE(coalescer.add(MemberEventKind::join, "c", "c", start));
 }
 
-TEST(MemberCoalescer, RemembersABoundedNumberOfNames) {
+TEST(MemberCoalescer, LastReportedEvictsOldestNames) {
   LastReported last(8);
   for (int name = 0; name < 9; ++name) {
     EXPECT_TRUE(last.report(std::to_string(name), MemberEventKind::join));
@@ -150,7 +150,7 @@ TEST(MemberCoalescer, RemembersABoundedNumberOfNames) {
   EXPECT_FALSE(last.report("8", MemberEventKind::join));  // known
 }
 
-// Failures that are to be known soon; `flushed_at` is what is told at that time.
+// The wait of an urgent event. flushed_at() returns the events that are due at `time`.
 constexpr Duration soon = milliseconds(10);
 
 std::vector<std::string> flushed_at(Members& coalescer, Duration time) {
@@ -160,99 +160,100 @@ std::vector<std::string> flushed_at(Members& coalescer, Duration time) {
   });
   return events;
 }
-using Told = std::vector<std::string>;
+using Reports = std::vector<std::string>;
 
-TEST(MemberCoalescer, UrgentFailuresAreToldTogetherAndWithoutTheOthers) {
+TEST(MemberCoalescer, FlushesUrgentFailuresTogetherBeforeOtherEvents) {
   Members coalescer(periods, {});
   coalescer.add(MemberEventKind::failed, "slow", "slow", start);
   coalescer.add(MemberEventKind::failed, "b", "b", start + milliseconds(1), soon);
   coalescer.add(MemberEventKind::failed, "a", "a", start + milliseconds(9), soon);
   EXPECT_EQ(coalescer.due(), start + milliseconds(11));
-  EXPECT_EQ(flushed_at(coalescer, milliseconds(10)), Told{});
-  EXPECT_EQ(flushed_at(coalescer, milliseconds(11)), Told{R"(member-failed:["a","b"])"});
+  EXPECT_EQ(flushed_at(coalescer, milliseconds(10)), Reports{});
+  EXPECT_EQ(flushed_at(coalescer, milliseconds(11)), Reports{R"(member-failed:["a","b"])"});
   EXPECT_EQ(coalescer.due(), start + seconds(1));
-  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Told{R"(member-failed:["slow"])"});
+  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Reports{R"(member-failed:["slow"])"});
   EXPECT_EQ(coalescer.due(), std::nullopt);
 }
 
-TEST(MemberCoalescer, WhoIsBackInTimeWasNeverGone) {
+TEST(MemberCoalescer, HeldFailureAndRecoveryCancelOut) {
   Members coalescer(periods, {});
-  // Nobody remembers that it has joined.
+  // The coalescer has no record of an earlier join.
   coalescer.add(MemberEventKind::failed, "a", "a", start, soon);
   coalescer.add(MemberEventKind::join, "a", "a", start + milliseconds(9), soon);
   EXPECT_EQ(coalescer.due(), std::nullopt);
   EXPECT_TRUE(flushed(coalescer).empty());
-  // What it says of itself is another thing.
+  // Changed tags are still reported.
   coalescer.add(MemberEventKind::failed, "a", "a", start, soon);
   coalescer.add(MemberEventKind::join, "a", "a with tags", start, soon);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{});
-  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Told{R"(member-update:["a with tags"])"});
-  // And who is gone again was never back.
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{});
+  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Reports{R"(member-update:["a with tags"])"});
+  // A recovery followed by another failure also cancels out.
   coalescer.add(MemberEventKind::failed, "a", "a", start, soon);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{R"(member-failed:["a"])"});
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{R"(member-failed:["a"])"});
   coalescer.add(MemberEventKind::join, "a", "a", start, soon);
   coalescer.add(MemberEventKind::failed, "a", "a", start, soon);
   EXPECT_TRUE(flushed(coalescer).empty());
   coalescer.add(MemberEventKind::join, "a", "a", start, soon);
   coalescer.add(MemberEventKind::update, "a", "a with tags", start);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{R"(member-join:["a with tags"])"});
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{R"(member-join:["a with tags"])"});
 }
 
-TEST(MemberCoalescer, AnUrgentFailureTakesThePlaceOfWhatIsOlder) {
+TEST(MemberCoalescer, UrgentFailureReplacesOlderPendingEvent) {
   Members coalescer(periods, {});
   coalescer.add(MemberEventKind::join, "a", "a", start);
   coalescer.add(MemberEventKind::failed, "a", "a", start, soon);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{R"(member-failed:["a"])"});
-  EXPECT_EQ(flushed_at(coalescer, seconds(3)), Told{}) << "its join would be out of order";
-  // Back in time, it joins when it would have.
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{R"(member-failed:["a"])"});
+  EXPECT_EQ(flushed_at(coalescer, seconds(3)), Reports{}) << "its join would be out of order";
+  // After a quick recovery, the pending join is reported at its normal time.
   coalescer.add(MemberEventKind::join, "b", "b", start);
   coalescer.add(MemberEventKind::failed, "b", "b", start, soon);
   coalescer.add(MemberEventKind::join, "b", "b", start, soon);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{});
-  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Told{R"(member-join:["b"])"});
-  // A leave is told as ever, and nothing before it.
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{});
+  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Reports{R"(member-join:["b"])"});
+  // A leave replaces the held failure and is reported at its normal time.
   coalescer.add(MemberEventKind::failed, "b", "b", start, soon);
   coalescer.add(MemberEventKind::leave, "b", "b", start);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{});
-  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Told{R"(member-leave:["b"])"});
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{});
+  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Reports{R"(member-leave:["b"])"});
 }
 
-TEST(MemberCoalescer, AShortWaitDoesNotEndALongerOne) {
+TEST(MemberCoalescer, ShortWaitDoesNotFlushLongerWait) {
   Members coalescer(periods, {});
   coalescer.add(MemberEventKind::failed, "long", "long", start, 10 * soon);
   coalescer.add(MemberEventKind::failed, "short", "short", start, soon);
-  EXPECT_EQ(flushed_at(coalescer, soon), Told{R"(member-failed:["short"])"});
+  EXPECT_EQ(flushed_at(coalescer, soon), Reports{R"(member-failed:["short"])"});
   EXPECT_EQ(coalescer.due(), start + 10 * soon);
   coalescer.add(MemberEventKind::failed, "late", "late", start + 9 * soon + milliseconds(1), soon);
-  EXPECT_EQ(flushed_at(coalescer, 10 * soon), Told{R"(member-failed:["late","long"])"});
+  EXPECT_EQ(flushed_at(coalescer, 10 * soon), Reports{R"(member-failed:["late","long"])"});
 }
 
-TEST(MemberCoalescer, HoldsABoundedNumberOfMembers) {
+TEST(MemberCoalescer, RefusesUrgentEventsWhenFull) {
   Members coalescer(periods, {.members_max = 1, .remembered_max = 100});
   EXPECT_TRUE(coalescer.add(MemberEventKind::failed, "a", "a", start, soon));
   EXPECT_FALSE(coalescer.add(MemberEventKind::failed, "b", "b", start, soon));
   EXPECT_TRUE(coalescer.add(MemberEventKind::join, "c", "c", start));
-  EXPECT_FALSE(coalescer.add(MemberEventKind::leave, "a", "a", start)) << "no room among the slow";
+  EXPECT_FALSE(coalescer.add(MemberEventKind::leave, "a", "a", start))
+      << "the table of non-urgent events is full";
   EXPECT_EQ(flushed(coalescer).size(), 2u);
 }
 
-// Whatever happens to a member, and whether its failures are urgent at that moment or not: nothing
-// is told twice in a row, and in the end what was told last is what is true.
-TEST(MemberCoalescer, TellsEachMembersStoryInOrder) {
+// For any mix of urgent and normal events, no kind but update is reported twice in a row, and the
+// last report matches the member's final state.
+TEST(MemberCoalescer, RandomSequencesReportFinalStateWithoutRepeats) {
   std::mt19937 random(7);
   const auto one_of = [&](unsigned count) { return static_cast<unsigned>(random() % count); };
   for (int run = 0; run < 3'000; ++run) {
     Members coalescer(periods, {});
-    std::vector<MemberEventKind> told;
-    const auto tell = [&](MemberEventKind kind, std::vector<std::string>&&) {
-      EXPECT_TRUE(told.empty() || told.back() != kind || kind == MemberEventKind::update);
-      told.push_back(kind);
+    std::vector<MemberEventKind> reported;
+    const auto on_event = [&](MemberEventKind kind, std::vector<std::string>&&) {
+      EXPECT_TRUE(reported.empty() || reported.back() != kind || kind == MemberEventKind::update);
+      reported.push_back(kind);
     };
     Duration time{};
-    MemberEventKind state = MemberEventKind::leave;  // what has become of it: join, leave or failed
+    MemberEventKind state = MemberEventKind::leave;  // current state: join, leave or failed
     for (int step = 0; step < 12; ++step) {
       time += one_of(3) == 0 ? milliseconds(one_of(2'000)) : milliseconds(one_of(12));
-      coalescer.flush_due(start + time, tell);
+      coalescer.flush_due(start + time, on_event);
       MemberEventKind next = MemberEventKind::join;
       if (state == MemberEventKind::join) {
         next = std::array{MemberEventKind::failed, MemberEventKind::leave,
@@ -267,14 +268,14 @@ TEST(MemberCoalescer, TellsEachMembersStoryInOrder) {
       coalescer.add(next, "a", std::string(1, "xy"[one_of(2)]), start + time, wait);
       if (next != MemberEventKind::update) state = next;
     }
-    coalescer.flush(tell);
-    std::erase(told, MemberEventKind::update);
-    const MemberEventKind last = told.empty() ? MemberEventKind::leave : told.back();
+    coalescer.flush(on_event);
+    std::erase(reported, MemberEventKind::update);
+    const MemberEventKind last = reported.empty() ? MemberEventKind::leave : reported.back();
     EXPECT_EQ(to_text(last), to_text(state)) << "run " << run;
   }
 }
 
-TEST(UserCoalescer, KeepsTheNewestOfEachNameWithinItsCapacity) {
+TEST(UserCoalescer, KeepsNewestPerNameWithinCapacity) {
   Users coalescer(periods, 2);
   EXPECT_TRUE(coalescer.add(LamportTime{5}, "a", "a5", start));
   EXPECT_TRUE(coalescer.add(LamportTime{5}, "a", "a5 too", start));

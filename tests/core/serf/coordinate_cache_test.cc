@@ -27,7 +27,7 @@ struct CoordinateCacheFixture {
   CoordinateCache cache;
 };
 
-TEST(CoordinateCache, KeepsTheMostRecent) {
+TEST(CoordinateCache, EvictsLeastRecentlyUsed) {
   CoordinateCacheFixture f(3);
   for (const std::uint64_t hash : {1, 2, 3}) f.put(hash);
   f.put(1);  // touched again: now 2 is the oldest
@@ -39,7 +39,7 @@ TEST(CoordinateCache, KeepsTheMostRecent) {
   EXPECT_EQ(f.cache.size(), 3u);
 }
 
-TEST(CoordinateCache, KeepsFilterAndCoordinateOfAnEntryThatIsTouchedAgain) {
+TEST(CoordinateCache, TouchKeepsExistingFilterAndCoordinate) {
   CoordinateCacheFixture f(2);
   CoordinateCache::Entry& entry = f.cache.touch(NameHash{7});
   entry.filter.push(3);
@@ -48,7 +48,7 @@ TEST(CoordinateCache, KeepsFilterAndCoordinateOfAnEntryThatIsTouchedAgain) {
   EXPECT_TRUE(f.has(7));
 }
 
-TEST(CoordinateCache, ForgetsAndUsesThePlaceAgain) {
+TEST(CoordinateCache, ReusesSlotOfForgottenEntry) {
   CoordinateCacheFixture f(2);
   f.put(1);
   f.put(2);
@@ -62,8 +62,8 @@ TEST(CoordinateCache, ForgetsAndUsesThePlaceAgain) {
   EXPECT_TRUE(f.has(3));
 }
 
-// Against the plainest model, with hashes that collide in the index.
-TEST(CoordinateCache, DoesAsAListDoes) {
+// The hashes are chosen to collide in the index.
+TEST(CoordinateCache, MatchesListModelUnderCollisions) {
   constexpr std::uint32_t entries_max = 8;
   CoordinateCacheFixture f(entries_max);
   std::deque<std::uint64_t> model;  // oldest first

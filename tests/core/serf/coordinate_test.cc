@@ -1,4 +1,4 @@
-// The arithmetic of network coordinates, held against Serf's own bits.
+// Compares the coordinate arithmetic bit for bit with results recorded from Serf.
 #include "core/serf/coordinate.h"
 
 #include <bit>
@@ -25,7 +25,7 @@ Coordinate coordinate_of(const nlohmann::json& json) {
   return coordinate;
 }
 
-// The bytes of the number, most significant first.
+// Returns the big-endian bytes of `value` in hex.
 std::string bits(double value) {
   std::array<std::byte, 8> buffer;
   Writer out(buffer);
@@ -43,7 +43,8 @@ void expect_bits(const Coordinate& coordinate, const nlohmann::json& expected,
   }
 }
 
-// A peer that the JSON can only describe in words; nullopt: not a coordinate of eight dimensions.
+// Builds a peer that JSON cannot represent from its description. Returns nullopt for a peer that
+// does not have eight dimensions.
 std::optional<Coordinate> special_peer(const std::string& note) {
   Coordinate peer;
   if (note.find("NaN") != std::string::npos) {
@@ -56,7 +57,7 @@ std::optional<Coordinate> special_peer(const std::string& note) {
   return peer;
 }
 
-TEST(CoordinateDistance, AsRecorded) {
+TEST(CoordinateDistance, MatchesSerfRecording) {
   for (const nlohmann::json& each : load_vectors("coordinate.json")["distances"]) {
     const Coordinate a = coordinate_of(each["A"]);
     const Coordinate b = coordinate_of(each["B"]);
@@ -65,7 +66,7 @@ TEST(CoordinateDistance, AsRecorded) {
   }
 }
 
-TEST(CoordinateDistance, OfWhatIsNotANumberIsNotUndefined) {
+TEST(CoordinateDistance, ReturnsMinForNanAndOverflow) {
   Coordinate a;
   a.vector[0] = std::numeric_limits<double>::quiet_NaN();
   EXPECT_EQ(distance(a, Coordinate{}), Duration::min());
@@ -73,7 +74,7 @@ TEST(CoordinateDistance, OfWhatIsNotANumberIsNotUndefined) {
   EXPECT_EQ(distance(a, Coordinate{}), Duration::min());
 }
 
-TEST(CoordinateClient, BitForBitAsRecorded) {
+TEST(CoordinateClient, MatchesSerfRecordingBitForBit) {
   std::size_t compared = 0;
   for (const nlohmann::json& sequence : load_vectors("coordinate.json")["sequences"]) {
     CoordinateClient client(1);
@@ -85,10 +86,10 @@ TEST(CoordinateClient, BitForBitAsRecorded) {
           sequence["name"].get<std::string>() + " step " + std::to_string(number++);
       const auto peer = step.contains("peer") ? std::optional(coordinate_of(step["peer"]))
                                               : special_peer(step["peer_note"]);
-      if (!peer) continue;  // other dimensions: the decoder's business
+      if (!peer) continue;  // the decoder rejects other dimensions
       const Duration round_trip{step["rtt_ns"].get<std::int64_t>()};
-      const CoordinateProblem problem = client.update(filters[step["node"]], *peer, round_trip);
-      EXPECT_EQ(problem != CoordinateProblem::none, step.contains("error")) << where;
+      const CoordinateProblem error = client.update(filters[step["node"]], *peer, round_trip);
+      EXPECT_EQ(error != CoordinateProblem::none, step.contains("error")) << where;
       expect_bits(client.coordinate(), step["result"]["bits_vec_error_adj_height"], where);
       EXPECT_EQ(client.resets(), step["resets"].get<std::uint64_t>()) << where;
       ++compared;
@@ -97,18 +98,18 @@ TEST(CoordinateClient, BitForBitAsRecorded) {
   EXPECT_GT(compared, 100u);
 }
 
-TEST(CoordinateClient, SaysWhatIsWrong) {
+TEST(CoordinateClient, RejectsInvalidPeerOrRoundTrip) {
   Coordinate peer;
-  EXPECT_EQ(CoordinateClient::judge(peer, 0ns), CoordinateProblem::none);
-  EXPECT_EQ(CoordinateClient::judge(peer, 10s), CoordinateProblem::none);
-  EXPECT_EQ(CoordinateClient::judge(peer, -1ns), CoordinateProblem::round_trip);
-  EXPECT_EQ(CoordinateClient::judge(peer, 10s + 1ns), CoordinateProblem::round_trip);
+  EXPECT_EQ(CoordinateClient::validate(peer, 0ns), CoordinateProblem::none);
+  EXPECT_EQ(CoordinateClient::validate(peer, 10s), CoordinateProblem::none);
+  EXPECT_EQ(CoordinateClient::validate(peer, -1ns), CoordinateProblem::round_trip);
+  EXPECT_EQ(CoordinateClient::validate(peer, 10s + 1ns), CoordinateProblem::round_trip);
   peer.height = -std::numeric_limits<double>::infinity();
-  EXPECT_EQ(CoordinateClient::judge(peer, 1ms), CoordinateProblem::invalid);
+  EXPECT_EQ(CoordinateClient::validate(peer, 1ms), CoordinateProblem::invalid);
 }
 
-// Two members at one point have no direction to part in: each draws its own.
-TEST(CoordinateClient, PartsFromAPeerAtTheSamePlace) {
+// Two members at the same point have no direction between them, so each picks a random one.
+TEST(CoordinateClient, MovesInRandomDirectionFromCoincidentPeer) {
   CoordinateClient one(1), other(2);
   LatencyFilter filter, another;
   ASSERT_EQ(one.update(filter, Coordinate{}, 10ms), CoordinateProblem::none);
@@ -117,12 +118,12 @@ TEST(CoordinateClient, PartsFromAPeerAtTheSamePlace) {
   EXPECT_NE(one.coordinate().vector, other.coordinate().vector);
 }
 
-TEST(LatencyFilter, GivesTheMedianOfThree) {
+TEST(LatencyFilter, ReturnsMedianOfLastThree) {
   LatencyFilter filter;
   EXPECT_EQ(filter.push(5), 5);
-  EXPECT_EQ(filter.push(1), 5) << "of two the larger";
+  EXPECT_EQ(filter.push(1), 5) << "the larger of two samples";
   EXPECT_EQ(filter.push(3), 3);
-  EXPECT_EQ(filter.push(9), 3) << "the first one is forgotten";
+  EXPECT_EQ(filter.push(9), 3) << "the first sample has left the window";
   EXPECT_EQ(filter.push(9), 9);
 }
 

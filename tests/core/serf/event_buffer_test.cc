@@ -23,7 +23,7 @@ struct SeenEvents {
   EventVerdict accept(std::uint64_t time, std::string_view name, std::string_view payload = "") {
     return events.accept(LamportTime{time}, name, as_bytes(payload));
   }
-  // "time:name/payload" of each event, slots in order, "-" for an empty slot.
+  // Returns "time:name/payload" for each event in slot order, and "-" for an empty slot.
   std::vector<std::string> dump() const {
     std::vector<std::string> lines;
     std::uint64_t time = 0;
@@ -58,7 +58,7 @@ void replay(SeenEvents& buffer, const nlohmann::json& steps) {
   }
 }
 
-TEST(EventBuffer, FollowsTheRecordedRuns) {
+TEST(EventBuffer, MatchesSerfRecording) {
   const auto& vectors = test::load_vectors("serf.json");
   SeenEvents buffer({.slots = 8});
   replay(buffer, vectors["user_event_dedup_buffer8"]);
@@ -66,11 +66,11 @@ TEST(EventBuffer, FollowsTheRecordedRuns) {
   replay(with_minimum, vectors["user_event_min_time"]);
 }
 
-// "time" of each event told up to `last`.
-std::vector<std::uint64_t> tell(SeenEvents& buffer, std::uint64_t last,
-                                std::size_t events_max = 100) {
+// Delivers the events up to time `last` and returns their times.
+std::vector<std::uint64_t> deliver(SeenEvents& buffer, std::uint64_t last,
+                                   std::size_t events_max = 100) {
   std::vector<std::uint64_t> times;
-  buffer.events.tell(LamportTime{last}, [&](const EventBuffer::Held& event) {
+  buffer.events.deliver(LamportTime{last}, [&](const EventBuffer::Held& event) {
     if (times.size() == events_max) return false;
     EXPECT_EQ(event.coalesce, to_number(event.time) % 2 == 1);
     times.push_back(to_number(event.time));
@@ -79,30 +79,30 @@ std::vector<std::uint64_t> tell(SeenEvents& buffer, std::uint64_t last,
   return times;
 }
 
-TEST(EventBuffer, TellsEachEventOnceByTime) {
+TEST(EventBuffer, DeliversEachEventOnceInTimeOrder) {
   SeenEvents buffer({.slots = 8});
   for (const std::uint64_t time : {9u, 6u, 7u, 4u}) {
     buffer.events.accept(LamportTime{time}, "a", {}, time % 2 == 1);
   }
-  EXPECT_EQ(buffer.events.untold(), 4u);
-  EXPECT_EQ(tell(buffer, 6), (std::vector<std::uint64_t>{4, 6}));
-  EXPECT_EQ(tell(buffer, UINT64_MAX, 1), (std::vector<std::uint64_t>{7}));
-  EXPECT_EQ(tell(buffer, UINT64_MAX), (std::vector<std::uint64_t>{9}));
-  EXPECT_EQ(buffer.events.untold(), 0u);
+  EXPECT_EQ(buffer.events.undelivered(), 4u);
+  EXPECT_EQ(deliver(buffer, 6), (std::vector<std::uint64_t>{4, 6}));
+  EXPECT_EQ(deliver(buffer, UINT64_MAX, 1), (std::vector<std::uint64_t>{7}));
+  EXPECT_EQ(deliver(buffer, UINT64_MAX), (std::vector<std::uint64_t>{9}));
+  EXPECT_EQ(buffer.events.undelivered(), 0u);
 }
 
-TEST(EventBuffer, SaysBeforeUntoldEventsAreDropped) {
+TEST(EventBuffer, PredictsWhenUndeliveredEventsWouldBeDropped) {
   SeenEvents buffer({.slots = 8, .storage_bytes = 16});
-  EXPECT_FALSE(buffer.events.displaces(LamportTime{100}, 1)) << "nobody waits";
+  EXPECT_FALSE(buffer.events.displaces(LamportTime{100}, 1)) << "no undelivered events";
   buffer.accept(4, "a", "0123456789");
   EXPECT_FALSE(buffer.events.displaces(LamportTime{11}, 5));
-  EXPECT_TRUE(buffer.events.displaces(LamportTime{12}, 5)) << "takes the slot";
-  EXPECT_TRUE(buffer.events.displaces(LamportTime{5}, 6)) << "takes the storage";
+  EXPECT_TRUE(buffer.events.displaces(LamportTime{12}, 5)) << "reuses the slot";
+  EXPECT_TRUE(buffer.events.displaces(LamportTime{5}, 6)) << "exceeds the storage";
   buffer.accept(12, "b");
-  EXPECT_EQ(buffer.events.untold(), 1u) << "the one that was dropped does not count";
+  EXPECT_EQ(buffer.events.undelivered(), 1u) << "the one that was dropped does not count";
 }
 
-TEST(EventBuffer, NamesTheReasonOfEachRefusal) {
+TEST(EventBuffer, ReturnsReasonForEachRejection) {
   SeenEvents buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(20, "a", "p"), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(20, "a", "p"), EventVerdict::duplicate);
@@ -125,18 +125,18 @@ TEST(EventBuffer, NameAndPayloadAreComparedSeparately) {
   EXPECT_EQ(buffer.events.events(), 5u);
 }
 
-TEST(EventBuffer, ShowsEverySlotByPositionForPushPull) {
+TEST(EventBuffer, VisitsSlotsInPositionOrder) {
   SeenEvents buffer({.slots = 4});
   buffer.accept(2, "b");
   buffer.accept(5, "e", "1");
   buffer.accept(5, "e", "2");
   EXPECT_EQ(buffer.dump(), (std::vector<std::string>{"-", "5:e/1", "5:e/2", "2:b/", "-"}));
-  buffer.accept(6, "f");  // takes the slot of 2
+  buffer.accept(6, "f");  // replaces time 2
   EXPECT_EQ(buffer.dump(), (std::vector<std::string>{"-", "5:e/1", "5:e/2", "6:f/", "-"}));
   EXPECT_EQ(buffer.events.events(), 3u);
 }
 
-TEST(EventBuffer, FullStorageEvictsTheLowestTimesAndNeverTakesThemBack) {
+TEST(EventBuffer, FullStorageEvictsLowestTimesPermanently) {
   SeenEvents buffer({.slots = 64, .events_max = 1000, .storage_bytes = 1000});
   const std::string payload(90, 'x');
   for (std::uint64_t time = 1; time <= 30; ++time) {
@@ -144,7 +144,7 @@ TEST(EventBuffer, FullStorageEvictsTheLowestTimesAndNeverTakesThemBack) {
   }
   EXPECT_GT(buffer.events.evicted_slots(), 0u);
   EXPECT_LE(buffer.events.events(), 10u);
-  // Push/pull replays all of them: not one comes through twice.
+  // A push/pull replays all events, and none may be accepted twice.
   for (std::uint64_t time = 1; time <= 30; ++time) {
     EXPECT_NE(buffer.accept(time, "n", payload), EventVerdict::fresh) << time;
   }
@@ -152,35 +152,36 @@ TEST(EventBuffer, FullStorageEvictsTheLowestTimesAndNeverTakesThemBack) {
   EXPECT_EQ(buffer.accept(1, "n", payload), EventVerdict::too_old);
 }
 
-// A heartbeat has the same words every time, and so may what a stranger sends by the thousand.
-TEST(EventBuffer, TheSameWordsAtManyTimesDoNotLieTogether) {
+// Periodic events repeat their name and payload, and an untrusted sender can do so thousands of
+// times.
+TEST(EventBuffer, SameContentAtManyTimesDoesNotClusterInIndex) {
   SeenEvents buffer({.slots = 512, .events_max = 8192, .storage_bytes = 1 << 20});
   for (std::uint64_t time = 1; time <= 8000; ++time) {
     ASSERT_EQ(buffer.accept(time, "tick", "same"), EventVerdict::fresh);
   }
   const std::string payload = "same";
-  std::uint32_t most = 0;
+  std::uint32_t longest = 0;
   for (std::uint64_t time = 7500; time <= 8010; ++time) {
-    most =
-        std::max(most, buffer.events.events_read(LamportTime{time}, {"tick", as_bytes(payload)}));
+    longest = std::max(longest,
+                       buffer.events.events_read(LamportTime{time}, {"tick", as_bytes(payload)}));
   }
-  EXPECT_LT(most, 200u) << "of 8000";
+  EXPECT_LT(longest, 200u) << "of 8000";
 }
 
-TEST(EventBuffer, OneTimeMayNotPushItselfOut) {
+TEST(EventBuffer, NeverEvictsEventsOfTheSameTime) {
   SeenEvents buffer({.slots = 8, .events_max = 100, .storage_bytes = 100});
   EXPECT_EQ(buffer.accept(5, "a", std::string(49, 'x')), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(5, "b", std::string(49, 'x')), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(5, "c", "1"), EventVerdict::no_space);
   EXPECT_EQ(buffer.accept(4, "c", "1"), EventVerdict::no_space);
-  EXPECT_EQ(buffer.events.squeezes(), 0u);
+  EXPECT_EQ(buffer.events.compactions(), 0u);
   EXPECT_EQ(buffer.accept(5, "a", std::string(49, 'x')), EventVerdict::duplicate);
   EXPECT_EQ(buffer.accept(6, "big", std::string(200, 'x')), EventVerdict::no_space);
   EXPECT_EQ(buffer.accept(6, "c", "1"), EventVerdict::fresh);
   EXPECT_EQ(buffer.accept(5, "a", std::string(49, 'x')), EventVerdict::too_old);
 }
 
-TEST(EventBuffer, TooManyEventsEvictToo) {
+TEST(EventBuffer, EvictsWhenEventLimitIsReached) {
   SeenEvents buffer({.slots = 16, .events_max = 8, .storage_bytes = 1000});
   for (std::uint64_t time = 1; time <= 40; ++time) {
     ASSERT_EQ(buffer.accept(time, "n"), EventVerdict::fresh);
@@ -188,19 +189,19 @@ TEST(EventBuffer, TooManyEventsEvictToo) {
   }
 }
 
-TEST(EventBuffer, ATimeThatCannotBeTrueChangesNothing) {
+TEST(EventBuffer, IgnoresImplausibleTime) {
   SeenEvents buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(5, "a"), EventVerdict::fresh);
-  EXPECT_EQ(buffer.accept(UINT64_MAX, "a"), EventVerdict::not_believed);
+  EXPECT_EQ(buffer.accept(UINT64_MAX, "a"), EventVerdict::implausible);
   buffer.events.raise_minimum(LamportTime{UINT64_MAX});
   buffer.events.witness_clock(LamportTime{UINT64_MAX});
   EXPECT_EQ(to_number(buffer.events.time()), 6u);
   EXPECT_EQ(buffer.accept(6, "a"), EventVerdict::fresh);
 }
 
-// Against a map without bounds: nothing is accepted twice, nothing held is wrong, and what the
-// small buffer refuses beyond the rules of the ring is only what it evicted.
-TEST(EventBuffer, RandomEventsAgainstAMap) {
+// Compares with an unbounded map. No event is accepted twice, and every stored event was accepted.
+// Within the ring's time range, only eviction causes rejections.
+TEST(EventBuffer, RandomEventsMatchMapModel) {
   constexpr std::uint64_t slots = 32;
   SeenEvents buffer({.slots = slots, .events_max = 128, .storage_bytes = 3000});
   Rng rng(5);
@@ -232,11 +233,11 @@ TEST(EventBuffer, RandomEventsAgainstAMap) {
   }
   EXPECT_GT(fresh, 5000u);
   EXPECT_GT(refused, 0u);
-  EXPECT_GT(buffer.events.squeezes(), 50u);
+  EXPECT_GT(buffer.events.compactions(), 50u);
 }
 
-// Pings carry the digest: it is at hand, whatever came and went.
-TEST(EventBuffer, TheDigestIsOfWhatIsHeld) {
+// Pings carry the digest, so it is updated incrementally through insertions and evictions.
+TEST(EventBuffer, DigestDependsOnlyOnStoredEvents) {
   SeenEvents buffer({.slots = 32, .events_max = 128, .storage_bytes = 3000});
   EXPECT_EQ(buffer.events.digest(), 0u);
   Rng rng(6);
@@ -266,28 +267,28 @@ TEST(EventBuffer, AllocatesNothingAfterConstruction) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
-TEST(EventBuffer, KnowsWhichTimesItMisses) {
+TEST(EventBuffer, ReportsMissingTimes) {
   SeenEvents buffer({.slots = 8, .events_max = 64, .storage_bytes = 1024});
   const auto misses = [&](std::uint64_t from, std::uint64_t to) {
     return buffer.events.misses(LamportTime{from}, LamportTime{to});
   };
-  EXPECT_FALSE(misses(1, 100)) << "nothing has happened";
+  EXPECT_FALSE(misses(1, 100)) << "the buffer is empty";
   buffer.accept(1, "a");
   buffer.accept(3, "a");
   EXPECT_TRUE(misses(1, 4));
   EXPECT_TRUE(misses(2, 3));
   EXPECT_FALSE(misses(1, 2));
-  EXPECT_FALSE(misses(3, 100)) << "times to come are not missed";
+  EXPECT_FALSE(misses(3, 100)) << "future times are not missing";
   buffer.accept(2, "a");
   EXPECT_FALSE(misses(1, 100));
-  buffer.accept(13, "a");  // 4 is behind the ring by now, 5 is not
+  buffer.accept(13, "a");  // the ring now starts at time 6
   EXPECT_FALSE(misses(1, 6));
   EXPECT_TRUE(misses(1, 7));
   buffer.events.raise_minimum(LamportTime{13});
   EXPECT_FALSE(misses(1, 100));
 }
 
-// Names that count up with the time are what scripts send.
+// Scripts typically send names that count up along with the time.
 TEST(EventBuffer, IdsOfShortNamesDiffer) {
   std::set<EventId> ids;
   for (std::uint64_t time = 1; time <= 2'000; ++time) {
@@ -298,8 +299,8 @@ TEST(EventBuffer, IdsOfShortNamesDiffer) {
   EXPECT_EQ(ids.size(), 4'000u);
 }
 
-// Two members may send the same words at the same time, each in its own order.
-TEST(EventBuffer, EqualWordsWithOtherStampsAreOtherEvents) {
+// Two members can send the same name and payload at the same time, each with its own stamp.
+TEST(EventBuffer, SameContentWithDifferentStampsIsNotDuplicate) {
   SeenEvents buffer({.slots = 8});
   std::array<std::byte, 16> storage;
   const auto stamped = [&](std::string_view stamp) {
@@ -313,57 +314,58 @@ TEST(EventBuffer, EqualWordsWithOtherStampsAreOtherEvents) {
   EXPECT_EQ(take(stamped("one")), EventBuffer::Verdict::fresh);
   EXPECT_EQ(take(stamped("two")), EventBuffer::Verdict::fresh);
   EXPECT_EQ(take(stamped("one")), EventBuffer::Verdict::duplicate);
-  EXPECT_EQ(take({}), EventBuffer::Verdict::duplicate) << "one of them, without its stamp";
+  EXPECT_EQ(take({}), EventBuffer::Verdict::duplicate) << "an unstamped copy matches either";
 
-  // One whose stamp comes when its owner has seen it.
+  // An event whose stamp arrives after the event was delivered.
   buffer.events.accept(LamportTime{2}, "a", {});
-  const auto told = [&] {
+  const auto delivered = [&] {
     std::vector<bool> repeated;
-    buffer.events.tell(LamportTime{2}, [&](const EventBuffer::Held& event) {
+    buffer.events.deliver(LamportTime{2}, [&](const EventBuffer::Held& event) {
       repeated.push_back(event.repeated);
       return true;
     });
     return repeated;
   };
-  EXPECT_EQ(told(), (std::vector<bool>{false, false, false}));
+  EXPECT_EQ(delivered(), (std::vector<bool>{false, false, false}));
   const EventBuffer::Origin late{.parts = stamped("late")};
   EXPECT_EQ(buffer.events.accept(LamportTime{2}, "a", {}, late), EventBuffer::Verdict::fresh);
-  EXPECT_EQ(told(), std::vector<bool>{true});
+  EXPECT_EQ(delivered(), std::vector<bool>{true});
   EXPECT_NE(EventBuffer::id_of(LamportTime{1}, {"a", {}}, stamped("one")),
             EventBuffer::id_of(LamportTime{1}, {"a", {}}, stamped("two")));
-  EXPECT_TRUE(buffer.events.has_words(LamportTime{1}, {"a", {}}));
-  EXPECT_FALSE(buffer.events.has_words(LamportTime{1}, {"b", {}}));
+  EXPECT_TRUE(buffer.events.has_content(LamportTime{1}, {"a", {}}));
+  EXPECT_FALSE(buffer.events.has_content(LamportTime{1}, {"b", {}}));
 }
 
-// Whoever may send events could otherwise make each of them cost thousands of comparisons.
-TEST(EventBuffer, TheSameWordsWithManyStampsDoNotLieTogether) {
+// Otherwise any sender could make each event cost thousands of comparisons.
+TEST(EventBuffer, SameContentWithManyStampsDoesNotClusterInIndex) {
   SeenEvents buffer({.slots = 8, .events_max = 8192, .storage_bytes = 1 << 20});
   const std::string payload = "same";
-  const EventBuffer::Event words{"tick", as_bytes(payload)};
+  const EventBuffer::Event content{"tick", as_bytes(payload)};
   std::array<std::byte, 32> storage;
   const auto take = [&](int number) {
     Writer out(storage);
     put_event_part(EventPart::stamp, as_bytes(std::to_string(number)), out);
-    return buffer.events.accept(LamportTime{5}, words.name, words.payload,
+    return buffer.events.accept(LamportTime{5}, content.name, content.payload,
                                 {.parts = out.written()});
   };
   for (int i = 0; i < 6'000; ++i) ASSERT_EQ(take(i), EventBuffer::Verdict::fresh);
-  std::uint32_t most = buffer.events.events_read(LamportTime{5}, {"other", {}});
+  std::uint32_t longest = buffer.events.events_read(LamportTime{5}, {"other", {}});
   for (int i = 0; i < 100; ++i) {
     const std::string stamp = std::to_string(i);
-    most = std::max(most, buffer.events.events_read(LamportTime{5}, words, as_bytes(stamp)));
+    longest =
+        std::max(longest, buffer.events.events_read(LamportTime{5}, content, as_bytes(stamp)));
   }
-  EXPECT_LT(most, 200u) << "of 6000";
+  EXPECT_LT(longest, 200u) << "of 6000";
   EXPECT_EQ(take(17), EventBuffer::Verdict::duplicate);
-  EXPECT_EQ(buffer.accept(5, "tick", payload), EventVerdict::duplicate) << "one without its stamp";
+  EXPECT_EQ(buffer.accept(5, "tick", payload), EventVerdict::duplicate) << "an unstamped copy";
 }
 
-// A push/pull brings an event without its stamp.
-TEST(EventBuffer, UncertainEventsWaitForTheirOwnWords) {
+// A push/pull carries events without their stamps.
+TEST(EventBuffer, HoldsProvisionalEventsUntilReplacedOrConfirmed) {
   SeenEvents buffer({.slots = 8});
-  const auto take = [&](std::uint64_t time, bool uncertain, std::string_view parts = "") {
+  const auto take = [&](std::uint64_t time, bool provisional, std::string_view parts = "") {
     return buffer.events.accept(LamportTime{time}, "a", {},
-                                {.parts = as_bytes(parts), .uncertain = uncertain});
+                                {.parts = as_bytes(parts), .provisional = provisional});
   };
   const EventId second = EventBuffer::id_of(LamportTime{2}, {"a", {}});
   EXPECT_EQ(take(1, false), EventBuffer::Verdict::fresh);
@@ -372,31 +374,31 @@ TEST(EventBuffer, UncertainEventsWaitForTheirOwnWords) {
     EXPECT_EQ(take(time, true), EventBuffer::Verdict::fresh);
     EXPECT_EQ(take(time, true), EventBuffer::Verdict::duplicate);
   }
-  EXPECT_EQ(buffer.events.digest(), before) << "others are to find that we lack it";
+  EXPECT_EQ(buffer.events.digest(), before) << "peers must see these events as missing";
   EXPECT_FALSE(buffer.events.find(second));
 
-  std::vector<std::pair<std::uint64_t, std::string>> told;
-  const auto tell_all = [&] {
-    told.clear();
-    buffer.events.tell(LamportTime{UINT64_MAX}, [&](const EventBuffer::Held& event) {
-      told.emplace_back(to_number(event.time), as_text(event.parts));
+  std::vector<std::pair<std::uint64_t, std::string>> delivered;
+  const auto deliver_all = [&] {
+    delivered.clear();
+    buffer.events.deliver(LamportTime{UINT64_MAX}, [&](const EventBuffer::Held& event) {
+      delivered.emplace_back(to_number(event.time), as_text(event.parts));
       return true;
     });
-    return told;
+    return delivered;
   };
-  using Told = std::vector<std::pair<std::uint64_t, std::string>>;
-  EXPECT_EQ(tell_all(), (Told{{1, ""}}));
+  using Delivered = std::vector<std::pair<std::uint64_t, std::string>>;
+  EXPECT_EQ(deliver_all(), (Delivered{{1, ""}}));
   EXPECT_EQ(take(3, false, "stamp"), EventBuffer::Verdict::fresh);
   EXPECT_EQ(take(3, false, "stamp"), EventBuffer::Verdict::duplicate);
-  EXPECT_EQ(tell_all(), (Told{{3, "stamp"}}));
+  EXPECT_EQ(deliver_all(), (Delivered{{3, "stamp"}}));
   EXPECT_NE(buffer.events.digest(), before);
-  EXPECT_EQ(take(2, false), EventBuffer::Verdict::fresh) << "without a stamp as well";
-  EXPECT_EQ(tell_all(), (Told{{2, ""}}));
-  buffer.events.make_certain();
-  EXPECT_EQ(tell_all(), (Told{{4, ""}}));
-  EXPECT_EQ(buffer.events.untold(), 0u);
+  EXPECT_EQ(take(2, false), EventBuffer::Verdict::fresh) << "an unstamped copy replaces it too";
+  EXPECT_EQ(deliver_all(), (Delivered{{2, ""}}));
+  buffer.events.confirm_provisional();
+  EXPECT_EQ(deliver_all(), (Delivered{{4, ""}}));
+  EXPECT_EQ(buffer.events.undelivered(), 0u);
   EXPECT_EQ(buffer.events.events(), 4u);
-  // The places of those that were replaced are found again.
+  // Replaced records do not leak.
   for (std::uint64_t time = 5; time < 40; ++time) {
     EXPECT_EQ(take(time, true), EventBuffer::Verdict::fresh);
     EXPECT_EQ(take(time, false, "stamp"), EventBuffer::Verdict::fresh);
@@ -404,16 +406,16 @@ TEST(EventBuffer, UncertainEventsWaitForTheirOwnWords) {
   EXPECT_EQ(buffer.events.events(), 8u);
 }
 
-TEST(EventBuffer, OfTwoWithOneShortIdTheLaterGoesByItsWholeId) {
+TEST(EventBuffer, LaterEventUsesFullIdOnShortIdCollision) {
   const auto id_of = [](int number) {
     return EventBuffer::id_of(LamportTime{1u + number % 2u}, {std::to_string(number), {}});
   };
   // Even numbers are sent at time 1, odd ones at time 2.
-  std::map<EventId, int> early;
-  for (int number = 0; number < 100'000; number += 2) early[short_id(id_of(number))] = number;
+  std::map<EventId, int> even_ids;
+  for (int number = 0; number < 100'000; number += 2) even_ids[short_id(id_of(number))] = number;
   int later = 1;
-  while (!early.contains(short_id(id_of(later)))) later += 2;
-  const int first = early[short_id(id_of(later))];
+  while (!even_ids.contains(short_id(id_of(later)))) later += 2;
+  const int first = even_ids[short_id(id_of(later))];
 
   SeenEvents buffer({.slots = 4, .events_max = 16, .storage_bytes = 1'024});
   EventBuffer& events = buffer.events;

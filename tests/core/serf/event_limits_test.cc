@@ -14,7 +14,7 @@ std::string text_of(UserEventSizeError error, std::size_t limit) {
   return std::string(text.before) + std::to_string(text.limit) + std::string(text.after);
 }
 
-TEST(UserEventSize, IsThatOfTheRecordedMessages) {
+TEST(UserEventSize, MatchesRecordedMessages) {
   std::size_t checked = 0;
   for (const auto& body : test::load_vectors("serf.json")["message_bodies"]) {
     const std::string hex = body["hex"];
@@ -44,14 +44,14 @@ TEST(UserEventSize, GrowsWithHeadersAndTime) {
   EXPECT_EQ(encoded_bytes({.time = LamportTime{UINT64_MAX}}), 36u);
 }
 
-TEST(UserEventSize, TheDefaultLimitLeaves481BytesToAOneByteName) {
+TEST(UserEventSize, DefaultLimitAllows481BytePayloadWithOneByteName) {
   EXPECT_EQ(check_size({.name_bytes = 1, .payload_bytes = 481, .time = LamportTime{1}}, 512),
             std::nullopt);
   EXPECT_EQ(check_size({.name_bytes = 1, .payload_bytes = 482, .time = LamportTime{1}}, 512),
             UserEventSizeError::configured_after_encoding);
 }
 
-TEST(UserEventSize, LimitsAreCheckedInSerfsOrder) {
+TEST(UserEventSize, ChecksLimitsInSameOrderAsSerf) {
   EXPECT_EQ(check_size({.name_bytes = 2, .payload_bytes = 511}, 512),
             UserEventSizeError::configured_before_encoding);
   EXPECT_EQ(check_size({.name_bytes = 1, .payload_bytes = 9216}, 9216),
@@ -64,7 +64,7 @@ TEST(UserEventSize, LimitsAreCheckedInSerfsOrder) {
             UserEventSizeError::sane_after_encoding);
 }
 
-TEST(UserEventSize, TextsAreSerfs) {
+TEST(UserEventSize, ErrorTextsMatchSerf) {
   EXPECT_EQ(text_of(UserEventSizeError::configured_before_encoding, 512),
             "user event exceeds configured limit of 512 bytes before encoding");
   EXPECT_EQ(text_of(UserEventSizeError::sane_before_encoding, 512),

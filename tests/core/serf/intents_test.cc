@@ -15,7 +15,7 @@ using std::chrono::seconds;
 
 constexpr Instant began{};
 
-TEST(RecentIntents, KeepTheNewestOfAName) {
+TEST(RecentIntents, KeepsNewestIntentPerName) {
   test::ArenaMemory memory(RecentIntents::footprint(8));
   RecentIntents intents(memory.arena(), 8, HashKey(1));
   const NameHash a = hash_name("a");
@@ -32,7 +32,7 @@ TEST(RecentIntents, KeepTheNewestOfAName) {
   EXPECT_EQ(intents.size(), 1u);
 }
 
-TEST(RecentIntents, ExpireByWhenTheyWereLastRenewed) {
+TEST(RecentIntents, ExpiresByTimeOfLastUpdate) {
   test::ArenaMemory memory(RecentIntents::footprint(8));
   RecentIntents intents(memory.arena(), 8, HashKey(1));
   intents.upsert(hash_name("a"), IntentKind::join, LamportTime{1}, began);
@@ -47,7 +47,7 @@ TEST(RecentIntents, ExpireByWhenTheyWereLastRenewed) {
   EXPECT_EQ(intents.size(), 0u);
 }
 
-TEST(RecentIntents, AFullTableForgetsTheOldest) {
+TEST(RecentIntents, EvictsOldestWhenFull) {
   test::ArenaMemory memory(RecentIntents::footprint(3));
   RecentIntents intents(memory.arena(), 3, HashKey(1));
   for (std::uint64_t name = 1; name <= 3; ++name) {
@@ -61,8 +61,8 @@ TEST(RecentIntents, AFullTableForgetsTheOldest) {
   for (const std::uint64_t name : {1u, 3u, 4u}) EXPECT_TRUE(intents.find(NameHash{name}));
 }
 
-// Against a map, with names that crowd a few places of the index so that gaps must be closed.
-TEST(RecentIntents, AgreeWithAMapThroughEvictionsAndCollisions) {
+// The names collide in the index, which exercises backward-shift deletion.
+TEST(RecentIntents, MatchesMapModelUnderEvictionsAndCollisions) {
   constexpr std::uint32_t intents_max = 20;
   test::ArenaMemory memory(RecentIntents::footprint(intents_max));
   RecentIntents intents(memory.arena(), intents_max, HashKey(1));

@@ -5,7 +5,7 @@
 namespace starling {
 namespace {
 
-TEST(MemberEventKind, SpeaksSerfsWords) {
+TEST(MemberEventKind, NamesMatchSerf) {
   EXPECT_EQ(to_text(MemberEventKind::join), "member-join");
   EXPECT_EQ(to_text(MemberEventKind::leave), "member-leave");
   EXPECT_EQ(to_text(MemberEventKind::failed), "member-failed");

@@ -18,74 +18,75 @@ struct OpenTable {
   explicit OpenTable(OpenQueryLimits limits)
       : memory(OpenQueries::footprint(limits)), queries(memory.arena(), limits, HashKey(1)) {}
   OpenQuery* open(std::uint64_t time) { return queries.open({.time = LamportTime{time}}); }
-  OpenVerdict note(OpenQuery* query, AnswerKind kind, std::string_view from) {
-    return queries.note(*query, kind, hash_name(from));
+  OpenVerdict add_reply(OpenQuery* query, AnswerKind kind, std::string_view from) {
+    return queries.add_reply(*query, kind, hash_name(from));
   }
   test::ArenaMemory memory;
   OpenQueries queries;
 };
 
-TEST(OpenQueries, AreFoundByTimeUntilTheyAreClosed) {
+TEST(OpenQueries, FindsQueryByTimeUntilClosed) {
   OpenTable table({.queries_max = 2, .answers_max = 4});
   EXPECT_EQ(table.queries.find(LamportTime{0}), nullptr);
   OpenQuery* const one = table.open(5);
   OpenQuery* const two = table.open(6);
   EXPECT_EQ(table.open(7), nullptr);
   EXPECT_EQ(table.queries.find(LamportTime{6}), two);
-  EXPECT_EQ(&table.queries.at(one->place), one);
+  EXPECT_EQ(&table.queries.at(one->index), one);
   table.queries.close(*one);
   EXPECT_EQ(table.queries.find(LamportTime{5}), nullptr);
   EXPECT_EQ(table.queries.size(), 1u);
   EXPECT_NE(table.open(7), nullptr);
 }
 
-TEST(OpenQueries, EachMemberAcksOnceAndAnswersOnce) {
+TEST(OpenQueries, AcceptsOneAckAndOneResponsePerMember) {
   OpenTable table({.queries_max = 2, .answers_max = 8});
   OpenQuery* const one = table.open(5);
   OpenQuery* const two = table.open(6);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::duplicate);
-  EXPECT_EQ(table.note(one, AnswerKind::response, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(one, AnswerKind::response, "a"), OpenVerdict::duplicate);
-  EXPECT_EQ(table.note(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::duplicate);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::response, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::response, "a"), OpenVerdict::duplicate);
+  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
 }
 
-TEST(OpenQueries, AnswersBeyondTheBoundAreRefusedUntilAQueryEnds) {
+TEST(OpenQueries, RejectsRepliesWhenFullUntilQueryIsClosed) {
   OpenTable table({.queries_max = 2, .answers_max = 2});
   OpenQuery* const one = table.open(5);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "c"), OpenVerdict::no_space);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::duplicate);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "c"), OpenVerdict::no_space);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::duplicate);
   table.queries.close(*one);
   OpenQuery* const two = table.open(6);
-  EXPECT_EQ(table.note(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(two, AnswerKind::ack, "c"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(two, AnswerKind::ack, "d"), OpenVerdict::no_space);
+  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "c"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "d"), OpenVerdict::no_space);
 }
 
-TEST(OpenQueries, WhatHasEndedGivesWay) {
+TEST(OpenQueries, ClosesEndedQueryWhenSpaceIsNeeded) {
   OpenTable table({.queries_max = 2, .answers_max = 2});
   OpenQuery* const one = table.open(5);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
   one->ended = true;
   EXPECT_EQ(table.queries.find(LamportTime{5}), one);
-  EXPECT_EQ(table.note(one, AnswerKind::ack, "c"), OpenVerdict::no_space) << "not for itself";
+  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "c"), OpenVerdict::no_space)
+      << "an ended query evicts nothing";
   OpenQuery* const two = table.open(6);
-  EXPECT_EQ(table.note(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.queries.find(LamportTime{5}), nullptr) << "for an answer";
+  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.queries.find(LamportTime{5}), nullptr) << "closed to store a reply";
   two->ended = true;
   table.open(7);
   OpenQuery* const four = table.open(8);
-  ASSERT_NE(four, nullptr) << "for a query";
+  ASSERT_NE(four, nullptr) << "an ended query is closed to store a new one";
   EXPECT_EQ(table.queries.find(LamportTime{6}), nullptr);
   EXPECT_EQ(table.open(9), nullptr);
 }
 
-// Against plain sets, with a table that is always nearly full.
-TEST(OpenQueries, KeepTheBooksOverManyQueries) {
+// The table is nearly full throughout.
+TEST(OpenQueries, RandomOperationsMatchSetModel) {
   constexpr std::size_t answers_max = 32;
   OpenTable table({.queries_max = 4, .answers_max = answers_max});
   std::mt19937 random(5);
@@ -107,7 +108,7 @@ TEST(OpenQueries, KeepTheBooksOverManyQueries) {
     const std::string name = "m" + std::to_string(random() % 12);
     const std::string key = name + (ack ? "?" : "!");
     const OpenVerdict verdict =
-        table.note(query, ack ? AnswerKind::ack : AnswerKind::response, name);
+        table.add_reply(query, ack ? AnswerKind::ack : AnswerKind::response, name);
     if (seen.contains(key)) {
       ASSERT_EQ(verdict, OpenVerdict::duplicate) << step;
     } else if (held == answers_max) {

@@ -21,12 +21,12 @@ struct SeenQueries {
   QueryBuffer queries;
 };
 
-TEST(QueryBuffer, FollowsTheRecordedRun) {
+TEST(QueryBuffer, MatchesSerfRecording) {
   SeenQueries buffer({.slots = 8});
   for (const auto& step : test::load_vectors("serf.json")["query_dedup_buffer8"]) {
     SCOPED_TRACE(step.dump());
     const QueryVerdict verdict = buffer.accept(step["ltime"].get<std::uint64_t>(), step["id"]);
-    // Flag 2 forbids the re-broadcast of a fresh query; filters only stop the delivery.
+    // Flag 2 forbids rebroadcasting a fresh query. Filters only prevent delivery.
     const bool may_rebroadcast = (step["flags"].get<std::uint32_t>() & 2) == 0;
     EXPECT_EQ(verdict == QueryVerdict::fresh && may_rebroadcast, step["rebroadcast"].get<bool>());
     if (step["filter"].get<std::string>().empty()) {
@@ -36,7 +36,7 @@ TEST(QueryBuffer, FollowsTheRecordedRun) {
   }
 }
 
-TEST(QueryBuffer, NamesTheReasonOfEachRefusal) {
+TEST(QueryBuffer, ReturnsReasonForEachRejection) {
   SeenQueries buffer({.slots = 8, .ids_per_slot_max = 2});
   EXPECT_EQ(buffer.accept(20, 1), QueryVerdict::fresh);
   EXPECT_EQ(buffer.accept(20, 1), QueryVerdict::duplicate);
@@ -47,20 +47,20 @@ TEST(QueryBuffer, NamesTheReasonOfEachRefusal) {
   buffer.queries.raise_minimum(LamportTime{20});
   buffer.queries.raise_minimum(LamportTime{4});
   EXPECT_EQ(buffer.accept(19, 1), QueryVerdict::before_minimum);
-  EXPECT_EQ(buffer.accept(28, 3), QueryVerdict::fresh);  // takes the slot over
+  EXPECT_EQ(buffer.accept(28, 3), QueryVerdict::fresh);  // replaces time 20
 }
 
-TEST(QueryBuffer, TimeZeroWorksInAFreshRing) {
+TEST(QueryBuffer, AcceptsTimeZeroInEmptyRing) {
   SeenQueries buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(0, 0), QueryVerdict::fresh);
   EXPECT_EQ(buffer.accept(0, 0), QueryVerdict::duplicate);
   EXPECT_EQ(to_number(buffer.queries.time()), 1u);
 }
 
-TEST(QueryBuffer, ATimeThatCannotBeTrueChangesNothing) {
+TEST(QueryBuffer, IgnoresImplausibleTime) {
   SeenQueries buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(5, 1), QueryVerdict::fresh);
-  EXPECT_EQ(buffer.accept(UINT64_MAX, 1), QueryVerdict::not_believed);
+  EXPECT_EQ(buffer.accept(UINT64_MAX, 1), QueryVerdict::implausible);
   buffer.queries.raise_minimum(LamportTime{UINT64_MAX});
   buffer.queries.witness_clock(LamportTime{UINT64_MAX});
   EXPECT_EQ(to_number(buffer.queries.time()), 6u);

@@ -21,7 +21,7 @@ bool matches(std::vector<std::string_view> names, std::string_view self) {
   return decoded && node_filter_matches(*decoded, self);
 }
 
-TEST(NodeFilter, MatchesIfTheOwnNameIsInTheList) {
+TEST(NodeFilter, MatchesOnlyListedNames) {
   EXPECT_TRUE(matches({"self"}, "self"));
   EXPECT_TRUE(matches({"x", "self", "y"}, "self"));
   EXPECT_FALSE(matches({"x", "y"}, "self"));
@@ -29,7 +29,7 @@ TEST(NodeFilter, MatchesIfTheOwnNameIsInTheList) {
   EXPECT_FALSE(matches({}, "self"));
 }
 
-TEST(NodeFilter, AListWithAnythingButNamesMatchesNobody) {
+TEST(NodeFilter, ListWithNonStringNeverMatches) {
   // ["self", 1]
   const std::array raw = {std::byte{0x92}, std::byte{0xa4}, std::byte{'s'}, std::byte{'e'},
                           std::byte{'l'},  std::byte{'f'},  std::byte{0x01}};
@@ -37,7 +37,7 @@ TEST(NodeFilter, AListWithAnythingButNamesMatchesNobody) {
   EXPECT_FALSE(decoded && node_filter_matches(*decoded, "self"));
 }
 
-// The list as it stands in a query.
+// An encoded filter list, as in a query.
 struct Filters {
   Filters(std::vector<std::string_view> names, std::vector<TagFilter> tags) {
     Writer out{MutableBytes(buffer)};
@@ -49,7 +49,7 @@ struct Filters {
   BytesList list;
 };
 
-TEST(QueryFilters, OneForAllNamesAndOneForEachTag) {
+TEST(QueryFilters, WritesOneElementForNamesAndOnePerTag) {
   EXPECT_EQ(Filters({}, {}).list.size(), 0u);
   const Filters filters({"a", "b"}, {{"role", "web"}, {"dc", ".*"}});
   EXPECT_EQ(filters.list.size(), 3u);
@@ -60,7 +60,7 @@ TEST(QueryFilters, OneForAllNamesAndOneForEachTag) {
   EXPECT_EQ(tags, (std::vector<std::string>{"role=web", "dc=.*"}));
 }
 
-TEST(QueryFilters, NamesDecideAndTagsAreLeftToTheOwner) {
+TEST(QueryFilters, EvaluatesNamesAndDefersTagsToApplication) {
   EXPECT_EQ(judge_filters(Filters({}, {}).list, "self"), FilterMatch::yes);
   EXPECT_EQ(judge_filters(Filters({"self"}, {}).list, "self"), FilterMatch::yes);
   EXPECT_EQ(judge_filters(Filters({"other"}, {}).list, "self"), FilterMatch::no);
@@ -68,20 +68,20 @@ TEST(QueryFilters, NamesDecideAndTagsAreLeftToTheOwner) {
   EXPECT_EQ(judge_filters(Filters({"other"}, {{"role", "web"}}).list, "self"), FilterMatch::no);
 }
 
-TEST(QueryFilters, WhatCannotBeDecodedMatchesNobody) {
+TEST(QueryFilters, MalformedFilterNeverMatches) {
   std::array<std::byte, 64> buffer;
-  const auto judged = [&](std::string_view element) {
+  const auto evaluate = [&](std::string_view element) {
     Writer out{MutableBytes(buffer)};
     msgpack::write_text(out, element);
     return judge_filters(BytesList(out.written(), 1), "self");
   };
-  EXPECT_EQ(judged(""), FilterMatch::no);
-  EXPECT_EQ(judged(std::string_view("\x02\x90", 2)), FilterMatch::no);  // an unknown kind
-  EXPECT_EQ(judged(std::string_view("\x00\xc1", 2)), FilterMatch::no);
-  EXPECT_EQ(judged(std::string_view("\x01\xc1", 2)), FilterMatch::no);
+  EXPECT_EQ(evaluate(""), FilterMatch::no);
+  EXPECT_EQ(evaluate(std::string_view("\x02\x90", 2)), FilterMatch::no);  // an unknown kind
+  EXPECT_EQ(evaluate(std::string_view("\x00\xc1", 2)), FilterMatch::no);
+  EXPECT_EQ(evaluate(std::string_view("\x01\xc1", 2)), FilterMatch::no);
 }
 
-TEST(QueryFilters, WhatDoesNotFitIsNotWrittenHalf) {
+TEST(QueryFilters, WriteFailsIfBufferIsTooSmall) {
   std::array<std::byte, 8> small;
   std::array<std::byte, 512> large;
   const std::string_view name = "a name of some length";

@@ -27,10 +27,10 @@ struct MembersAndIntents {
   RecentIntents intents{memory.arena(), 16, HashKey(1)};
 };
 
-// A node's Serf layer as the shard will compose it: names to slots, the member clock, the reports.
+// A minimal Serf layer, composed as in a shard: a name-to-slot map, the member clock and events.
 class Node : public MembersAndIntents {
  public:
-  // One recorded input; whether it is to be re-broadcast.
+  // Applies one recorded input. Returns true if it should be rebroadcast.
   bool apply(const nlohmann::json& op) {
     const std::string kind = op["op"], node = op["node"];
     const LamportTime time{op["ltime"].get<std::uint64_t>()};
@@ -116,7 +116,7 @@ void expect_state(const Node& node, const nlohmann::json& op) {
   }
 }
 
-TEST(SerfMembers, FollowTheRecordedSequences) {
+TEST(SerfMembers, MatchesSerfRecording) {
   const auto& sequences = test::load_vectors("serf.json")["state_machine"];
   ASSERT_EQ(sequences.size(), 11u);
   for (const auto& sequence : sequences) {
@@ -130,7 +130,7 @@ TEST(SerfMembers, FollowTheRecordedSequences) {
   }
 }
 
-TEST(SerfMembers, RefutesALeaveIntentAboutALivingSelf) {
+TEST(SerfMembers, RefutesLeaveIntentAboutAliveLocalMember) {
   MembersAndIntents all;
   const Slot self{0};
   all.members.joined(self, first_join);
@@ -146,7 +146,7 @@ TEST(SerfMembers, RefutesALeaveIntentAboutALivingSelf) {
   EXPECT_EQ(all.members.status(self), MemberStatus::leaving);
 }
 
-TEST(SerfMembers, AStaleLeaveIntentIsNotEvenRefuted) {
+TEST(SerfMembers, IgnoresStaleLeaveIntentWithoutRefuting) {
   MembersAndIntents all;
   all.members.joined(Slot{0}, first_join);
   all.members.join_intent(Slot{0}, LamportTime{5});
@@ -155,7 +155,7 @@ TEST(SerfMembers, AStaleLeaveIntentIsNotEvenRefuted) {
       Outcome{});
 }
 
-TEST(SerfMembers, PruneOfALeavingMemberWaits) {
+TEST(SerfMembers, DelaysPruneOfLeavingMember) {
   MembersAndIntents all;
   const Slot slot{3};
   all.members.joined(slot, first_join);
@@ -163,7 +163,7 @@ TEST(SerfMembers, PruneOfALeavingMemberWaits) {
   EXPECT_EQ(outcome,
             (Outcome{.event = std::nullopt, .rebroadcast = true, .erase_after_delay = true}));
   EXPECT_TRUE(all.members.prune_due(slot));
-  // It leaves memberlist meanwhile, as it should.
+  // The member leaves memberlist during the delay.
   EXPECT_EQ(all.members.gone(slot, first_join).event, MemberEventKind::leave);
   EXPECT_TRUE(all.members.prune_due(slot));
   all.members.erase(slot);
@@ -171,7 +171,7 @@ TEST(SerfMembers, PruneOfALeavingMemberWaits) {
   EXPECT_TRUE(all.members.left().empty());
 }
 
-TEST(SerfMembers, PruneIsOffWhenTheMemberComesBack) {
+TEST(SerfMembers, RejoinCancelsPrune) {
   MembersAndIntents all;
   all.members.joined(Slot{1}, first_join);
   all.members.leave_intent(Slot{1}, LamportTime{2}, {.prune = true});
@@ -183,7 +183,7 @@ TEST(SerfMembers, PruneIsOffWhenTheMemberComesBack) {
   EXPECT_FALSE(all.members.prune_due(Slot{1}));
 }
 
-TEST(SerfMembers, PruneOfAFailedMemberReportsThatItLeft) {
+TEST(SerfMembers, PruneOfFailedMemberReportsLeave) {
   MembersAndIntents all;
   all.members.joined(Slot{1}, first_join);
   all.members.gone(Slot{1}, first_join);
@@ -191,7 +191,7 @@ TEST(SerfMembers, PruneOfAFailedMemberReportsThatItLeft) {
             (Outcome{.event = MemberEventKind::leave, .rebroadcast = true, .erase = true}));
 }
 
-TEST(SerfMembers, AFailedMemberThatLeftKeepsTheInstantItWasLost) {
+TEST(SerfMembers, LeaveIntentKeepsFailureTime) {
   MembersAndIntents all;
   all.members.joined(Slot{1}, first_join);
   all.members.gone(Slot{1}, first_join + seconds(7));
@@ -200,7 +200,7 @@ TEST(SerfMembers, AFailedMemberThatLeftKeepsTheInstantItWasLost) {
   EXPECT_EQ(all.members.gone_since(Slot{1}), first_join + seconds(7));
 }
 
-TEST(SerfMembers, FlapMeansBackWithinTheTimeout) {
+TEST(SerfMembers, CountsFlapOnlyWithinTimeoutAfterFailure) {
   MembersAndIntents all;
   const Slot slot{2};
   EXPECT_FALSE(all.members.joined(slot, first_join).flap);
@@ -214,7 +214,7 @@ TEST(SerfMembers, FlapMeansBackWithinTheTimeout) {
   EXPECT_FALSE(all.members.joined(slot, first_join + seconds(201)).flap);
 }
 
-TEST(SerfMembers, ReapErasesTheLongGoneAndNoOthers) {
+TEST(SerfMembers, ReapErasesOnlyExpiredMembers) {
   MembersAndIntents all;
   for (std::uint32_t i = 0; i < 6; ++i) all.members.joined(Slot{i}, first_join);
   for (std::uint32_t i = 0; i < 3; ++i) all.members.gone(Slot{i}, first_join + hours(i));
@@ -238,7 +238,7 @@ TEST(SerfMembers, ReapErasesTheLongGoneAndNoOthers) {
   EXPECT_EQ(all.members.counts().total, 1u);
 }
 
-TEST(SerfMembers, ReapKeepsToItsBudgetAndGoesOn) {
+TEST(SerfMembers, ReapRespectsBudgetAndResumes) {
   MembersAndIntents all;
   for (std::uint32_t i = 0; i < 20; ++i) {
     all.members.joined(Slot{i}, first_join);
@@ -269,7 +269,7 @@ TEST(SerfMembers, ReapAllowsTheCallbackToErase) {
   EXPECT_EQ(all.members.counts().total, 0u);
 }
 
-TEST(SerfMembers, ReconnectAsOftenAsTheShareOfFailedMembersSays) {
+TEST(SerfMembers, ReconnectProbabilityFollowsShareOfFailedMembers) {
   MembersAndIntents all;
   Rng rng(11);
   EXPECT_EQ(all.members.reconnect_candidate(rng), std::nullopt);
@@ -284,19 +284,18 @@ TEST(SerfMembers, ReconnectAsOftenAsTheShareOfFailedMembersSays) {
     ++tries;
     ++chosen[*slot];
   }
-  EXPECT_NEAR(tries, 10000, 500);  // 10 failed of 40 others
+  EXPECT_NEAR(tries, 10000, 500);  // 10 failed members to 40 alive
   ASSERT_EQ(chosen.size(), 10u);
   for (const auto& [slot, count] : chosen) {
     EXPECT_EQ(all.members.status(slot), MemberStatus::failed);
     EXPECT_NEAR(count, 1000, 200);
   }
-  // More failed than others: always.
+  // With more failed than alive members, there is always a candidate.
   for (std::uint32_t i = 10; i < 40; ++i) all.members.gone(Slot{i}, first_join);
   for (int round = 0; round < 100; ++round) EXPECT_TRUE(all.members.reconnect_candidate(rng));
 }
 
-// Any sequence of calls keeps the lists, the counters and the columns in step.
-TEST(SerfMembers, RandomSequencesKeepTheBooks) {
+TEST(SerfMembers, RandomSequencesKeepListsAndCountsConsistent) {
   MembersAndIntents all;
   Rng rng(3);
   const test::AllocationCounter allocations;

@@ -19,7 +19,7 @@ ListMove move_between(MemberStatus before, MemberStatus after) {
   return before == failed || before == left ? ListMove::out : ListMove::none;
 }
 
-TEST(StatusRules, JoinedMakesAliveFromAnyStatus) {
+TEST(StatusRules, JoinMakesAliveUnlessLeaveIntentIsPending) {
   for (const MemberStatus status : statuses) {
     for (const auto recent : {std::optional<IntentKind>(), std::optional(IntentKind::join),
                               std::optional(IntentKind::leave)}) {
@@ -34,7 +34,7 @@ TEST(StatusRules, JoinedMakesAliveFromAnyStatus) {
   }
 }
 
-TEST(StatusRules, GoneDependsOnTheLeaveIntent) {
+TEST(StatusRules, GoneMeansLeftOnlyAfterLeaveIntent) {
   EXPECT_EQ(on_gone(leaving), (Transition{.status = left,
                                           .event = MemberEventKind::leave,
                                           .move = ListMove::to_left,
@@ -49,7 +49,7 @@ TEST(StatusRules, GoneDependsOnTheLeaveIntent) {
   }
 }
 
-TEST(StatusRules, LeaveIntentOfEveryStatus) {
+TEST(StatusRules, LeaveIntentChangesOnlyAliveAndFailed) {
   EXPECT_EQ(on_leave_intent(alive), (Transition{.status = leaving, .event = std::nullopt}));
   EXPECT_EQ(
       on_leave_intent(failed),
@@ -77,7 +77,7 @@ TEST(StatusRules, ListsAlwaysFollowTheStatus) {
   }
 }
 
-TEST(StatusRules, OnlyNewerIntentsAreNews) {
+TEST(StatusRules, OnlyStrictlyNewerIntentsApply) {
   EXPECT_TRUE(is_new(LamportTime{5}, LamportTime{4}));
   EXPECT_FALSE(is_new(LamportTime{4}, LamportTime{4}));
   EXPECT_FALSE(is_new(LamportTime{3}, LamportTime{4}));

@@ -20,7 +20,7 @@ std::string written(std::vector<Tag> tags, std::uint8_t protocol = 5) {
   return meta ? test::to_hex(*meta) : std::string(to_text(meta.error()));
 }
 
-TEST(Tags, AreAMapBehindFF) {
+TEST(Tags, EncodesMapAfterMagicByte) {
   EXPECT_EQ(written({}), "ff80");
   EXPECT_EQ(written({{"k", "v"}}), "ff81a16ba176");
 }
@@ -36,7 +36,7 @@ TEST(Tags, ProtocolTwoCarriesOnlyTheRole) {
   EXPECT_EQ(written({{"dc", "east"}}, 2), "");
 }
 
-TEST(Tags, TheLimitIs512Bytes) {
+TEST(Tags, RejectsMoreThan512Bytes) {
   // ff 81 a1 6b da xxxx and the value.
   const std::string longest(512 - 7, 'x');
   EXPECT_EQ(written({{"k", longest}}).size(), 1024u);
@@ -46,7 +46,7 @@ TEST(Tags, TheLimitIs512Bytes) {
   EXPECT_EQ(written({{"role", std::string(512, 'r')}}, 2).size(), 1024u);
 }
 
-TEST(Tags, AreWrittenWithoutAllocating) {
+TEST(Tags, EncodesWithoutAllocating) {
   Buffer buffer;
   std::array<Tag, 2> tags = {Tag{"role", "web"}, Tag{"dc", "east"}};
   const test::AllocationCounter allocations;

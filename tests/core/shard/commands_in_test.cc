@@ -1,4 +1,4 @@
-// Commands and their answers.
+// Tests commands and their completion events.
 #include <gtest/gtest.h>
 
 #include <set>
@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SerfTags, ANewMetaGoesOutWithAHigherIncarnation) {
+TEST(SerfTags, SetMetaBroadcastsHigherIncarnation) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.advance(2s);
@@ -34,12 +34,12 @@ TEST(SerfTags, ANewMetaGoesOutWithAHigherIncarnation) {
   EXPECT_EQ(finished(node), (std::vector<Done>{{3, CommandResult::ok, ""}}));
 }
 
-struct Told {
+struct DeliveredEvent {
   LamportTime time;
   std::string payload, stamp;
 };
-std::vector<Told> told_events(LoneNode& node) {
-  std::vector<Told> told;
+std::vector<DeliveredEvent> told_events(LoneNode& node) {
+  std::vector<DeliveredEvent> told;
   for (const KeptEvent& kept : node.take_events()) {
     const auto* const event = kept.as<events::User>();
     if (event == nullptr) continue;
@@ -54,13 +54,13 @@ void send_ordered(LoneNode& node, std::string_view payload, std::string_view sta
                     .name = "deploy", .payload = as_bytes(payload), .stamp = as_bytes(stamp)}});
 }
 
-TEST(OrderedEvents, KeepTheirStampsAndShareATime) {
+TEST(OrderedEvents, KeepStampsAndShareLamportTime) {
   LoneNode node = quiet_node();
   node.advance(1s);
   send_ordered(node, "1", "a");
   send_ordered(node, "2", "b");
-  send_ordered(node, "1", "c");  // equal events of one time would be one event
-  std::vector<Told> told = told_events(node);
+  send_ordered(node, "1", "c");  // identical events with the same time would be deduplicated
+  std::vector<DeliveredEvent> told = told_events(node);
   ASSERT_EQ(told.size(), 3u);
   EXPECT_EQ(told[0].stamp + told[1].stamp + told[2].stamp, "abc");
   EXPECT_EQ(told[0].time, told[1].time);
@@ -81,8 +81,8 @@ TEST(OrderedEvents, MustFitIntoAPacket) {
   EXPECT_EQ(done[0].text, "an ordered event must fit into a packet");
 }
 
-// The event ring is full of members; the owner begins to drain late.
-TEST(Answers, ArriveHoweverManyMembersJoinMeanwhile) {
+// Member events fill the event ring, and the application drains it late.
+TEST(Completions, AreNotLostWhileEventRingIsFull) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 2'000;
   options.capacity.event_ring_bytes = 64u << 10;
@@ -115,7 +115,7 @@ TEST(Answers, ArriveHoweverManyMembersJoinMeanwhile) {
   std::set<std::uint64_t> answered;
   for (const KeptEvent& kept : node.events()) {
     if (!kept.is<events::Done>() && !kept.is<events::Stats>()) continue;
-    EXPECT_TRUE(answered.insert(kept.request_id()).second) << "token " << kept.request_id();
+    EXPECT_TRUE(answered.insert(kept.request_id()).second) << "request id " << kept.request_id();
   }
   EXPECT_EQ(answered.size(), request_id);
   EXPECT_EQ(node.count<events::Stats>(), stats);

@@ -22,7 +22,7 @@ Explanation explained(LoneNode& node, std::string_view name) {
   return {};
 }
 
-TEST(Explain, TheRowOfAMemberThatIsWell) {
+TEST(Explain, ReportsRowOfHealthyMember) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a", .host = 2}.alive(7));
   node.advance(3s);
@@ -36,23 +36,23 @@ TEST(Explain, TheRowOfAMemberThatIsWell) {
   EXPECT_EQ(a.now, node.now());
   EXPECT_NEAR(std::chrono::duration<double>(a.now - a.state_changed).count(), 3.0, 0.05);
 
-  EXPECT_FALSE(a.event_ids) << "it speaks as Serf's members do";
+  EXPECT_FALSE(a.event_ids) << "the member is a Serf peer";
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
-  const Peer peer{.name = "kin", .host = 3};
+  const Peer peer{.name = "starling", .host = 3};
   Alive starling_peers = peer.alive(1);
   starling_peers.versions = versions;
   node.receive_message(starling_peers);
-  EXPECT_TRUE(explained(node, "kin").event_ids);
+  EXPECT_TRUE(explained(node, "starling").event_ids);
 
   const Explanation me = explained(node, "me");
   EXPECT_TRUE(me.known && me.hosted);
   EXPECT_EQ(me.health, 0);
   EXPECT_EQ(me.leave, LeaveStage::none);
-  EXPECT_FALSE(explained(node, "nobody").known);
+  EXPECT_FALSE(explained(node, "unknown").known);
 }
 
-TEST(Explain, ARunningSuspicionAndWhatBecomesOfIt) {
-  // Without probes it would be judged by a probe interval of zero.
+TEST(Explain, ReportsSuspicionAndResultingFailure) {
+  // Probes stay enabled, because the suspicion timeout derives from the probe interval.
   LoneNode node = node_named("me");
   for (std::uint8_t host = 2; host < 7; ++host) {
     const std::string name(1, static_cast<char>('a' + host));
@@ -70,7 +70,7 @@ TEST(Explain, ARunningSuspicionAndWhatBecomesOfIt) {
   EXPECT_EQ(c.accusers[0], hash_name("d"));
   EXPECT_EQ(c.accusers[1], hash_name("e"));
   EXPECT_EQ(c.now - c.suspicion_started, 200ms);
-  // n = 6: 24 s, with one of two confirmations 11.381 s.
+  // With 6 members the timeout is 24 s, or 11.381 s after one of two confirmations.
   EXPECT_EQ(c.suspicion_ends - c.suspicion_started, 11'381ms);
   node.receive_message(dead("c", 1, "d"));
   c = explained(node, "c");
@@ -80,7 +80,7 @@ TEST(Explain, ARunningSuspicionAndWhatBecomesOfIt) {
   EXPECT_NEAR(std::chrono::duration<double>(c.now - c.gone_since).count(), 0, 0.05);
 }
 
-TEST(Explain, ForgedPayloadsAreRefused) {
+TEST(Explain, RejectsPayloadOfWrongSize) {
   EXPECT_FALSE(decode_explanation({}));
   const std::vector<std::byte> longer(sizeof(Explanation) + 1);
   EXPECT_FALSE(decode_explanation(longer));

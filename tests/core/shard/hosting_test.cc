@@ -1,4 +1,4 @@
-// Several members in one engine: each is an ordinary member to everybody else.
+// Tests hosted members: peers see each one as an ordinary member.
 #include "core/shard/hosting.h"
 
 #include <gtest/gtest.h>
@@ -36,7 +36,7 @@ void add_peers(LoneNode& node, std::size_t count) {
   }
 }
 
-TEST(Hosting, GossipsAnAliveMessageForEach) {
+TEST(Hosting, GossipsAliveMessageForEachMember) {
   LoneNode node(crowded());
   add_peers(node, 1);
   node.advance(seconds(2));
@@ -56,7 +56,7 @@ TEST(Hosting, GossipsAnAliveMessageForEach) {
   EXPECT_EQ(node.stats().members_alive, hosted_members + 2);
 }
 
-TEST(Hosting, AnswersPingsForEachNameAndNoOther) {
+TEST(Hosting, AcksPingsOnlyForHostedNames) {
   LoneNode node(crowded());
   std::uint32_t sequence = 100;
   for (const char* name : {"me0", "me5", "me9", ""}) {
@@ -69,8 +69,8 @@ TEST(Hosting, AnswersPingsForEachNameAndNoOther) {
   }
 }
 
-// Every hosted member sends one ping a period under its own name, spread over the period; none goes
-// to a member of the same engine.
+// Each hosted member sends one ping per interval under its own name, and the pings are spread over
+// the interval. Hosted members do not probe each other.
 TEST(Hosting, EachProbesOncePerPeriodEvenlySpread) {
   LoneNode node(crowded());
   add_peers(node, 5);
@@ -97,7 +97,7 @@ TEST(Hosting, EachProbesOncePerPeriodEvenlySpread) {
   EXPECT_EQ(node.stats().counters.probes_failed, 0u);
 }
 
-TEST(Hosting, ACrowdOfThousandsKeepsItsRate) {
+TEST(Hosting, ThousandsOfMembersKeepProbeRate) {
   constexpr std::size_t many = 3'000;
   EngineOptions options = LoneNode::options_named("me0");
   options.capacity.members_max = 4'096;
@@ -121,12 +121,12 @@ TEST(Hosting, ACrowdOfThousandsKeepsItsRate) {
       node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
     }
   }
-  // A walk that wraps and is shuffled on the way may miss the few members there are to probe.
+  // A probe may find no target if the probe order wraps and is reshuffled during the search.
   EXPECT_GE(probers.size(), many - 10);
   EXPECT_NEAR(static_cast<double>(pings), 1.01 * many, 40);
 }
 
-TEST(Hosting, EachRefutesForItselfWithAnIncarnationOfItsOwn) {
+TEST(Hosting, EachMemberRefutesWithItsOwnIncarnation) {
   EngineOptions options = crowded();
   options.swim.probe_interval = Duration::zero();
   LoneNode node(options);
@@ -149,7 +149,7 @@ TEST(Hosting, EachRefutesForItselfWithAnIncarnationOfItsOwn) {
   EXPECT_EQ(node.stats().health_score, 0u) << "the first member was not accused";
 }
 
-TEST(Hosting, TakesMembersInAtRunTime) {
+TEST(Hosting, AddsMembersAtRunTime) {
   LoneNode node(crowded(0));
   add_peers(node, 1);
   const Endpoint at{IpAddress::v4(127, 0, 0, 1), 7946};
@@ -163,12 +163,12 @@ TEST(Hosting, TakesMembersInAtRunTime) {
   node.command({.request_id = 4, .what = commands::Host{.advertise = {}, .name = "nowhere"}});
   EXPECT_EQ(finished(node).front(),
             (Done{4, CommandResult::too_large, "advertise has no address"}));
-  node.command({.request_id = 5, .what = commands::Unhost{.name = "stranger"}});
+  node.command({.request_id = 5, .what = commands::Unhost{.name = "unknown"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::not_hosted);
 }
 
-// The gateway that hosted it has died; another takes its devices over.
-TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
+// One gateway has failed, and another takes over its devices.
+TEST(Hosting, TakesOverMemberThatFailedBehindAnotherGateway) {
   for (const std::uint32_t shards : {1u, 2u, 8u}) {
     EngineOptions options = crowded(0);
     options.swim.probe_interval = Duration::zero();
@@ -176,7 +176,7 @@ TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
     for (int i = 0; i < 8; ++i) {
       const std::string name = "lamp" + std::to_string(i);
       node.receive_message(0, Peer{.name = name, .host = 9}.alive(4));
-      // Some of them are still there.
+      // The odd-numbered members stay alive.
       if (i % 2 == 0) node.receive_message(0, dead(name, 4, "peer"));
     }
     node.receive_message(0, Peer{.name = "peer", .host = 3}.alive(1));
@@ -212,8 +212,8 @@ TEST(Hosting, TakesInWhoFailedBehindAnotherGateway) {
   }
 }
 
-// It left behind another gateway, which this engine has heard of, and of nothing else about it.
-TEST(Hosting, WhoHasLeftElsewhereStaysHere) {
+// The member left through another gateway, and this engine has received only its leave intent.
+TEST(Hosting, MemberWithEarlierLeaveIntentBecomesAlive) {
   for (const std::uint32_t shards : {1u, 2u, 8u}) {
     EngineOptions options = crowded(0);
     options.swim.probe_interval = Duration::zero();
@@ -240,7 +240,7 @@ TEST(Hosting, WhoHasLeftElsewhereStaysHere) {
   }
 }
 
-TEST(Hosting, RefusesMoreThanItsPlaces) {
+TEST(Hosting, RejectsMembersBeyondHostedMax) {
   EngineOptions options = crowded(0);
   options.capacity.hosted_max = 2;
   LoneNode node(options);
@@ -253,7 +253,7 @@ TEST(Hosting, RefusesMoreThanItsPlaces) {
   EXPECT_EQ(done[1].result, CommandResult::hosting_full);
 }
 
-TEST(Hosting, AMemberLeavesAloneAndItsPlaceIsFreeAfterwards) {
+TEST(Hosting, UnhostLeavesOneMemberAndFreesItsSlot) {
   LoneNode node(crowded());
   add_peers(node, 1);
   node.advance(seconds(3));
@@ -275,15 +275,16 @@ TEST(Hosting, AMemberLeavesAloneAndItsPlaceIsFreeAfterwards) {
   EXPECT_EQ(node.stats().members_left, 1u);
   node.receive_message(Ping{.sequence = SequenceNumber{1}, .node = "me4", .source = {}});
   EXPECT_TRUE(node.take_messages(MessageType::ack).empty());
-  // It may come back, above its earlier life.
+  // The member can be hosted again, with a higher incarnation.
   node.command({.request_id = 10,
                 .what = commands::Host{.advertise = node.options().advertise, .name = "me4"}});
   EXPECT_EQ(finished(node).front().result, CommandResult::ok);
   EXPECT_GE(gossiped_incarnation(node, "me4"), 2u);
 }
 
-// Whether anybody else is alive can be told at every moment, also while a member leaves.
-TEST(Hosting, TheLivingBesidesTheHostedAreCounted) {
+// members_alive - hosted_alive must equal the number of live peers at all times, even during a
+// leave.
+TEST(Hosting, LivePeerCountIsStableDuringLeave) {
   LoneNode node(crowded());
   add_peers(node, 3);
   node.advance(seconds(3));
@@ -297,7 +298,7 @@ TEST(Hosting, TheLivingBesidesTheHostedAreCounted) {
   EXPECT_EQ(node.stats().hosted_alive, hosted_members);
 }
 
-TEST(Hosting, TheEngineLeavesWhenAllHaveLeft) {
+TEST(Hosting, LeaveCompletesWhenAllMembersHaveLeft) {
   LoneNode node(crowded(2));
   node.command({.request_id = 5, .what = commands::Leave{}});
   node.advance(seconds(20));
@@ -307,13 +308,13 @@ TEST(Hosting, TheEngineLeavesWhenAllHaveLeft) {
   EXPECT_EQ(finished(node), (std::vector<Done>{{6, CommandResult::ok, ""}}));
 }
 
-// More than there are tickets for broadcasts that somebody waits for.
-TEST(Hosting, ACrowdThatLeavesSaysSoForEach) {
+// More members leave than there are broadcast tickets.
+TEST(Hosting, MassLeaveBroadcastsIntentForEachMember) {
   constexpr std::size_t many = 150;
   EngineOptions options = crowded(many - 1);
   options.capacity.members_max = 256;
   options.capacity.hosted_max = 256;
-  options.swim.probe_interval = Duration::zero();  // the peer answers nothing
+  options.swim.probe_interval = Duration::zero();  // the peer does not ack
   LoneNode node(options);
   add_peers(node, 1);
   node.advance(seconds(1));
@@ -330,7 +331,7 @@ TEST(Hosting, ACrowdThatLeavesSaysSoForEach) {
   EXPECT_EQ(finished(node).back(), (Done{5, CommandResult::ok, ""}));
 }
 
-TEST(Hosting, AnAbandonedMemberIsFoundDeadByItsOwnEngine) {
+TEST(Hosting, AbandonedMemberIsDetectedByItsOwnEngine) {
   EngineOptions options = crowded(3);
   LoneNode node(options);
   add_peers(node, 1);
@@ -346,7 +347,7 @@ TEST(Hosting, AnAbandonedMemberIsFoundDeadByItsOwnEngine) {
         Scratch scratch;
         const auto ping = decode_ping(body_of(message), scratch);
         if (ping->node == "me2") {
-          node.receive_message(*ping);  // the address is ours: it comes back, and nobody answers
+          node.receive_message(*ping);  // the ping loops back to this node and gets no ack
         } else {
           node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
         }
@@ -359,8 +360,8 @@ TEST(Hosting, AnAbandonedMemberIsFoundDeadByItsOwnEngine) {
   EXPECT_EQ(node.stats().hosted, 3u);
 }
 
-// The application that it stands for has crashed, and its host knows.
-TEST(Hosting, WhoHasDiedIsDeclaredDeadByAnother) {
+// The process behind a hosted member has crashed, and the gateway reports the failure.
+TEST(Hosting, FailBroadcastsDeadFromAnotherHostedMember) {
   for (const std::uint32_t shards : {1u, 2u, 8u}) {
     EngineOptions options = crowded(8);
     options.swim.probe_interval = Duration::zero();
@@ -369,7 +370,7 @@ TEST(Hosting, WhoHasDiedIsDeclaredDeadByAnother) {
     node.advance(seconds(3));
     node.take_packets();
     node.take_events();
-    // The first of them, too, which speaks for the others as a rule.
+    // Includes the first member, which is normally the sender of such messages.
     for (const std::string name : {"me0", "me3", "me5"}) {
       node.command({.request_id = 7, .what = commands::Fail{.name = name}});
       std::size_t failed = 0, done = 0;
@@ -386,19 +387,19 @@ TEST(Hosting, WhoHasDiedIsDeclaredDeadByAnother) {
       Scratch scratch;
       const auto said = decode_dead(body_of(message), scratch);
       ASSERT_TRUE(said);
-      EXPECT_NE(said->node, said->from) << "it would have left";
+      EXPECT_NE(said->node, said->from) << "a dead message from the member itself means a leave";
       EXPECT_FALSE(said->from.empty());
       dead.insert(std::string(said->node));
     }
     EXPECT_EQ(dead, (std::set<std::string>{"me0", "me3", "me5"}));
-    // What others still say of it is old, and nobody refutes what we have said.
+    // A stale alive message is ignored, and the node does not refute its own dead message.
     node.receive_message(0, Peer{.name = "me3", .host = 1}.alive(1));
     Stats stats = node.stats();
     EXPECT_EQ(stats.hosted, 6u);
     EXPECT_EQ(stats.members_failed, 3u);
     EXPECT_EQ(stats.members_left, 0u);
     EXPECT_EQ(stats.counters.refutations, 0u);
-    // The application runs again.
+    // The process restarts.
     node.command(
         {.request_id = 8, .what = commands::Host{.advertise = options.advertise, .name = "me3"}});
     stats = node.stats();
@@ -407,7 +408,7 @@ TEST(Hosting, WhoHasDiedIsDeclaredDeadByAnother) {
   }
 }
 
-TEST(Hosting, TheLastOneDiesAndHasNotLeft) {
+TEST(Hosting, FailOfLastMemberIsNotReportedAsLeave) {
   LoneNode node(crowded(0));
   add_peers(node, 1);
   node.advance(seconds(3));
@@ -428,7 +429,7 @@ TEST(Hosting, TheLastOneDiesAndHasNotLeft) {
   EXPECT_EQ(decode_dead(body_of(messages.front()), scratch)->from, "");
 }
 
-TEST(Hosting, WhoLeavesHasNotFailed) {
+TEST(Hosting, FailIsRejectedDuringLeave) {
   LoneNode node(crowded(2));
   add_peers(node, 1);
   node.advance(seconds(1));
@@ -441,7 +442,7 @@ TEST(Hosting, WhoLeavesHasNotFailed) {
   EXPECT_EQ(node.stats().members_left, 1u);
 }
 
-TEST(HostingOptions, NameTheMemberAtFault) {
+TEST(HostingOptions, ErrorNamesInvalidMember) {
   EngineOptions options = crowded(1);
   options.hosted[0].meta.assign(513, 'x');
   EXPECT_EQ(validate(options).value_or(""),
@@ -451,7 +452,7 @@ TEST(HostingOptions, NameTheMemberAtFault) {
   EXPECT_EQ(validate(options).value_or(""), "hosted member \"\": name is empty");
   options = crowded(3);
   options.capacity.hosted_max = 3;
-  EXPECT_EQ(validate(options).value_or(""), "hosted members is 4, the bound is 3");
+  EXPECT_EQ(validate(options).value_or(""), "hosted members is 4, must be at most 3");
 }
 
 }  // namespace

@@ -12,9 +12,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(SerfLeave, AloneItEndsAfterThePropagateDelay) {
+TEST(SerfLeave, WithoutPeersCompletesAfterPropagateDelay) {
   LoneNode node = quiet_node();
-  node.turn();
+  node.poll();
   node.take_events();
   node.command({.request_id = 9, .what = commands::Leave{}});
   node.advance(999ms);
@@ -27,7 +27,7 @@ TEST(SerfLeave, AloneItEndsAfterThePropagateDelay) {
   EXPECT_EQ(finished(node), (std::vector<Done>{{11, CommandResult::not_alive, ""}}));
 }
 
-TEST(SerfLeave, SendsTheIntentThenTheDeathOfItself) {
+TEST(SerfLeave, SendsIntentThenDeadMessage) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.advance(2s);
@@ -44,7 +44,7 @@ TEST(SerfLeave, SendsTheIntentThenTheDeathOfItself) {
         intent_seen = true;
       }
       if (message.front() == std::byte{5}) {
-        EXPECT_TRUE(intent_seen) << "the intent goes first";
+        EXPECT_TRUE(intent_seen) << "the intent must be sent first";
         Scratch scratch;
         const auto death = decode_dead(body_of(message), scratch);
         EXPECT_EQ(death->node, "me");
@@ -59,11 +59,11 @@ TEST(SerfLeave, SendsTheIntentThenTheDeathOfItself) {
                                                {9, CommandResult::ok, ""}}));
   EXPECT_EQ(node.stats().members_left, 1u);
   node.receive_message(suspect("me", 1, "a"));
-  EXPECT_EQ(node.stats().counters.refutations, 0u) << "who has left does not object";
+  EXPECT_EQ(node.stats().counters.refutations, 0u) << "a member that has left must not refute";
 }
 
-// Whom the first intent misses learns from the second that we have not failed.
-TEST(SerfLeave, SaysTheIntentAgainWithANewerTimeBesideItsDeath) {
+// A peer that misses the first intent learns from the second that the member has not failed.
+TEST(SerfLeave, SendsNewerIntentWithDeadMessage) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.advance(2s);
@@ -88,7 +88,7 @@ TEST(SerfLeave, SaysTheIntentAgainWithANewerTimeBesideItsDeath) {
   EXPECT_TRUE(together);
 }
 
-TEST(SerfForceLeave, TurnsAFailedMemberIntoALeftOne) {
+TEST(SerfForceLeave, MarksFailedMemberAsLeft) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
   node.receive_message(Peer{.name = "b", .host = 3}.alive(1));

@@ -1,4 +1,4 @@
-// Datagrams that are not what they should be are counted, traced, and harm nothing.
+// Tests the receive path: invalid datagrams are counted, traced and otherwise ignored.
 #include <gtest/gtest.h>
 
 #include "tests/support/hand_node.h"
@@ -9,14 +9,14 @@
 namespace starling::test {
 namespace {
 
-TEST(BadPackets, AreCountedAndNamed) {
+TEST(BadPackets, AreCountedAndTraced) {
   LoneNode node = quiet_node();
   node.take_events();
-  node.receive(from_hex(""));                // nothing
+  node.receive(from_hex(""));                // empty
   node.receive(from_hex("0c0000000000"));    // a wrong checksum
   node.receive(from_hex("55"));              // an unknown type
-  node.receive(from_hex("0683"));            // a stream's message
-  node.receive(from_hex("0482a44e6f6465"));  // cut off
+  node.receive(from_hex("0683"));            // a message valid only on streams
+  node.receive(from_hex("0482a44e6f6465"));  // truncated
   node.receive(from_hex("07"));              // a compound without a count
   std::vector<std::string> layers;
   for (const KeptEvent& kept : node.take_events()) {
@@ -32,7 +32,7 @@ TEST(BadPackets, AreCountedAndNamed) {
   EXPECT_EQ(stats.nodes, 1u);
 }
 
-TEST(BadPackets, ThoseThatNoKeyOpensAreCounted) {
+TEST(BadPackets, DecryptionFailureIsCounted) {
   EngineOptions options = LoneNode::options_named("me");
   ASSERT_TRUE(options.keyring.add(*AesKey::from(from_hex("000102030405060708090a0b0c0d0e0f"))));
   LoneNode node(options);
@@ -43,7 +43,7 @@ TEST(BadPackets, ThoseThatNoKeyOpensAreCounted) {
   EXPECT_EQ(node.stats().counters.packets_decrypt_failed, 1u);
 }
 
-TEST(BadPackets, OneBadPartDoesNotSpoilTheOthers) {
+TEST(BadPackets, InvalidPartDoesNotAffectOtherParts) {
   LoneNode node = quiet_node();
   std::array<std::byte, 512> buffer;
   CompoundBuilder builder(buffer);
@@ -57,7 +57,7 @@ TEST(BadPackets, OneBadPartDoesNotSpoilTheOthers) {
   EXPECT_EQ(counters.messages_dropped + counters.packets_dropped, 1u);
 }
 
-// Two alives in a datagram, as gossip comes.
+// Returns a compound datagram with two alive messages, as in gossip.
 ByteVector gossip_of(const Alive& one, const Alive& other) {
   std::array<std::byte, 1024> buffer;
   CompoundBuilder builder(buffer);
@@ -70,7 +70,7 @@ ByteVector gossip_of(const Alive& one, const Alive& other) {
   return to_vector(builder.finish());
 }
 
-TEST(Gossip, RepeatedIsOldUntilTheMemberIsForgottenOrMoves) {
+TEST(Gossip, RepeatedAliveIsIgnoredUntilMemberIsReapedOrMoves) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = std::chrono::seconds(1);
   options.swim.gossip_to_the_dead_time = std::chrono::seconds(5);
@@ -87,19 +87,19 @@ TEST(Gossip, RepeatedIsOldUntilTheMemberIsForgottenOrMoves) {
   EXPECT_EQ(applied(first), 0u);
   EXPECT_EQ(applied(gossip_of(peer.alive(4), peer.alive(4))), 1u);
   EXPECT_EQ(applied(first), 0u);
-  // It leaves, and comes back under another address; what was said of the old one is a conflict.
+  // The member leaves and rejoins at another address, so the old alive message is now a conflict.
   node.receive_message(dead("a", 4, "a"));
   EXPECT_EQ(applied(gossip_of(moved.alive(5), moved.alive(5))), 1u);
   const std::uint64_t conflicts = node.stats().counters.conflicts;
   node.receive(first);
   EXPECT_EQ(node.stats().counters.conflicts, conflicts + 1);
-  // Forgotten, the same bytes are news.
+  // After the member is reaped, the same bytes are a new update.
   node.receive_message(dead("a", 5, "a"));
   node.advance(std::chrono::seconds(20));
   EXPECT_GE(applied(gossip_of(moved.alive(5), moved.alive(5))), 1u);
 }
 
-TEST(Bursts, PacketsBeyondTheBlanksWaitForTheNextTurn) {
+TEST(Bursts, PacketsBeyondTxBuffersWaitForNextPoll) {
   EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Engine::footprint(options) + 4096);
   auto engine =
@@ -114,35 +114,35 @@ TEST(Bursts, PacketsBeyondTheBlanksWaitForTheNextTurn) {
     tx_buffers[i].buffer =
         MutableBytes(buffers).subspan(i * options.tx_buffer_bytes(), options.tx_buffer_bytes());
   }
-  const PollResult turn = engine->shard().poll(Instant{}, burst, tx_buffers);
-  EXPECT_GT(turn.rx_consumed, 0u);
-  EXPECT_LT(turn.rx_consumed, burst.size());
-  EXPECT_EQ(turn.tx_count, turn.rx_consumed) << "every packet taken was answered";
-  EXPECT_EQ(turn.next_due, Instant{}) << "there is more to do at once";
+  const PollResult result = engine->shard().poll(Instant{}, burst, tx_buffers);
+  EXPECT_GT(result.rx_consumed, 0u);
+  EXPECT_LT(result.rx_consumed, burst.size());
+  EXPECT_EQ(result.tx_count, result.rx_consumed) << "every consumed ping must be acked";
+  EXPECT_EQ(result.next_due, Instant{}) << "remaining work must be due immediately";
 }
 
-TEST(Bursts, FewerBlanksSlowAShardDownButDoNotMakeItDeaf) {
+TEST(Bursts, PingIsAckedWithAnyValidTxBufferCount) {
   const EngineOptions options = LoneNode::options_named("me");
   const ByteVector ping = from_hex("0082a44e6f6465a26d65a55365714e6f01");
   const Bytes datagram = ping;
   for (std::size_t tx_buffers = Shard::tx_buffers_min; tx_buffers <= Shard::tx_buffers_preferred;
        ++tx_buffers) {
     HandNode node(options);
-    node.turn();
-    const PollResult turn = node.turn(0, std::span(&datagram, 1), tx_buffers);
-    EXPECT_EQ(turn.rx_consumed, 1u) << tx_buffers << " blanks";
-    EXPECT_EQ(turn.tx_count, 1u) << tx_buffers << " blanks";
+    node.poll();
+    const PollResult result = node.poll(0, std::span(&datagram, 1), tx_buffers);
+    EXPECT_EQ(result.rx_consumed, 1u) << tx_buffers << " tx buffers";
+    EXPECT_EQ(result.tx_count, 1u) << tx_buffers << " tx buffers";
   }
 }
 
-// Its own probes and gossip need blanks, too.
-TEST(Bursts, TimersFireWithTheFewestBlanks) {
+// The node's own probes and gossip also need tx buffers.
+TEST(Bursts, TimersFireWithMinimumTxBuffers) {
   HandNode node(LoneNode::options_named("me"));
   node.receive(0, datagram_of(Peer{.name = "peer"}.alive(1)));
   const std::size_t before = node.packets();
   for (int i = 0; i < 200; ++i) {
     node.pass(std::chrono::milliseconds(10));
-    node.turn(0, {}, Shard::tx_buffers_min);
+    node.poll(0, {}, Shard::tx_buffers_min);
   }
   EXPECT_GT(node.packets(), before);
 }

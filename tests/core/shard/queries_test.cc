@@ -1,4 +1,5 @@
-// Queries of others: seen, answered, relayed. Those that a node asks itself: queries/asked_test.cc.
+// Tests receiving, responding to and relaying queries from peers. See queries/asked_test.cc for
+// queries that the node starts.
 #include "core/shard/queries.h"
 
 #include <set>
@@ -10,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(QueriesSeen, ArePassedOnOnceAndAcknowledged) {
+TEST(ReceivedQueries, AreRebroadcastOnceAndAcked) {
   LoneNode node = node_with_origin();
   const ByteVector datagram = query_datagram(load_query());
   node.receive(datagram);
@@ -30,7 +31,7 @@ TEST(QueriesSeen, ArePassedOnOnceAndAcknowledged) {
   EXPECT_EQ(node.stats().query_time, 5u);
 }
 
-TEST(QueriesSeen, AreReportedWithAllThatAHandlerNeeds) {
+TEST(ReceivedQueries, AreReportedWithAllFields) {
   LoneNode node = node_with_origin();
   node.receive(query_datagram(load_query()));
   const std::vector<KeptEvent> seen = events_of<events::Query>(node);
@@ -48,7 +49,7 @@ TEST(QueriesSeen, AreReportedWithAllThatAHandlerNeeds) {
   EXPECT_NE(event.number, 0u);
 }
 
-TEST(QueriesSeen, WithoutTheFlagsAreNotAckedOrNotPassedOn) {
+TEST(ReceivedQueries, FlagsSuppressAckAndRebroadcast) {
   LoneNode node = node_with_origin();
   Query query = load_query();
   query.flags = Query::flag_no_broadcast;
@@ -58,9 +59,9 @@ TEST(QueriesSeen, WithoutTheFlagsAreNotAckedOrNotPassedOn) {
   EXPECT_TRUE(gossiped(node, SerfType::query, 5s).empty());
 }
 
-TEST(QueriesSeen, ForOthersAreOnlyPassedOn) {
+TEST(ReceivedQueries, ForOtherMembersAreOnlyRebroadcast) {
   LoneNode node = node_with_origin();
-  const Filters filters({"somebody", "else"});
+  const Filters filters({"other", "another"});
   Query query = load_query();
   query.filters = filters.list();
   node.receive(query_datagram(query));
@@ -75,7 +76,7 @@ TEST(QueriesSeen, ForOthersAreOnlyPassedOn) {
   EXPECT_FALSE(gossiped(node, SerfType::query).empty());
 }
 
-TEST(QueriesSeen, WithFiltersByTagsAreAckedWhenTheOwnerSaysSo) {
+TEST(ReceivedQueries, WithTagFiltersAreAckedOnCommand) {
   LoneNode node = node_with_origin();
   const Filters filters({"me"}, {{"role", "web"}});
   Query query = load_query();
@@ -94,11 +95,11 @@ TEST(QueriesSeen, WithFiltersByTagsAreAckedWhenTheOwnerSaysSo) {
   Scratch scratch;
   EXPECT_EQ(decoded(acks[0].second, scratch).flags, QueryResponse::flag_ack);
   node.command({.request_id = 4,
-                .what = commands::Acknowledge{.query = seen[0].number(), .name = "stranger"}});
+                .what = commands::Acknowledge{.query = seen[0].number(), .name = "unknown"}});
   EXPECT_EQ(finished(node)[0].result, CommandResult::not_hosted);
 }
 
-TEST(QueriesSeen, AreAckedByEveryHostedMemberTheyAreFor) {
+TEST(ReceivedQueries, AreAckedByEveryMatchingHostedMember) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.hosted = {{"two", {IpAddress::v4(127, 0, 0, 1), 7946}, ""},
@@ -121,11 +122,11 @@ TEST(QueriesSeen, AreAckedByEveryHostedMemberTheyAreFor) {
   query.id = 78;
   query.filters = filters.list();
   EXPECT_EQ(ackers(query), (std::set<std::string>{"two"}));
-  // Only the engine's first member answers, and this one is not for it.
+  // Only the first hosted member responds, and this query does not match it.
   EXPECT_TRUE(events_of<events::Query>(node).empty());
 }
 
-TEST(QueriesSeen, AreAckedByMoreHostedMembersThanATurnHasPackets) {
+TEST(ReceivedQueries, AcksAreBatchedWhenMembersExceedTxBuffers) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.capacity.members_max = options.capacity.hosted_max = 1'024;
@@ -141,9 +142,9 @@ TEST(QueriesSeen, AreAckedByMoreHostedMembersThanATurnHasPackets) {
   EXPECT_EQ(serf_messages(node.take_packets(), SerfType::query_response).size(), 500u);
 }
 
-// ---- answering ----------------------------------------------------------------------------------
+// ---- responding ---------------------------------------------------------------------------------
 
-TEST(QueryAnswers, GoStraightToTheAskerOnce) {
+TEST(QueryResponses, AreSentDirectlyToOriginatorOnce) {
   LoneNode node = node_with_origin();
   node.receive(query_datagram(load_query()));
   node.take_packets();
@@ -161,7 +162,7 @@ TEST(QueryAnswers, GoStraightToTheAskerOnce) {
   EXPECT_TRUE(serf_messages(node.take_packets(), SerfType::query_response).empty());
 }
 
-TEST(QueryAnswers, ComeFromEachHostedMemberOnceWhenTheQueryIsForEverybody) {
+TEST(QueryResponses, EachHostedMemberRespondsOnceToUnfilteredQuery) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.hosted = {{"two", {IpAddress::v4(127, 0, 0, 1), 7946}, ""}};
@@ -198,13 +199,13 @@ TEST(QueryAnswers, ComeFromEachHostedMemberOnceWhenTheQueryIsForEverybody) {
   EXPECT_EQ(answer_as("", second), std::pair(CommandResult::ok, std::string("me")));
 }
 
-TEST(QueryAnswers, TooLargeMayBeTriedAgain) {
+TEST(QueryResponses, OversizedResponseCanBeRetried) {
   LoneNode node = node_with_origin();
   node.receive(query_datagram(load_query()));
   const std::uint64_t query = events_of<events::Query>(node).at(0).number();
   const Done refused{31, CommandResult::too_large, "response exceeds limit of 1024 bytes"};
   EXPECT_EQ(respond(node, query, std::string(5000, 'x')), refused);
-  // The limit counts everything: type byte, keys, numbers, name (trap 17).
+  // The limit covers the whole encoding: type byte, keys, numbers and name (trap 17).
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
   encode(QueryResponse{.time = LamportTime{4},
@@ -218,7 +219,7 @@ TEST(QueryAnswers, TooLargeMayBeTriedAgain) {
   EXPECT_EQ(respond(node, query, std::string(1024 - overhead, 'x')).result, CommandResult::ok);
 }
 
-TEST(QueryAnswers, ComeTooLateAfterTheDeadline) {
+TEST(QueryResponses, AreRejectedAfterDeadline) {
   LoneNode node = node_with_origin();
   node.receive(query_datagram(load_query()));
   const std::uint64_t query = events_of<events::Query>(node).at(0).number();
@@ -229,7 +230,7 @@ TEST(QueryAnswers, ComeTooLateAfterTheDeadline) {
   EXPECT_EQ(respond(node, query + 50, "x"), late);
 }
 
-TEST(QueryAnswers, AQueryWithAnAbsurdTimeOutIsHarmless) {
+TEST(QueryResponses, ExtremeTimeoutsDoNotOverflow) {
   LoneNode node = node_with_origin();
   for (const std::int64_t timeout : {INT64_MAX, INT64_MIN, std::int64_t{0}}) {
     Query query = load_query();
@@ -242,7 +243,7 @@ TEST(QueryAnswers, AQueryWithAnAbsurdTimeOutIsHarmless) {
 
 // ---- relays -------------------------------------------------------------------------------------
 
-// Four further members; the last of an old version, the one before it dead.
+// Adds four members. The third is dead, and the fourth has an old protocol version.
 void add_relays(LoneNode& node) {
   for (std::uint8_t i = 0; i < 4; ++i) {
     const std::string name = "relay" + std::to_string(i);
@@ -258,7 +259,7 @@ void add_relays(LoneNode& node) {
   node.take_events();
 }
 
-TEST(QueryRelays, CarryAnswersThroughOtherMembersToo) {
+TEST(QueryRelays, RepliesAreAlsoSentThroughEligibleMembers) {
   LoneNode node = node_with_origin();
   add_relays(node);
   Query query = load_query();
@@ -268,7 +269,7 @@ TEST(QueryRelays, CarryAnswersThroughOtherMembersToo) {
   const std::vector<SentPacket> packets = node.take_packets();
   EXPECT_EQ(serf_messages(packets, SerfType::query_response).size(), 1u);
   const auto relays = serf_messages(packets, SerfType::relay);
-  // Alive, not ourselves and new enough are origin, relay0 and relay1.
+  // The eligible relays are origin, relay0 and relay1.
   std::set<Endpoint> through;
   for (const auto& [to, message] : relays) {
     through.insert(to);
@@ -292,7 +293,7 @@ TEST(QueryRelays, CarryAnswersThroughOtherMembersToo) {
   }
 }
 
-TEST(QueryRelays, AreNotWorthItInASmallCluster) {
+TEST(QueryRelays, AreSkippedInSmallCluster) {
   LoneNode node = node_with_origin();
   Query query = load_query();
   query.relay_factor = 2;
@@ -300,7 +301,7 @@ TEST(QueryRelays, AreNotWorthItInASmallCluster) {
   EXPECT_TRUE(serf_messages(node.take_packets(), SerfType::relay).empty());
 }
 
-TEST(QueryRelays, AnAnswerThatOnlyFitsWithoutTheWrapperSaysSo) {
+TEST(QueryRelays, ResponseTooLargeToRelayReturnsError) {
   LoneNode node = node_with_origin();
   Query query = load_query();
   query.relay_factor = 1;
@@ -309,11 +310,11 @@ TEST(QueryRelays, AnAnswerThatOnlyFitsWithoutTheWrapperSaysSo) {
   const std::uint64_t number = events_of<events::Query>(node).at(0).number();
   EXPECT_EQ(respond(node, number, std::string(960, 'x')),
             (Done{31, CommandResult::too_large, "relayed response exceeds limit of 1024 bytes"}));
-  // The direct copy has gone.
+  // The direct copy was still sent.
   EXPECT_EQ(serf_messages(node.take_packets(), SerfType::query_response).size(), 1u);
 }
 
-TEST(QueryRelays, OfOthersArePassedOn) {
+TEST(QueryRelays, PeerRepliesAreForwarded) {
   LoneNode node = node_with_origin();
   std::array<std::byte, 256> buffer;
   Writer out(buffer);
@@ -330,7 +331,7 @@ TEST(QueryRelays, OfOthersArePassedOn) {
   EXPECT_EQ(node.stats().counters.query_answers_relayed, 1u);
 }
 
-TEST(NameConflicts, AboutAHostedNameAreReported) {
+TEST(NameConflicts, AreReportedOnlyForHostedNames) {
   LoneNode node = node_with_origin();
   node.receive_message(Peer{.name = "me", .host = 66}.alive(3));
   node.receive_message(Peer{.name = "origin", .host = 67}.alive(3));

@@ -1,4 +1,4 @@
-// Keys come and go in a running engine, of one shard and of several.
+// Tests keyring changes in a running engine, with one shard and with several.
 #include "core/shard/rekey.h"
 
 #include <gtest/gtest.h>
@@ -28,7 +28,7 @@ EngineOptions keyed_options(std::string name = "me") {
   return options;
 }
 
-// A ping, sealed with one key.
+// Returns a ping encrypted with `key`.
 ByteVector sealed_ping(const ByteVector& key, std::uint32_t sequence) {
   std::array<std::byte, 512> plain;
   Writer out(plain);
@@ -68,21 +68,23 @@ Done refused(std::string text) {
   return {9, CommandResult::key_refused, std::move(text)};
 }
 
-TEST(Rekey, WithoutKeysThereIsNothingToChange) {
+TEST(Rekey, FailsWithoutKeyring) {
   LoneNode node = quiet_node();
   EXPECT_EQ(do_command(node, Change::install, one),
             refused("No keyring to modify (encryption not enabled)"));
 }
 
-TEST(Rekey, RefusalsLeaveTheKeyringAsItIs) {
+TEST(Rekey, RejectedChangesLeaveKeyringUnchanged) {
   LoneNode node(keyed_options());
   EXPECT_EQ(do_command(node, Change::install, raw_key(1, 15)),
             refused("key size must be 16, 24 or 32 bytes"));
   EXPECT_EQ(do_command(node, Change::use, three), refused("Requested key is not in the keyring"));
   EXPECT_EQ(do_command(node, Change::remove, one),
             refused("Removing the primary key is not allowed"));
-  EXPECT_EQ(do_command(node, Change::remove, three), done_ok()) << "not there anyway";
-  EXPECT_EQ(do_command(node, Change::install, two), done_ok()) << "there already";
+  EXPECT_EQ(do_command(node, Change::remove, three), done_ok())
+      << "removing an absent key succeeds";
+  EXPECT_EQ(do_command(node, Change::install, two), done_ok())
+      << "installing a present key succeeds";
   for (std::uint8_t i = 10; i < 10 + Keyring::keys_max - 2; ++i) {
     EXPECT_EQ(do_command(node, Change::install, raw_key(i)), done_ok());
   }
@@ -101,10 +103,11 @@ TEST(Rekey, InstallUseRemove) {
   EXPECT_EQ(answers(three).size(), 0u);
   EXPECT_EQ(do_command(node, Change::install, three), done_ok());
   ASSERT_EQ(answers(three).size(), 1u);
-  EXPECT_TRUE(opens(one, answers(three).front().bytes)) << "it understands, but does not use it";
+  EXPECT_TRUE(opens(one, answers(three).front().bytes))
+      << "an installed key decrypts but does not encrypt";
 
   EXPECT_EQ(do_command(node, Change::use, two), done_ok());
-  ASSERT_EQ(answers(one).size(), 1u) << "the old key is understood until it is removed";
+  ASSERT_EQ(answers(one).size(), 1u) << "the old key decrypts until it is removed";
   EXPECT_TRUE(opens(two, answers(one).front().bytes));
 
   EXPECT_EQ(do_command(node, Change::remove, one), done_ok());
@@ -113,7 +116,7 @@ TEST(Rekey, InstallUseRemove) {
   EXPECT_EQ(answers(two).size(), 1u);
 }
 
-TEST(Rekey, EveryShardChangesBeforeTheCommandEnds) {
+TEST(Rekey, AllShardsSwitchBeforeCommandCompletes) {
   for (const std::uint32_t shards : {2u, 3u, 8u}) {
     ShardedNode node(keyed_options(), shards);
     const auto answers = [&](std::size_t shard, const ByteVector& key) {
@@ -134,8 +137,8 @@ TEST(Rekey, EveryShardChangesBeforeTheCommandEnds) {
   }
 }
 
-// More rows than one portion of the new digest.
-TEST(Rekey, TheDigestIsThatOfANodeWithThisKeyFromTheStart) {
+// Uses more rows than one batch of the digest rebuild.
+TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
   EngineOptions options = keyed_options();
   options.capacity.members_max = 8'192;
   EngineOptions other = options;
@@ -161,8 +164,8 @@ TEST(Rekey, TheDigestIsThatOfANodeWithThisKeyFromTheStart) {
   const std::uint64_t before = changing.stats().digest_root;
   EXPECT_NE(before, fixed.stats().digest_root);
   EXPECT_EQ(do_command(changing, Change::use, two), done_ok());
-  EXPECT_LT(changing.stats().digest_count, 5'001u) << "a portion at a time";
-  // Rows on both sides of the border change, and new ones come.
+  EXPECT_LT(changing.stats().digest_count, 5'001u) << "the digest is rebuilt in batches";
+  // Change rows on both sides of the rebuild position, and add new rows.
   for (LoneNode* node : {&changing, &fixed}) {
     teach(*node, 0, 10, 2);
     teach(*node, 4'900, 5'050, 2);

@@ -1,4 +1,4 @@
-// A turn as a whole: the start of a node.
+// Tests a node's startup and the scheduling within a poll.
 #include <gtest/gtest.h>
 
 #include "tests/support/hand_node.h"
@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 TEST(SwimStart, ReportsItselfAsJoined) {
   LoneNode node = node_named("me");
-  node.turn();
+  node.poll();
   EXPECT_EQ(member_events(node, MemberEventKind::join, "me"), 1u);
   const Stats stats = node.stats();
   EXPECT_EQ(stats.nodes, 1u);
@@ -22,8 +22,8 @@ TEST(SwimStart, ReportsItselfAsJoined) {
   EXPECT_EQ(stats.member_time, 1u);
 }
 
-// Hundreds of members were probed for others, and nobody has answered: all nacks are due at once.
-TEST(Turns, APingIsAnsweredWhileManyTimersAreDue) {
+// The node relayed hundreds of indirect pings that got no ack, so all nacks are due at once.
+TEST(Poll, PingIsAckedWhileManyTimersAreDue) {
   constexpr std::uint32_t asked = 900;
   constexpr std::uint32_t portion = 100;
   EngineOptions options = LoneNode::options_named("me");
@@ -46,14 +46,14 @@ TEST(Turns, APingIsAnsweredWhileManyTimersAreDue) {
   std::uint32_t nacks = 0;
   for (int i = 0; i < 100 && nacks == 0; ++i) {
     node.pass(10ms);
-    nacks = node.turn().tx_count;
+    nacks = node.poll().tx_count;
   }
   EXPECT_GT(nacks, 0u);
   EXPECT_LE(nacks, portion);
   std::uint32_t turns = 0;
   for (; nacks < asked; ++turns) {
     ASSERT_LT(turns, asked);
-    const std::uint32_t filled = node.turn(0, std::span(&datagram, 1)).tx_count;
+    const std::uint32_t filled = node.poll(0, std::span(&datagram, 1)).tx_count;
     ASSERT_GE(filled, 1u);
     EXPECT_LE(filled, 1 + portion);
     nacks += filled - 1;

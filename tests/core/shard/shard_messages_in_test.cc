@@ -1,4 +1,4 @@
-// What shards of one node do for each other; the counterpart of the tests of one shard.
+// Tests cooperation between the shards of one node. Complements the single-shard tests.
 #include "core/shard/shard_messages_in.h"
 
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ EngineOptions sharded_options() {
 
 constexpr std::size_t peers = 24;
 
-// Every other datagram arrives at another shard than the last.
+// Adds the peers, delivering their datagrams to the shards in rotation.
 void add_peers(ShardedNode& node, std::uint32_t shards) {
   for (std::size_t i = 0; i < peers; ++i) {
     node.receive_message(
@@ -38,7 +38,7 @@ class Shards : public testing::TestWithParam<std::uint32_t> {
  protected:
   Shards() : node_(sharded_options(), GetParam()) { add_peers(node_, GetParam()); }
 
-  // Answers every ping but those to `silent`; the pings' targets.
+  // Acks every ping except those to `silent`. Returns the targets of the pings.
   std::multiset<std::string> answer_pings(std::string_view silent = {}) {
     std::multiset<std::string> targets;
     for (const ByteVector& message : node_.take_messages(MessageType::ping)) {
@@ -55,7 +55,7 @@ class Shards : public testing::TestWithParam<std::uint32_t> {
   ShardedNode node_;
 };
 
-TEST_P(Shards, TogetherKnowEveryMemberOnce) {
+TEST_P(Shards, EachMemberIsOwnedByOneShard) {
   const Stats stats = node_.stats();
   EXPECT_EQ(stats.members_alive, peers + 1);
   EXPECT_EQ(stats.nodes, peers + 1);
@@ -71,7 +71,7 @@ TEST_P(Shards, TogetherKnowEveryMemberOnce) {
   EXPECT_EQ(stats.counters.shard_messages_dropped, 0u);
 }
 
-TEST_P(Shards, ProbeEveryMemberAtTheRateOfOne) {
+TEST_P(Shards, ProbeAllMembersAtSingleShardRate) {
   std::set<std::string> probed;
   std::size_t pings = 0;
   for (int slice = 0; slice < 400; ++slice) {
@@ -86,7 +86,7 @@ TEST_P(Shards, ProbeEveryMemberAtTheRateOfOne) {
   EXPECT_EQ(node_.stats().health_score, 0u);
 }
 
-TEST_P(Shards, AskMembersOfAllShardsForIndirectProbesAndFailTheSilent) {
+TEST_P(Shards, UseRelaysFromAllShardsAndFailUnresponsiveMember) {
   bool failed = false;
   std::set<Endpoint> relays;
   for (int slice = 0; slice < 1200 && !failed; ++slice) {
@@ -97,7 +97,7 @@ TEST_P(Shards, AskMembersOfAllShardsForIndirectProbesAndFailTheSilent) {
         if (message.front() == static_cast<std::byte>(MessageType::indirect_ping)) {
           const auto ping = decode_indirect_ping(body_of(message), scratch);
           EXPECT_EQ(ping->node, "peer7");
-          if (QuorumProbes::is_answer(ping->sequence)) continue;  // see jury_test.cc
+          if (QuorumProbes::is_answer(ping->sequence)) continue;  // see quorum_probe_test.cc
           EXPECT_TRUE(ping->nack);
           relays.insert(packet.to);
           node_.receive_message(0, Nack{.sequence = ping->sequence});
@@ -116,7 +116,7 @@ TEST_P(Shards, AskMembersOfAllShardsForIndirectProbesAndFailTheSilent) {
   EXPECT_TRUE(failed);
   EXPECT_GE(relays.size(), 2u);
   EXPECT_EQ(node_.stats().members_failed, 1u);
-  EXPECT_EQ(node_.stats().health_score, 0u) << "every nack has reached the shard that waits for it";
+  EXPECT_EQ(node_.stats().health_score, 0u) << "every nack must reach the probing shard";
 }
 
 TEST_P(Shards, GossipReachesMembersOfAllShards) {
@@ -135,7 +135,7 @@ TEST_P(Shards, GossipReachesMembersOfAllShards) {
   EXPECT_EQ(subjects.size(), peers + 1);
 }
 
-// A node of few peers: the updates of a round go to as many of them as they would from one shard.
+// With few peers, a round must reach as many distinct peers as it would with one shard.
 TEST_P(Shards, GossipOfOneRoundGoesToDifferentMembers) {
   for (std::uint32_t seed = 0; seed < 40; ++seed) {
     EngineOptions options = sharded_options();
@@ -163,7 +163,7 @@ TEST_P(Shards, GossipOfOneRoundGoesToDifferentMembers) {
   }
 }
 
-TEST_P(Shards, RefuteWhereverTheAccusationArrives) {
+TEST_P(Shards, RefuteAccusationReceivedByAnyShard) {
   for (std::uint32_t shard = 0; shard < GetParam(); ++shard) {
     node_.receive_message(shard, suspect("me", 10 + shard, "peer1"));
   }
@@ -185,7 +185,7 @@ TEST_P(Shards, DeliverAUserEventOnce) {
   EXPECT_EQ(node_.stats().counters.user_events_duplicate, GetParam() - 1);
 }
 
-TEST_P(Shards, HostMembersTakenInAndLetGoAtRunTime) {
+TEST_P(Shards, AddAndRemoveHostedMembersAtRunTime) {
   const Endpoint at = node_.options().advertise;
   std::uint64_t request_id = 100;
   const auto answers = [&] {
@@ -197,7 +197,7 @@ TEST_P(Shards, HostMembersTakenInAndLetGoAtRunTime) {
   };
   using Results = std::vector<CommandResult>;
   for (int i = 0; i < 8; ++i) {
-    const std::string name = "guest" + std::to_string(i);
+    const std::string name = "hosted" + std::to_string(i);
     node_.command(
         {.request_id = ++request_id, .what = commands::Host{.advertise = at, .name = name}});
     EXPECT_EQ(answers(), Results{CommandResult::ok}) << name;
@@ -208,16 +208,16 @@ TEST_P(Shards, HostMembersTakenInAndLetGoAtRunTime) {
     }
   }
   node_.command(
-      {.request_id = ++request_id, .what = commands::Host{.advertise = at, .name = "guest3"}});
+      {.request_id = ++request_id, .what = commands::Host{.advertise = at, .name = "hosted3"}});
   EXPECT_EQ(answers(), Results{CommandResult::name_taken});
   node_.command(
       {.request_id = ++request_id, .what = commands::Host{.advertise = at, .name = "peer3"}});
   EXPECT_EQ(answers(), Results{CommandResult::name_taken});
   EXPECT_EQ(node_.stats().hosted, 9u);
   node_.command({.request_id = ++request_id,
-                 .what = commands::SetMeta{.name = "guest5", .meta = as_bytes("news")}});
-  node_.command({.request_id = ++request_id, .what = commands::Abandon{.name = "guest1"}});
-  node_.command({.request_id = ++request_id, .what = commands::Unhost{.name = "guest2"}});
+                 .what = commands::SetMeta{.name = "hosted5", .meta = as_bytes("meta")}});
+  node_.command({.request_id = ++request_id, .what = commands::Abandon{.name = "hosted1"}});
+  node_.command({.request_id = ++request_id, .what = commands::Unhost{.name = "hosted2"}});
   node_.advance(seconds(20));
   EXPECT_EQ(answers().size(), 3u);
   EXPECT_EQ(node_.stats().hosted, 7u);
@@ -225,7 +225,7 @@ TEST_P(Shards, HostMembersTakenInAndLetGoAtRunTime) {
   for (std::uint32_t shard = 0; shard < GetParam(); ++shard) {
     node_.take_packets();
     node_.receive_message(shard,
-                          Ping{.sequence = SequenceNumber{1}, .node = "guest1", .source = {}});
+                          Ping{.sequence = SequenceNumber{1}, .node = "hosted1", .source = {}});
     EXPECT_TRUE(node_.take_messages(MessageType::ack).empty());
   }
   node_.command({.request_id = 7, .what = commands::Leave{}});
@@ -242,7 +242,7 @@ TEST_P(Shards, ForceAFailedMemberToLeave) {
   EXPECT_EQ(node_.stats().members_failed, 0u);
 }
 
-// More members than begin to leave in one turn; one is taken in while they do.
+// More members leave than one poll can start, and another member is added during the leave.
 TEST_P(Shards, LeaveWithHundredsOfHostedMembers) {
   constexpr std::uint32_t many = 700;
   EngineOptions options = LoneNode::options_named("me");
@@ -256,7 +256,7 @@ TEST_P(Shards, LeaveWithHundredsOfHostedMembers) {
         node.command({.what = commands::Host{.advertise = options.advertise, .name = name}}));
     node.turn_all();
   };
-  for (std::uint32_t i = 1; i < many; ++i) take_in("guest" + std::to_string(i));
+  for (std::uint32_t i = 1; i < many; ++i) take_in("hosted" + std::to_string(i));
   node.turn_all(50);
   node.drain();
   ASSERT_EQ(node.stats().members, many);

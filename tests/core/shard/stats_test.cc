@@ -1,4 +1,4 @@
-// Stats of one shard and of several, wanted by many at once.
+// Tests concurrent stats requests, with one shard and with several.
 #include "core/shard/stats.h"
 
 #include <gtest/gtest.h>
@@ -12,8 +12,8 @@ namespace {
 
 class GatherStats : public testing::TestWithParam<std::uint32_t> {};
 
-// More than are added up at a time, and the owner drains late.
-TEST_P(GatherStats, EveryoneWhoAsksAtOnceIsAnswered) {
+// More requests arrive than one collection serves, and the application drains late.
+TEST_P(GatherStats, AllConcurrentRequestsComplete) {
   constexpr std::uint64_t asked = 300;
   EngineOptions options = LoneNode::options_named("me");
   options.shards = GetParam();
@@ -37,8 +37,8 @@ TEST_P(GatherStats, EveryoneWhoAsksAtOnceIsAnswered) {
   EXPECT_EQ(answered.size(), asked);
 }
 
-// Its own alive message waits from the start on, and not since the clock began.
-TEST(StatsOfAShard, WhatIsQueuedAtTheStartIsNotOld) {
+// The age of the first alive message counts from the engine's start, not from the clock's epoch.
+TEST(ShardStats, QueueAgeStartsAtEngineCreation) {
   HandNode node(LoneNode::options_named("me"));
   ASSERT_GT(node.now(), Instant(std::chrono::minutes(1)));
   const Stats stats = node.stats();

@@ -1,4 +1,5 @@
-// What anybody who reaches the port can make a node send: docs/concepts/security.md has the table.
+// Tests how much traffic an untrusted sender can make a node send. See the table in
+// docs/concepts/security.md.
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
@@ -26,7 +27,7 @@ ByteVector bytes_of(const Message& message) {
   return to_vector(out.written());
 }
 
-// Answers go to the stranger.
+// Returns a query whose replies go to the untrusted address.
 ByteVector query(std::uint32_t id, std::uint8_t relays) {
   std::array<std::byte, 512> buffer;
   Writer out(buffer);
@@ -50,7 +51,8 @@ struct Traffic {
   std::size_t bytes = 0, packets = 0;
 };
 
-// A node of a cluster of 500 with long tags, full of news, that does nothing on its own.
+// A node with 500 peers that have long tags. Its broadcast queue is full, and its periodic tasks
+// are disabled.
 class UntrustedSenders : public testing::Test {
  protected:
   static EngineOptions options() {
@@ -73,7 +75,7 @@ class UntrustedSenders : public testing::Test {
     }
     node_.take_packets();
   }
-  // What goes out for this datagram, to wherever, before anything else happens.
+  // Returns the traffic that `datagram` immediately causes, to any destination.
   Traffic sent_for(const ByteVector& datagram, const Endpoint& from = untrusted) {
     node_.take_packets();
     node_.receive(datagram, from);
@@ -88,7 +90,7 @@ class UntrustedSenders : public testing::Test {
   LoneNode node_;
 };
 
-// Questions that are answered with many times their bytes.
+// Returns requests whose responses are many times their size.
 std::vector<ByteVector> questions(SyncCookie cookie) {
   const SyncHeader header{.exchange = ExchangeId{7}, .from_responder = false, .cookie = cookie};
   std::vector<ByteVector> all;
@@ -107,12 +109,12 @@ std::vector<ByteVector> questions(SyncCookie cookie) {
   return all;
 }
 
-TEST_F(UntrustedSenders, AreNotAnsweredAboutTheTable) {
+TEST_F(UntrustedSenders, DigestRequestsRequireCookie) {
   for (const ByteVector& question : questions(SyncCookie{})) {
     EXPECT_EQ(sent_for(question).packets, 0u);
   }
   EXPECT_EQ(node_.stats().counters.syncs_refused, 5u);
-  // Whoever has received something at its address may ask, from there alone.
+  // A cookie is valid only from the address to which it was sent.
   const SyncCookie cookie = cookie_of(node_, untrusted);
   const Endpoint victim{IpAddress::v4(203, 0, 113, 6), 53};
   EXPECT_NE(cookie_of(node_, victim), cookie);
@@ -122,9 +124,8 @@ TEST_F(UntrustedSenders, AreNotAnsweredAboutTheTable) {
   }
 }
 
-// What looks like an answer costs no cookie, so it must be one to a question of ours. This node has
-// asked nobody anything.
-TEST_F(UntrustedSenders, AreNotAnsweredWhenTheyAnswerWhatNobodyAsked) {
+// Responses need no cookie, so each must match a pending request. This node has sent no request.
+TEST_F(UntrustedSenders, UnsolicitedResponsesAreIgnored) {
   for (const std::uint32_t exchange : {0u, 1u}) {
     std::array<std::byte, 256> buffer;
     Writer out(buffer);
@@ -138,20 +139,20 @@ TEST_F(UntrustedSenders, AreNotAnsweredWhenTheyAnswerWhatNobodyAsked) {
   EXPECT_EQ(node_.stats().counters.sync_rows_in, 0u);
 }
 
-TEST_F(UntrustedSenders, ACookieIsForAnAddressInWhateverForm) {
+TEST_F(UntrustedSenders, CookieIsSameForIpv4MappedAddress) {
   std::array<std::byte, 16> mapped{};
   mapped[10] = mapped[11] = std::byte{0xff};
   std::ranges::copy(untrusted.address.bytes(), mapped.begin() + 12);
   EXPECT_EQ(cookie_of(node_, {IpAddress(mapped), 7946}), cookie_of(node_, untrusted));
 }
 
-TEST_F(UntrustedSenders, GetAnAckThatIsNotManyTimesThePing) {
+TEST_F(UntrustedSenders, AckSizeIsBoundedByPingSize) {
   const ByteVector shortest =
       bytes_of(Ping{.sequence = SequenceNumber{1}, .node = {}, .source = {}});
   const Traffic traffic = sent_for(shortest);
   EXPECT_EQ(traffic.packets, 1u);
   EXPECT_LE(traffic.bytes, 20 * shortest.size() + 200);
-  // One that says where it stands, elsewhere with its events.
+  // A ping with a digest summary whose event checksum differs.
   DigestSummaryBuffer buffer;
   const ByteVector digest_summary = bytes_of(
       Ping{.sequence = SequenceNumber{1},
@@ -159,7 +160,7 @@ TEST_F(UntrustedSenders, GetAnAckThatIsNotManyTimesThePing) {
            .source = {},
            .digest_summary = write_digest_summary({.root = 1, .count = 1, .events = 1}, buffer)});
   EXPECT_LE(sent_for(digest_summary).bytes, 20 * digest_summary.size() + 200);
-  // A member's ping brings a packet full of news, as ever.
+  // A known member's ping still gets a full packet of updates.
   const Peer member{.name = "member-7"};
   const ByteVector usual = bytes_of(Ping{.sequence = SequenceNumber{1},
                                          .node = "me",
@@ -167,25 +168,25 @@ TEST_F(UntrustedSenders, GetAnAckThatIsNotManyTimesThePing) {
   EXPECT_GT(sent_for(usual).bytes, 900u);
 }
 
-TEST_F(UntrustedSenders, GetNoMoreForManyPingsInOneDatagram) {
+TEST_F(UntrustedSenders, ManyPingsInOneDatagramGetAtMostTwoAcks) {
   std::array<std::byte, 1400> buffer;
   CompoundBuilder builder(buffer);
-  const std::array<std::byte, 2> ping{std::byte{0}, std::byte{0x80}};  // no field at all
+  const std::array<std::byte, 2> ping{std::byte{0}, std::byte{0x80}};  // a ping without fields
   while (builder.add(ping)) {
   }
   ASSERT_GT(builder.parts(), 100u);
   const ByteVector packed = deflate(builder.finish());
   ASSERT_LT(packed.size(), 120u);
   EXPECT_LE(sent_for(packed).packets, 2u);
-  // One that is long only when it is unpacked.
+  // A ping that is long only after decompression.
   const std::string name(1'000, 'x');
   const ByteVector padded =
       deflate(bytes_of(Ping{.sequence = SequenceNumber{1}, .node = {}, .source = {{}, 0, name}}));
   EXPECT_LE(sent_for(padded).bytes, 2 * 20 * padded.size() + 200);
 }
 
-// Each of them would be asked of hundreds, or passed on.
-TEST_F(UntrustedSenders, AreNotServedAsManyQueriesAndRelaysAsADatagramCanUnfoldTo) {
+// Each query would be gossiped to hundreds of members, and each relay would be forwarded.
+TEST_F(UntrustedSenders, CompressedQueriesAndRelaysAreLimitedPerDatagram) {
   const auto packed = [](const auto& message) {
     std::array<std::byte, 20'000> buffer;
     CompoundBuilder builder(buffer);
@@ -213,7 +214,7 @@ TEST_F(UntrustedSenders, AreNotServedAsManyQueriesAndRelaysAsADatagramCanUnfoldT
   EXPECT_LE(sent_for(packed(relay)).packets, 2u);
 }
 
-TEST_F(UntrustedSenders, GetNoMoreThroughAnIndirectPing) {
+TEST_F(UntrustedSenders, IndirectPingAmplificationIsBounded) {
   const ByteVector ping = bytes_of(IndirectPing{.sequence = SequenceNumber{1},
                                                 .target = untrusted.address.bytes(),
                                                 .port = 53,
@@ -229,25 +230,25 @@ TEST_F(UntrustedSenders, GetNoMoreThroughAnIndirectPing) {
   EXPECT_LE(nacks[0].bytes.size(), 20 * ping.size() + 200);
 }
 
-TEST_F(UntrustedSenders, AQueryIsRelayedAsOftenAsItSays) {
+TEST_F(UntrustedSenders, QueryAckIsRelayedRelayFactorTimes) {
   EXPECT_EQ(sent_for(query(1, 0)).packets, 1u);
   EXPECT_EQ(sent_for(query(2, 3)).packets, 4u);
   EXPECT_EQ(sent_for(query(3, 255)).packets, 256u);
 }
 
-// A death, and the word of who was called dead, is passed on at once: to as many members as a tick
-// of gossip, and to those who follow us.
-TEST_F(UntrustedSenders, MakeUsPassOnADeathToAFew) {
+// Dead messages and refutations are urgent: they go immediately to one gossip fan-out and to the
+// ring successors.
+TEST_F(UntrustedSenders, UrgentUpdateIsForwardedToFewPeers) {
   const std::size_t first = sent_for(bytes_of(dead("me", 1, "x"))).packets;
   EXPECT_GT(first, 0u);
   EXPECT_LE(first, 6u);
-  // The next one waits for its round.
+  // The next urgent update waits for its round.
   EXPECT_EQ(sent_for(bytes_of(dead("member-2", 1, "x"))).packets, 0u);
 }
 
-// Acks, accusations, news and events are taken, not answered: what they lead to is gossip, which
-// goes to members at the pace of gossip.
-TEST_F(UntrustedSenders, AreNotAnsweredByMessagesThatNeedNoAnswer) {
+// Acks, accusations, updates and events get no reply. They only cause gossip, which goes to members
+// at the normal rate.
+TEST_F(UntrustedSenders, OneWayMessagesGetNoReply) {
   const std::vector<ByteVector> unanswered{
       bytes_of(Ack{.sequence = SequenceNumber{1}, .payload = {}}),
       bytes_of(Nack{.sequence = SequenceNumber{1}}),

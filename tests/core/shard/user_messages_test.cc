@@ -17,7 +17,7 @@ TEST(SerfIntents, AreRebroadcastOnceWithTheirBytesUnchanged) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_packets();
-  // With a field that we do not know.
+  // A join intent with an unknown field.
   ByteVector datagram = from_hex(
       "0801"
       "83"
@@ -36,16 +36,16 @@ TEST(SerfIntents, AreRebroadcastOnceWithTheirBytesUnchanged) {
   }
 }
 
-TEST(UserMessages, OfKindsThatNobodySendsAreCountedAndPassedOnToNobody) {
+TEST(UserMessages, InvalidMessagesAreCountedAndNotRebroadcast) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a"}.alive(1));
   node.take_packets();
   const std::uint64_t before = node.stats().counters.messages_dropped;
   const std::string_view faulty[] = {
       "08",        // nothing after memberlist's type
-      "0802",      // a push/pull state, which travels on streams
-      "08ff",      // a type of no version
-      "080081c1",  // a leave intent that is no map
+      "0802",      // a push/pull state, valid only on streams
+      "08ff",      // an unknown type
+      "080081c1",  // a leave intent with a malformed map
   };
   for (const std::string_view datagram : faulty) node.receive(from_hex(datagram));
   EXPECT_EQ(node.stats().counters.messages_dropped, before + std::size(faulty));

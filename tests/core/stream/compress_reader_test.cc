@@ -16,7 +16,7 @@ constexpr std::size_t inflated_bytes_max = 10'000;
 
 class CompressReaderTest : public testing::Test {
  protected:
-  // Feeds in pieces of `size`; the fault's text, or how far it came.
+  // Feeds `body` in chunks of `size`. Returns the fault's text or the final progress.
   std::string read(const ByteVector& body, std::size_t size) {
     message.reset();
     reader.reset();
@@ -49,7 +49,7 @@ class CompressReaderTest : public testing::Test {
   CollectingSink sink;
 };
 
-// A user message with `size` bytes of payload, as it stands on a stream.
+// Returns a user message with `size` bytes of payload, in stream encoding.
 ByteVector user(std::size_t size) {
   ByteVector buffer(size + 32);
   Writer out(buffer);
@@ -59,13 +59,13 @@ ByteVector user(std::size_t size) {
 }
 
 std::string hex_of_data(const ByteVector& inner) {
-  const ByteVector envelope_encoder = test::deflate(inner);
+  const ByteVector compressed = test::deflate(inner);
   Scratch scratch;
-  const auto decoded = decode_compressed(Bytes(envelope_encoder).subspan(1), scratch);
+  const auto decoded = decode_compressed(Bytes(compressed).subspan(1), scratch);
   return to_hex(decoded->data);
 }
 
-// db and four bytes of length: valid for any size.
+// Prefixes a raw32 header (0xdb and a four-byte length), which is valid for any size.
 std::string raw(const std::string& hex) {
   std::array<std::byte, 5> header;
   Writer out(header);
@@ -77,16 +77,16 @@ std::string raw(const std::string& hex) {
 const std::string algo = "a4416c676f";
 const std::string buf = "a3427566";
 
-TEST_F(CompressReaderTest, reads_what_go_writes) {
+TEST_F(CompressReaderTest, ReadsMemberlistEncoding) {
   for (const std::size_t size : {0u, 1u, 30u, 300u, 9'000u}) {
     const ByteVector inner = user(size);
-    const ByteVector envelope_encoder = test::deflate(inner);
-    EXPECT_EQ(read(test::to_vector(Bytes(envelope_encoder).subspan(1))), "done") << size;
+    const ByteVector compressed = test::deflate(inner);
+    EXPECT_EQ(read(test::to_vector(Bytes(compressed).subspan(1))), "done") << size;
     EXPECT_EQ(to_hex(sink.collected()), to_hex(inner));
   }
 }
 
-TEST_F(CompressReaderTest, finds_the_data_wherever_it_stands) {
+TEST_F(CompressReaderTest, AcceptsAnyKeyOrderAndArrayForm) {
   const ByteVector inner = user(100);
   const std::string data = raw(hex_of_data(inner));
   for (const std::string& body : {
@@ -108,9 +108,9 @@ TEST_F(CompressReaderTest, finds_the_data_wherever_it_stands) {
   EXPECT_EQ(read(from_hex("81" + buf + c4)), "done");
 }
 
-TEST_F(CompressReaderTest, every_cut_waits_and_every_flaw_is_an_error) {
-  const ByteVector envelope_encoder = test::deflate(user(200));
-  const ByteVector body = test::to_vector(Bytes(envelope_encoder).subspan(1));
+TEST_F(CompressReaderTest, WaitsOnPartialInputAndRejectsMalformedInput) {
+  const ByteVector compressed = test::deflate(user(200));
+  const ByteVector body = test::to_vector(Bytes(compressed).subspan(1));
   for (std::size_t size = 0; size < body.size(); ++size) {
     EXPECT_EQ(read(test::to_vector(Bytes(body).first(size)), 5), "more") << size;
   }
@@ -136,14 +136,14 @@ TEST_F(CompressReaderTest, every_cut_waits_and_every_flaw_is_an_error) {
   EXPECT_FALSE(reader.failed_in_message());
 }
 
-TEST_F(CompressReaderTest, the_end_must_be_there_although_the_message_was_complete) {
+TEST_F(CompressReaderTest, RejectsMissingLzwEndAfterCompleteMessage) {
   std::string data = hex_of_data(user(50));
-  data.resize(data.size() - 4);  // the end code and what it shares a byte with
+  data.resize(data.size() - 4);  // removes the end code and the bits that share its bytes
   EXPECT_EQ(read(from_hex("81" + buf + raw(data))), "truncated");
   EXPECT_FALSE(reader.failed_in_message());
 }
 
-TEST_F(CompressReaderTest, a_message_that_is_cut_is_the_messages_fault) {
+TEST_F(CompressReaderTest, AttributesInnerErrorsToMessage) {
   ByteVector cut = user(50);
   cut.pop_back();
   EXPECT_EQ(read(from_hex("81" + buf + raw(hex_of_data(cut)))), "truncated");
@@ -153,16 +153,16 @@ TEST_F(CompressReaderTest, a_message_that_is_cut_is_the_messages_fault) {
   EXPECT_TRUE(reader.failed_in_message());
 }
 
-TEST_F(CompressReaderTest, bombs_stop_at_the_cap) {
+TEST_F(CompressReaderTest, StopsDecompressionBombAtLimit) {
   const std::size_t overhead = user(9'000).size() - 9'000;
   const auto body_of = [](std::size_t payload) {
-    const ByteVector envelope_encoder = test::deflate(user(payload));
-    return test::to_vector(Bytes(envelope_encoder).subspan(1));
+    const ByteVector compressed = test::deflate(user(payload));
+    return test::to_vector(Bytes(compressed).subspan(1));
   };
-  EXPECT_EQ(read(body_of(inflated_bytes_max - overhead)), "done") << "exactly the cap";
+  EXPECT_EQ(read(body_of(inflated_bytes_max - overhead)), "done") << "exactly the limit";
   EXPECT_EQ(read(body_of(inflated_bytes_max - overhead + 1)), "too large");
   EXPECT_FALSE(reader.failed_in_message());
-  // Also when the surplus stands behind a complete message.
+  // The limit also applies to bytes after a complete message.
   ByteVector padded = user(5);
   padded.resize(1'000'000);
   EXPECT_EQ(read(from_hex("81" + buf + raw(hex_of_data(padded)))), "too large");
@@ -170,19 +170,18 @@ TEST_F(CompressReaderTest, bombs_stop_at_the_cap) {
   EXPECT_EQ(read(from_hex("81" + buf + raw(hex_of_data(padded)))), "done");
 }
 
-TEST_F(CompressReaderTest, hostile_nesting_and_counts_cost_nothing) {
+TEST_F(CompressReaderTest, BoundsHostileNestingAndFieldCounts) {
   ByteVector deep = from_hex("82a178");
   deep.insert(deep.end(), 100'000, std::byte{0x91});
   EXPECT_EQ(read(deep, SIZE_MAX), "too deeply nested");
   EXPECT_EQ(read(from_hex("dfffffffffa178c0")), "more");
 }
 
-TEST_F(CompressReaderTest, a_refusal_is_final) {
-  const ByteVector envelope_encoder = test::deflate(user(500));
+TEST_F(CompressReaderTest, RefusalIsFinal) {
+  const ByteVector compressed = test::deflate(user(500));
   sink.refuse_at(2);
-  EXPECT_EQ(reader.feed(Bytes(envelope_encoder).subspan(1), message, sink),
-            StreamProgress::refused);
-  EXPECT_EQ(reader.feed(envelope_encoder, message, sink), StreamProgress::refused);
+  EXPECT_EQ(reader.feed(Bytes(compressed).subspan(1), message, sink), StreamProgress::refused);
+  EXPECT_EQ(reader.feed(compressed, message, sink), StreamProgress::refused);
   EXPECT_EQ(sink.calls(), 3u);
 }
 

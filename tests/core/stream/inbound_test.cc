@@ -63,7 +63,7 @@ struct Outcome {
   std::string collected;
   friend bool operator==(const Outcome&, const Outcome&) = default;
   friend void PrintTo(const Outcome& outcome, std::ostream* to) {
-    *to << outcome.end << (outcome.answer ? " with answer" : "") << ": " << outcome.collected;
+    *to << outcome.end << (outcome.answer ? " with err response" : "") << ": " << outcome.collected;
   }
 };
 
@@ -79,7 +79,7 @@ Outcome feed(Stream& stream, Bytes input, NextSize&& next_size) {
   CollectingSink sink;
   Decoded<StreamProgress> progress = StreamProgress::more;
   while (!input.empty() && progress && *progress == StreamProgress::more) {
-    // A copy of its own, so that a view into an earlier piece is noticed by ASan.
+    // Copy each chunk, so that ASan detects a view into an earlier one.
     const ByteVector piece =
         test::to_vector(input.first(std::min<std::size_t>(input.size(), next_size())));
     input = input.subspan(piece.size());
@@ -94,7 +94,7 @@ Outcome feed_whole(const Settings& settings, Bytes input) {
   return feed(stream, input, [] { return SIZE_MAX; });
 }
 
-// The same whole and in pieces; an error may be found later, but not another one.
+// Checks that the outcome is the same for the whole input and for random chunk sizes.
 Outcome feed_all_ways(const Settings& settings, Bytes input) {
   const Outcome whole = feed_whole(settings, input);
   Stream stream(settings);
@@ -111,7 +111,7 @@ Settings settings_of(const RecordedPacket& packet) {
   return {packet.policy(), packet.keyring, small_limits(), !packet.is_reply};
 }
 
-TEST(InboundStream, reads_every_recorded_stream_in_any_pieces) {
+TEST(InboundStream, ReadsRecordedStreamsInAnyChunkSize) {
   std::size_t checked = 0;
   for (const RecordedPacket& packet : test::recorded_packets()) {
     if (packet.carrier != Carrier::stream) continue;
@@ -124,7 +124,7 @@ TEST(InboundStream, reads_every_recorded_stream_in_any_pieces) {
   EXPECT_EQ(checked, 48u);
 }
 
-TEST(InboundStream, every_early_end_is_noticed_and_never_answered) {
+TEST(InboundStream, DetectsEarlyCloseWithoutErrorResponse) {
   for (const RecordedPacket& packet : test::recorded_packets()) {
     if (packet.carrier != Carrier::stream) continue;
     SCOPED_TRACE(packet.id);
@@ -144,11 +144,11 @@ TEST(InboundStream, every_early_end_is_noticed_and_never_answered) {
   }
 }
 
-TEST(InboundStream, flipped_bits_of_a_frame_are_answered_not_believed) {
+TEST(InboundStream, RejectsCorruptedFrameWithErrorResponse) {
   for (const RecordedPacket& packet : test::recorded_packets()) {
     if (packet.id != "label-stream-enc-v1" && packet.id != "pushpull-enc-v0") continue;
     Stream stream(settings_of(packet));
-    const std::size_t body = packet.label.empty() ? 6 : 12;  // behind label, type, length, version
+    const std::size_t body = packet.label.empty() ? 6 : 12;  // after label, type, length, version
     for (std::size_t i = body; i < packet.bytes.size(); ++i) {
       ByteVector bad = packet.bytes;
       bad[i] ^= std::byte{0x10};
@@ -161,8 +161,9 @@ TEST(InboundStream, flipped_bits_of_a_frame_are_answered_not_believed) {
   }
 }
 
-// What live nodes of HEAD did with each request: answer, error message, or close.
-TEST(InboundStream, treats_live_requests_as_the_live_nodes_did) {
+// The recording shows how real nodes at memberlist's HEAD handled each request: with a response, an
+// error message or a close.
+TEST(InboundStream, HandlesRequestsLikeRecordedMemberlistNodes) {
   std::size_t checked = 0;
   for (const char* mode : {"plain", "encrypted"}) {
     Settings settings;
@@ -227,24 +228,24 @@ ByteVector wrapped(const Settings& settings, Bytes message, std::size_t compress
   return out;
 }
 
-TEST(InboundStream, plaintext_with_keys_needs_verifying_to_be_off) {
+TEST(InboundStream, RejectsPlaintextWithKeyringUnlessVerifyIsOff) {
   Settings settings = keyed();
   const ByteVector ping = from_hex(small_ping);
   Outcome outcome = feed_all_ways(settings, ping);
-  EXPECT_EQ(outcome.end, "encryption not encrypted, and there is a key");
+  EXPECT_EQ(outcome.end, "encryption not encrypted, but a key is configured");
   EXPECT_TRUE(outcome.answer);
   settings.policy.verify_incoming = false;
   EXPECT_EQ(feed_all_ways(settings, ping).end, "done");
   EXPECT_EQ(feed_all_ways(settings, wrapped(settings, ping, 0)).end, "done");
 }
 
-TEST(InboundStream, frames_need_a_key) {
+TEST(InboundStream, RejectsEncryptedFrameWithoutKey) {
   const Outcome outcome = feed_all_ways(plain(), wrapped(keyed(), from_hex(small_ping), 0));
-  EXPECT_EQ(outcome.end, "encryption encrypted, and there is no key");
+  EXPECT_EQ(outcome.end, "encryption encrypted, but no key is configured");
   EXPECT_TRUE(outcome.answer);
 }
 
-TEST(InboundStream, frame_lengths_are_checked_before_a_byte_is_kept) {
+TEST(InboundStream, ValidatesFrameLengthBeforeBuffering) {
   const Settings settings = keyed();
   for (const char* hex : {"0a00020001", "0affffffff", "0a0000001c", "0a00000000"}) {
     const Outcome outcome = feed_all_ways(settings, from_hex(hex));
@@ -254,7 +255,7 @@ TEST(InboundStream, frame_lengths_are_checked_before_a_byte_is_kept) {
   EXPECT_EQ(feed_all_ways(settings, from_hex("0a00020000")).end, "more") << "exactly the limit";
 }
 
-TEST(InboundStream, what_is_sealed_is_checked_like_anything_else) {
+TEST(InboundStream, ValidatesDecryptedContent) {
   const Settings settings = keyed();
   const auto sealed = [&](const char* hex) {
     return feed_all_ways(settings, wrapped(settings, from_hex(hex), 0));
@@ -269,7 +270,7 @@ TEST(InboundStream, what_is_sealed_is_checked_like_anything_else) {
   EXPECT_EQ(sealed("0081a55365714e6f05ffff").end, "done") << "surplus is ignored";
 }
 
-TEST(InboundStream, label_rules_of_the_accepting_side) {
+TEST(InboundStream, ChecksLabelOnlyOnAcceptingSide) {
   Settings blue = plain();
   blue.policy.label.label = "blue";
   const std::string header = "f404626c7565";
@@ -282,14 +283,14 @@ TEST(InboundStream, label_rules_of_the_accepting_side) {
   }
   EXPECT_NE(feed_all_ways(plain(), from_hex(header + small_ping)).end, "done");
   blue.accepted = false;
-  EXPECT_EQ(feed_all_ways(blue, from_hex(small_ping)).end, "done") << "answers carry no label";
+  EXPECT_EQ(feed_all_ways(blue, from_hex(small_ping)).end, "done") << "responses carry no label";
   EXPECT_EQ(feed_all_ways(blue, from_hex(header + small_ping)).end, "stream unsupported");
   blue.accepted = true;
   blue.policy.label.skip_inbound_check = true;
   EXPECT_EQ(feed_all_ways(blue, from_hex(small_ping)).end, "done");
 }
 
-TEST(InboundStream, plaintext_is_bounded) {
+TEST(InboundStream, LimitsPlaintextSize) {
   Settings settings = plain();
   settings.limits.plain_bytes_max = 100;
   ByteVector user = from_hex("0881aa557365724d73674c656ecc80");
@@ -299,10 +300,11 @@ TEST(InboundStream, plaintext_is_bounded) {
   EXPECT_FALSE(outcome.answer);
   Settings sealed = keyed();
   sealed.limits.plain_bytes_max = 100;
-  EXPECT_EQ(feed_whole(sealed, wrapped(sealed, user, 0)).end, "done") << "frames have their own";
+  EXPECT_EQ(feed_whole(sealed, wrapped(sealed, user, 0)).end, "done")
+      << "frames have their own limit";
 }
 
-TEST(InboundStream, a_refusal_is_final) {
+TEST(InboundStream, RefusalIsFinal) {
   const RecordedPacket* packet = nullptr;
   for (const auto& each : test::recorded_packets()) {
     if (each.id == "live-encc-pushPull-c2s-sync") packet = &each;
@@ -321,8 +323,8 @@ TEST(InboundStream, a_refusal_is_final) {
   }
 }
 
-// A push/pull of many members, compressed: 20 MB through 64 KiB of carry and 4 KiB of window.
-TEST(InboundStream, a_large_state_passes_through_small_memory) {
+// Passes a compressed push/pull of 20 MB through a 64 KiB carry buffer and a 4 KiB window.
+TEST(InboundStream, ReadsLargeStateInBoundedMemory) {
   class Counter : public InboundSink {
    public:
     bool on_push_pull_header(const PushPullHeader& header) override {

@@ -14,7 +14,7 @@ using test::to_hex;
 
 class MessageReaderTest : public testing::Test {
  protected:
-  // Feeds byte by byte; the fault's text, or how far it came.
+  // Feeds `message` byte by byte. Returns the fault's text or the final progress.
   std::string read(const ByteVector& message) {
     reader.reset();
     for (const std::byte& byte : message) {
@@ -32,7 +32,7 @@ class MessageReaderTest : public testing::Test {
   CollectingSink sink;
 };
 
-TEST_F(MessageReaderTest, only_six_types_start_a_stream) {
+TEST_F(MessageReaderTest, AcceptsOnlySixMessageTypes) {
   for (unsigned type = 0; type < 256; ++type) {
     const bool good = type == 0 || type == 2 || type == 6 || type == 8 || type == 13 || type == 85;
     const ByteVector message{static_cast<std::byte>(type)};
@@ -43,7 +43,7 @@ TEST_F(MessageReaderTest, only_six_types_start_a_stream) {
   EXPECT_FALSE(reader.started());
 }
 
-TEST_F(MessageReaderTest, user_messages_are_bounded) {
+TEST_F(MessageReaderTest, LimitsUserMessageSize) {
   EXPECT_EQ(read("0881aa557365724d73674c656e00"), "done");
   EXPECT_EQ(read("0881aa557365724d73674c656e0161"), "done");
   EXPECT_EQ(read("0881aa557365724d73674c656e02"), "more");
@@ -53,7 +53,7 @@ TEST_F(MessageReaderTest, user_messages_are_bounded) {
   EXPECT_EQ(read("0881aa557365724d73674c656ecfffffffffffffffff"), "out of range");
 }
 
-TEST_F(MessageReaderTest, push_pull_counts_are_bounded) {
+TEST_F(MessageReaderTest, LimitsPushPullCounts) {
   EXPECT_EQ(read("0683a44a6f696ec3a54e6f646573ffac5573657253746174654c656e00"), "out of range");
   EXPECT_EQ(read("0683a44a6f696ec3a54e6f646573ce00100001ac5573657253746174654c656e00"),
             "out of range");
@@ -62,7 +62,7 @@ TEST_F(MessageReaderTest, push_pull_counts_are_bounded) {
   EXPECT_EQ(read("0683a44a6f696ec3a54e6f64657300ac5573657253746174654c656e00"), "done");
 }
 
-TEST_F(MessageReaderTest, an_item_larger_than_the_carry_is_refused_in_any_pieces) {
+TEST_F(MessageReaderTest, RejectsItemLargerThanCarryInAnyChunkSize) {
   ByteVector ping = from_hex("0081a44e6f6465da0200");
   ping.resize(ping.size() + 512, std::byte{'n'});
   EXPECT_EQ(read(ping), "too large");
@@ -70,7 +70,7 @@ TEST_F(MessageReaderTest, an_item_larger_than_the_carry_is_refused_in_any_pieces
   EXPECT_EQ(reader.feed(ping, sink).error().fault, WireFault::too_large);
 }
 
-TEST_F(MessageReaderTest, errors_and_ends_are_final) {
+TEST_F(MessageReaderTest, ErrorAndDoneAreFinal) {
   EXPECT_EQ(read("07"), "unsupported");
   EXPECT_FALSE(reader.feed(from_hex("0080"), sink));
   EXPECT_EQ(read("0080"), "done");
@@ -79,13 +79,13 @@ TEST_F(MessageReaderTest, errors_and_ends_are_final) {
   EXPECT_EQ(sink.calls(), calls) << "surplus is ignored";
 }
 
-TEST_F(MessageReaderTest, a_tether_has_one_length) {
+TEST_F(MessageReaderTest, ReadsFixedLengthLivenessHello) {
   EXPECT_EQ(read("55010203040506070811121314151617"), "more");
   EXPECT_EQ(read("5501020304050607081112131415161718"), "done");
   EXPECT_EQ(to_hex(sink.collected()), "5501020304050607081112131415161718");
 }
 
-TEST_F(MessageReaderTest, small_messages_arrive_whole) {
+TEST_F(MessageReaderTest, DeliversSmallMessagesWhole) {
   EXPECT_EQ(read("0282a75061796c6f6164a161a55365714e6f05"), "done");
   EXPECT_EQ(to_hex(sink.collected()), "0282a75061796c6f6164a161a55365714e6f05");
   EXPECT_EQ(read("0d81a54572726f72a26e6f"), "done");

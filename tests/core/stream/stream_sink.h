@@ -1,4 +1,4 @@
-// What an inbound stream delivers, collected. For tests only.
+// A sink that collects the items of an inbound stream. For tests only.
 #pragma once
 
 #include "core/stream/message_reader.h"
@@ -6,7 +6,7 @@
 
 namespace starling::test {
 
-// Encodes everything again, so that the result is one message whatever the pieces were.
+// Re-encodes every item, so that the result is one message regardless of chunk boundaries.
 class CollectingSink : public InboundSink {
  public:
   bool on_push_pull_header(const PushPullHeader& header) override {
@@ -26,7 +26,7 @@ class CollectingSink : public InboundSink {
   const ByteVector& collected() const { return collected_; }
   nlohmann::json described() const { return describe(collected_, Carrier::stream); }
   std::size_t calls() const { return calls_; }
-  // From this call on the sink refuses.
+  // Makes the sink return false from the call with this zero-based index.
   void refuse_at(std::size_t call) { refuse_at_ = call; }
 
  private:

@@ -13,7 +13,7 @@ IpAddress hex(std::string_view digits) {
   return IpAddress(test::from_hex(digits));
 }
 
-TEST(AllowList, AnEmptyListAllowsEverybody) {
+TEST(AllowList, EmptyListAllowsAnyAddress) {
   const AllowList list;
   EXPECT_TRUE(list.allows(IpAddress::v4(1, 2, 3, 4)));
   EXPECT_TRUE(list.allows(IpAddress{}));
@@ -21,7 +21,7 @@ TEST(AllowList, AnEmptyListAllowsEverybody) {
 
 TEST(AllowList, MatchesPrefixesOfAnyLength) {
   AllowList list;
-  ASSERT_TRUE(list.add("10.1.2.3/12"));  // host bits do not matter
+  ASSERT_TRUE(list.add("10.1.2.3/12"));  // host bits are ignored
   EXPECT_TRUE(list.allows(IpAddress::v4(10, 0, 0, 0)));
   EXPECT_TRUE(list.allows(IpAddress::v4(10, 15, 255, 255)));
   EXPECT_FALSE(list.allows(IpAddress::v4(10, 16, 0, 0)));
@@ -52,7 +52,7 @@ TEST(AllowList, MappedNetworksMatchIpv4Addresses) {
   EXPECT_FALSE(list.allows(IpAddress::v4(11, 1, 2, 3)));
 }
 
-TEST(AllowList, Ipv6Networks) {
+TEST(AllowList, MatchesIpv6Networks) {
   AllowList list;
   ASSERT_TRUE(list.add("fd00::/9"));
   EXPECT_TRUE(list.allows(hex("fd7f0000000000000000000000000001")));
@@ -60,7 +60,7 @@ TEST(AllowList, Ipv6Networks) {
   EXPECT_FALSE(list.allows(IpAddress::v4(10, 0, 0, 1)));
 }
 
-TEST(AllowList, RefusesWhatIsNoNetwork) {
+TEST(AllowList, RejectsInvalidCidr) {
   AllowList list;
   for (const std::string_view text :
        {"", "/", "10.0.0.0", "10.0.0.0/", "10.0.0.0/33", "10.0.0/8", "10.0.0.0/+8", "10.0.0.0/8 ",
@@ -72,7 +72,7 @@ TEST(AllowList, RefusesWhatIsNoNetwork) {
   EXPECT_TRUE(list.empty());
 }
 
-TEST(AllowList, IsBounded) {
+TEST(AllowList, RejectsNetworksBeyondCapacity) {
   AllowList list;
   for (std::size_t i = 0; i < AllowList::networks_max; ++i) {
     ASSERT_TRUE(list.add("10.0." + std::to_string(i) + ".0/24"));

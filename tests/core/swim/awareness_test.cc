@@ -5,7 +5,7 @@
 namespace starling {
 namespace {
 
-TEST(Awareness, StaysInRange) {
+TEST(Awareness, ScoreIsClampedToRange) {
   Awareness health(8);
   EXPECT_EQ(health.score(), 0);
   EXPECT_EQ(health.apply(-1), 0);
@@ -17,7 +17,7 @@ TEST(Awareness, StaysInRange) {
   EXPECT_EQ(health.apply(2'147'483'647), 7);
 }
 
-TEST(Awareness, ABoundOfOneKeepsItAtZero) {
+TEST(Awareness, BoundOfOneKeepsScoreAtZero) {
   Awareness health(1);
   EXPECT_EQ(health.apply(5), 0);
 }

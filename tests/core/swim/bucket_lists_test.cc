@@ -11,9 +11,8 @@
 namespace starling {
 namespace {
 
-// Any range of buckets gives exactly the rows of those buckets, each once, in the same order as
-// long as nothing changes.
-TEST(BucketLists, GiveTheRowsOfARangeOfBuckets) {
+// A range yields exactly the rows of its buckets, each once and in a stable order.
+TEST(BucketLists, ForEachVisitsExactlyTheRowsInRange) {
   constexpr std::uint32_t rows = 300;
   constexpr auto buckets = static_cast<std::uint32_t>(bucket_count);
   Rng rng(1);
@@ -33,7 +32,7 @@ TEST(BucketLists, GiveTheRowsOfARangeOfBuckets) {
       lists.erase(*kept[row], Slot{row});
       kept[row].reset();
     } else {
-      // Few buckets, at both ends and between: long lists.
+      // Use only three buckets (low, middle, high), so that the lists are long.
       const std::uint32_t bucket = rng.below(3) * (buckets / 2 - 1);
       kept[row] = Bucket{static_cast<std::uint16_t>(bucket)};
       lists.insert(*kept[row], Slot{row});

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(DetectTime, ReadsWhatPeopleWrite) {
+TEST(DetectTime, ParsesGoDurationsAndDryRunSuffix) {
   const auto within = [](std::string_view text) {
     const auto time = detect_time_from(text);
     return time ? time->within : Duration(-1);
@@ -23,23 +23,28 @@ TEST(DetectTime, ReadsWhatPeopleWrite) {
   EXPECT_EQ(within("50000us"), 50ms);
   EXPECT_EQ(within("1s250ms"), 1250ms);
   EXPECT_FALSE(detect_time_from("1s")->dry_run);
-  EXPECT_EQ(*detect_time_from("1s,trial"), (DetectTime{.within = 1s, .dry_run = true}));
+  EXPECT_EQ(*detect_time_from("1s,dry-run"), (DetectTime{.within = 1s, .dry_run = true}));
 }
 
-TEST(DetectTime, HasBounds) {
-  EXPECT_EQ(detect_time_from("1ns")->within, DetectTime::least);
-  EXPECT_EQ(detect_time_from("100m")->within, DetectTime::most);
-  EXPECT_EQ(detect_time_from(std::string(400, '9') + "s")->within, DetectTime::most);
+TEST(DetectTime, AcceptsOlderSpellingOfDryRun) {
+  EXPECT_EQ(detect_time_from("1s,trial"), detect_time_from("1s,dry-run"));
+  EXPECT_FALSE(detect_time_from("1s,trial,dry-run"));
 }
 
-TEST(DetectTime, NonsenseMeansNothing) {
+TEST(DetectTime, ClampsToSupportedRange) {
+  EXPECT_EQ(detect_time_from("1ns")->within, DetectTime::within_min);
+  EXPECT_EQ(detect_time_from("100m")->within, DetectTime::within_max);
+  EXPECT_EQ(detect_time_from(std::string(400, '9') + "s")->within, DetectTime::within_max);
+}
+
+TEST(DetectTime, RejectsInvalidText) {
   for (const std::string_view text : {"", "s", "1", "1 s", "-1s", "0s", "1h", "soon", "1s,",
-                                      ",trial", "1s,trials", ".s", "1..5s"}) {
+                                      ",dry-run", "1s,dry-runs", ".s", "1..5s"}) {
     EXPECT_FALSE(detect_time_from(text)) << text;
   }
 }
 
-TEST(DetectTime, ComesFromTheTag) {
+TEST(DetectTime, IsReadFromDetectTag) {
   std::array<std::byte, 64> buffer;
   Writer out(buffer);
   const std::array<Tag, 2> tags{Tag{"detect", "250ms"}, Tag{"role", "web"}};

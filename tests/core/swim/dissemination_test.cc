@@ -39,13 +39,13 @@ struct Queue {
 using Texts = std::vector<std::string>;
 using Tickets = std::vector<std::uint32_t>;
 
-// "m3/20": a message of 20 bytes that starts with its tag.
+// Returns `tag` padded to `size` bytes. The test vectors write this as "m3/20".
 std::string message_of(std::string tag, std::size_t size) {
   tag.resize(size, '.');
   return tag;
 }
 
-TEST(Dissemination, FillsAPacketByWhatTheTakerSaysAMessageHasTaken) {
+TEST(Dissemination, FetchUsesSizeReturnedByCallback) {
   Queue q;
   for (std::uint32_t i = 0; i < 10; ++i) {
     q.queue.enqueue(Subject{i}, as_bytes(message_of("m", 100)), 0);
@@ -61,7 +61,7 @@ TEST(Dissemination, FillsAPacketByWhatTheTakerSaysAMessageHasTaken) {
   EXPECT_EQ(used, 90u);
 }
 
-TEST(Dissemination, KnowsTheAgeOfTheOldest) {
+TEST(Dissemination, ReportsAgeOfOldestUpdate) {
   using namespace std::chrono_literals;
   Queue q;
   EXPECT_EQ(q.queue.oldest_age(), 0s);
@@ -71,20 +71,20 @@ TEST(Dissemination, KnowsTheAgeOfTheOldest) {
   at(12s);
   q.queue.enqueue(Subject{2}, as_bytes(message_of("young", 20)), 0);
   EXPECT_EQ(q.queue.oldest_age(), 2s);
-  // Sent ones stay as old as they are, whatever their place in the order.
+  // Sending an update changes its priority but not its age.
   static_cast<void>(q.fetch({.bytes_max = 30, .transmits_max = 3}));
   at(13s);
   EXPECT_EQ(q.queue.oldest_age(), 3s);
   q.queue.enqueue(Subject{1}, as_bytes(message_of("newer", 25)), 0);
-  EXPECT_EQ(q.queue.oldest_age(), 1s) << "the old statement about the subject was replaced";
-  at(0xffff'ffffs);  // the milliseconds have wrapped around many times
+  EXPECT_EQ(q.queue.oldest_age(), 1s) << "the oldest update was replaced";
+  at(0xffff'ffffs);  // the millisecond counter has wrapped many times
   q.queue.prune(0);
   q.queue.enqueue(no_subject, as_bytes(message_of("last", 20)), 0);
   at(0xffff'ffffs + 5ms);
   EXPECT_EQ(q.queue.oldest_age(), 5ms);
 }
 
-TEST(Dissemination, PlaysTheRecordedScenarios) {
+TEST(Dissemination, MatchesRecordedMemberlistScenarios) {
   const nlohmann::json& scenarios =
       test::load_vectors("memberlist.json").at("formulas_head").at("queue_scenarios");
   EXPECT_EQ(scenarios.size(), 4u);
@@ -134,7 +134,7 @@ TEST(Dissemination, PlaysTheRecordedScenarios) {
   }
 }
 
-// Section 14.4 as plainly as possible: a vector, searched and sorted on every use.
+// A naive model of protocol/memberlist section 14.4: a vector that is sorted on every use.
 class Model {
  public:
   struct Item {
@@ -229,7 +229,7 @@ void run_against_model(std::uint64_t seed) {
       const std::uint32_t next_ticket = rng.chance(0.5) ? ++ticket : 0;
       q.queue.enqueue(Subject{subject}, as_bytes(message), next_ticket);
       model.replace(subject);
-      model.prune(small.updates_max - 1);  // a full queue drops its last one
+      model.prune(small.updates_max - 1);  // a full queue drops its lowest-priority update
       model.add(subject, message, next_ticket);
     } else if (action < 98) {
       const FetchLimits fetch_limits{
@@ -247,14 +247,14 @@ void run_against_model(std::uint64_t seed) {
   }
 }
 
-TEST(Dissemination, AgreesWithAPlainModelUnderRandomUse) {
+TEST(Dissemination, MatchesNaiveModelUnderRandomUse) {
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
     run_against_model(seed);
     if (HasFatalFailure()) return;
   }
 }
 
-TEST(Dissemination, WhenFullTheMostTransmittedGoesFirst) {
+TEST(Dissemination, FullQueueDropsMostTransmittedFirst) {
   DisseminationLimits two = limits;
   two.updates_max = 2;
   Queue q(two);
@@ -269,7 +269,7 @@ TEST(Dissemination, WhenFullTheMostTransmittedGoesFirst) {
   EXPECT_EQ(q.fetch({.bytes_max = 100, .transmits_max = 9}), (Texts{"newest", "newer"}));
 }
 
-TEST(Dissemination, WhenTheSlabIsFullOlderOnesMakeBuffer) {
+TEST(Dissemination, FullSlabEvictsOlderUpdates) {
   DisseminationLimits tight = limits;
   tight.slab_bytes = 256;
   Queue q(tight);
@@ -280,12 +280,12 @@ TEST(Dissemination, WhenTheSlabIsFullOlderOnesMakeBuffer) {
   q.queue.enqueue(Subject{9}, as_bytes(std::string(60, 'y')), 9);
   EXPECT_EQ(q.finished(), Tickets{1});
   EXPECT_EQ(q.queue.size(), 4u);
-  // No number of small ones makes a large block: the new one goes, and says so.
+  // Evicting small messages frees no large block, so the new update is dropped and reported.
   q.queue.enqueue(Subject{10}, as_bytes(std::string(200, 'z')), 10);
   EXPECT_EQ(q.finished().back(), 10u);
 }
 
-TEST(Dissemination, AMessageForNoPacketIsDropped) {
+TEST(Dissemination, OversizedMessageIsDropped) {
   Queue q;
   q.queue.enqueue(Subject{0}, as_bytes(std::string(1400, 'x')), 1);
   EXPECT_EQ(q.queue.size(), 1u);
@@ -305,8 +305,8 @@ TEST(Dissemination, FinishedTicketsAreBounded) {
   EXPECT_EQ(q.queue.tickets_lost(), 2u);
 }
 
-TEST(Dissemination, AHundredThousandUpdatesCostNoMoreThanAFew) {
-  // A search through the queue on every fetch would keep this test busy for minutes.
+TEST(Dissemination, StaysFastWithHundredThousandUpdates) {
+  // With a linear search on every fetch, this test would take minutes.
   DisseminationLimits large = limits;
   large.updates_max = 100'000;
   large.subjects_max = 100'000;
@@ -341,7 +341,7 @@ TEST(Dissemination, AllocatesNothing) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
-TEST(DisseminationDeath, ChangingTheQueueDuringAFetchIsOurMistake) {
+TEST(DisseminationDeath, ModifyingQueueDuringFetchAborts) {
   Queue q;
   q.queue.enqueue(Subject{0}, as_bytes("x"), 0);
   EXPECT_DEATH(

@@ -1,4 +1,4 @@
-// HeartbeatTable: who speaks for an address (core/swim/heartbeat_table.h).
+// Tests the choice of a representative for each address (core/swim/heartbeat_table.h).
 #include "core/swim/heartbeat_table.h"
 
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@
 namespace starling::test {
 namespace {
 
-// Member i has slot i, and lives at the port that `follow` is told, all on one machine.
+// Member i has slot i. All members share one IP address; `follow` sets the port.
 class Speakers : public testing::Test {
  protected:
   static constexpr std::uint32_t rows = 256;
@@ -37,7 +37,7 @@ class Speakers : public testing::Test {
     return row.slot != gone;
   };
   const std::function<const Endpoint&(Slot)> home_of_ = [this](Slot slot) -> const Endpoint& {
-    EXPECT_NE(slot, gone) << "its row may be erased";
+    EXPECT_NE(slot, gone) << "the row of a dead member may have been erased";
     return homes_[index_of(slot)];
   };
   ArenaBlock block_{HeartbeatTable::footprint(rows, rows)};
@@ -45,7 +45,7 @@ class Speakers : public testing::Test {
 };
 using Places = std::vector<std::uint32_t>;
 
-TEST_F(Speakers, AreFoundFromAnyPlaceOn) {
+TEST_F(Speakers, IterationStartsAtAnyIndex) {
   const Places lone{0, 1, 63, 64, 200, 255};
   for (std::uint32_t i = 0; i < rows; ++i) {
     follow(i, static_cast<std::uint16_t>(std::ranges::binary_search(lone, i) ? i : 0));
@@ -56,10 +56,10 @@ TEST_F(Speakers, AreFoundFromAnyPlaceOn) {
   }
   follow(200, 0);
   choose();
-  EXPECT_EQ(places_from(65), Places{255}) << "one has moved in with the first";
+  EXPECT_EQ(places_from(65), Places{255}) << "member 200 now shares the address of member 0";
 }
 
-TEST_F(Speakers, ANewcomerIsCountedOnceAndSpeaksIfItsAddressIsNew) {
+TEST_F(Speakers, NewMemberIsCountedOnceAndRepresentsNewAddress) {
   follow(0, 7);
   choose();
   for (int twice = 0; twice < 2; ++twice) {
@@ -71,7 +71,7 @@ TEST_F(Speakers, ANewcomerIsCountedOnceAndSpeaksIfItsAddressIsNew) {
   EXPECT_EQ(list.addresses(), 2u);
 }
 
-TEST_F(Speakers, ANewcomerSpeaksWhereTheSpeakerIsGone) {
+TEST_F(Speakers, NewMemberReplacesDeadRepresentative) {
   follow(0, 7);
   choose();
   gone = Slot{0};
@@ -80,7 +80,7 @@ TEST_F(Speakers, ANewcomerSpeaksWhereTheSpeakerIsGone) {
   EXPECT_TRUE(heir.speaks);
 }
 
-TEST_F(Speakers, ANameThatTakesASpeakersRowSpeaks) {
+TEST_F(Speakers, NewNameInRepresentativesRowRepresentsAddress) {
   follow(0, 1);
   choose();
   HeartbeatTarget& heir = follow(0, 1, 1);

@@ -22,7 +22,7 @@ std::string message(std::uint32_t member, std::uint32_t incarnation) {
   return subject(member) + " lives its life " + std::to_string(incarnation);
 }
 
-TEST(KnownAlives, KnowTheLastMessageOfNearlyEveryMember) {
+TEST(KnownAlives, RetainsLatestMessageOfMostMembers) {
   KnownOfThousands table;
   const auto contains = [&](std::uint32_t member, std::uint32_t incarnation) {
     const std::string bytes = message(member, incarnation);
@@ -32,14 +32,14 @@ TEST(KnownAlives, KnowTheLastMessageOfNearlyEveryMember) {
     for (std::uint32_t i = 0; i < known_members; ++i) {
       ASSERT_FALSE(contains(i, incarnation));
       const std::string bytes = message(i, incarnation);
-      table.known.note(hash_name(subject(i)), table.known.sum_of(as_bytes(bytes)));
+      table.known.record(hash_name(subject(i)), table.known.sum_of(as_bytes(bytes)));
       ASSERT_TRUE(contains(i, incarnation));
     }
   }
   std::uint32_t found = 0;
   for (std::uint32_t i = 0; i < known_members; ++i) {
     if (contains(i, 3)) ++found;
-    EXPECT_FALSE(contains(i, 2)) << "one message a member";
+    EXPECT_FALSE(contains(i, 2)) << "only one message is kept per member";
     table.known.forget(hash_name(subject(i)));
     EXPECT_FALSE(contains(i, 3));
   }

@@ -29,7 +29,7 @@ struct Table {
   MemberTable table;
 };
 
-TEST(MemberTable, ANewRowStartsAsTheProtocolSays) {
+TEST(MemberTable, NewRowHasInitialProtocolState) {
   Table t(4, 1000);
   const Slot slot = t.insert("a").value();
   EXPECT_EQ(slot, Slot{0});
@@ -43,8 +43,8 @@ TEST(MemberTable, ANewRowStartsAsTheProtocolSays) {
   EXPECT_EQ(t.table.hash(slot), hash_name("a"));
 }
 
-// A full table keeps some names outside the place that their hash says.
-TEST(MemberTable, FindsAMemberByTheHashOfItsNameAlone) {
+// In a full table, some names overflow their home group in the index.
+TEST(MemberTable, FindsMemberByNameHashAlone) {
   constexpr std::uint32_t members = 5'000;
   Table t(members, 400'000);
   const auto name = [](std::uint32_t i) { return "member-" + std::to_string(i); };
@@ -52,10 +52,10 @@ TEST(MemberTable, FindsAMemberByTheHashOfItsNameAlone) {
   for (std::uint32_t i = 0; i < members; ++i) {
     ASSERT_EQ(t.table.find(hash_name(name(i))), t.find(name(i))) << i;
   }
-  EXPECT_EQ(t.table.find(hash_name("nobody")), std::nullopt);
+  EXPECT_EQ(t.table.find(hash_name("unknown")), std::nullopt);
 }
 
-TEST(MemberTable, ColumnsKeepWhatIsWritten) {
+TEST(MemberTable, ColumnsStoreValuesAndResetOnReuse) {
   Table t(4, 1000);
   const Slot a = t.insert("a").value(), b = t.insert("b").value();
   t.table.state(a) = MemberState::suspect;
@@ -81,7 +81,7 @@ TEST(MemberTable, ColumnsKeepWhatIsWritten) {
   ASSERT_TRUE(t.table.set_meta(a, {}));
   EXPECT_TRUE(read.meta(a).empty());
 
-  // A reused row remembers nothing.
+  // A reused row starts from the initial state.
   t.table.erase(a);
   EXPECT_EQ(t.insert("c"), a);
   EXPECT_EQ(read.state(a), MemberState::dead);
@@ -89,7 +89,7 @@ TEST(MemberTable, ColumnsKeepWhatIsWritten) {
   EXPECT_EQ(read.endpoint(a), Endpoint{});
 }
 
-TEST(MemberTable, RefusesWhenFullOfRowsOrBytes) {
+TEST(MemberTable, RejectsWritesWhenRowsOrStorageAreExhausted) {
   Table t(2, 1000);
   ASSERT_TRUE(t.insert("a") && t.insert("b"));
   EXPECT_FALSE(t.insert("c"));
@@ -110,7 +110,7 @@ TEST(MemberTable, RefusesWhenFullOfRowsOrBytes) {
   EXPECT_EQ(small.insert("e"), Slot{1});
 }
 
-TEST(MemberTable, NamesWithEqualHashesStayApart) {
+TEST(MemberTable, DistinguishesNamesWithEqualHashes) {
   Table t(4, 1000);
   const NameHash same{42};
   const Slot a = t.table.insert(same, "a");
@@ -120,7 +120,7 @@ TEST(MemberTable, NamesWithEqualHashesStayApart) {
   EXPECT_FALSE(t.table.find(same, "c"));
 }
 
-TEST(MemberTable, AgreesWithAMapUnderRandomUse) {
+TEST(MemberTable, MatchesStdMapUnderRandomUse) {
   for (std::uint64_t seed = 0; seed < 5; ++seed) {
     SCOPED_TRACE(seed);
     Rng rng(seed);

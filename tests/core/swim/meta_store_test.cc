@@ -28,7 +28,7 @@ struct Store {
   MetaStore metas;
 };
 
-TEST(MetaStore, KeepsEqualBytesOnce) {
+TEST(MetaStore, StoresEqualBytesOnce) {
   Store s(100, 10'000);
   const SlabRef web = s.put("role=web").value();
   const std::size_t one = s.metas.slab_used_bytes();
@@ -41,7 +41,7 @@ TEST(MetaStore, KeepsEqualBytesOnce) {
   EXPECT_EQ(s.metas.shared_count(), 2u);
 
   s.release(web);
-  EXPECT_EQ(s.get(web), "role=web") << "one user is left";
+  EXPECT_EQ(s.get(web), "role=web") << "one reference remains";
   s.release(web);
   EXPECT_EQ(s.metas.shared_count(), 1u);
   s.release(db);
@@ -50,7 +50,7 @@ TEST(MetaStore, KeepsEqualBytesOnce) {
   EXPECT_EQ(s.get(s.put("").value()), "");
 }
 
-TEST(MetaStore, AFullBucketMeansACopyOfOnesOwn) {
+TEST(MetaStore, FullBucketStoresUnsharedCopy) {
   Store s(1, 100'000);  // one bucket
   std::vector<SlabRef> first;
   for (std::size_t i = 0; i < MetaStore::places_per_bucket; ++i) {
@@ -65,7 +65,7 @@ TEST(MetaStore, AFullBucketMeansACopyOfOnesOwn) {
   }
   s.release(own);
   EXPECT_EQ(s.get(copy), "one too many");
-  // A place becomes free: the next of these bytes is found again.
+  // Once an entry is free, the next copy of these bytes is indexed and shared.
   s.release(first[3]);
   s.release(first[3]);
   const SlabRef shared = s.put("one too many").value();
@@ -75,7 +75,7 @@ TEST(MetaStore, AFullBucketMeansACopyOfOnesOwn) {
   EXPECT_EQ(s.get(shared), "one too many");
 }
 
-TEST(MetaStore, SharesWhatItHasWhenTheSlabIsFull) {
+TEST(MetaStore, SharesExistingStringsWhenSlabIsFull) {
   Store s(100, 64);
   const std::string meta(40, 'm');
   const SlabRef ref = s.put(meta).value();
@@ -84,7 +84,7 @@ TEST(MetaStore, SharesWhatItHasWhenTheSlabIsFull) {
   EXPECT_FALSE(s.put(std::string(MetaStore::bytes_max + 1, 'm')));
 }
 
-TEST(MetaStore, AgreesWithAMapUnderRandomUse) {
+TEST(MetaStore, MatchesModelUnderRandomUse) {
   for (const std::uint32_t members_max : {1u, 64u, 2000u}) {
     Rng rng(members_max);
     Store s(members_max, 1 << 20);

@@ -13,7 +13,7 @@
 namespace starling {
 namespace {
 
-TEST(NameIndex, BothWaysOfMatchingTagsAgree) {
+TEST(NameIndex, SimdAndPortableMatchingAgree) {
   Rng rng(1);
   for (int round = 0; round < 2000; ++round) {
     NameIndex::Group group{};
@@ -25,13 +25,13 @@ TEST(NameIndex, BothWaysOfMatchingTagsAgree) {
   }
 }
 
-// A name for each slot; what the index is told of its hash is up to the test.
+// Returns a name for a slot. Each test chooses the hash that it passes to the index.
 std::string name_of(std::uint32_t slot) {
   return "member-" + std::to_string(slot);
 }
 
-// Random insertions and deletions; `spread` bits of the hash vary, so few bits force collisions and
-// overflowing groups.
+// Runs random insertions and deletions. Only the hash bits in `hash_mask` vary, so a narrow mask
+// forces collisions and overflowing groups.
 void run_against_map(std::uint64_t seed, std::uint32_t entries_max, std::uint64_t hash_mask) {
   SCOPED_TRACE(seed);
   Rng rng(seed);
@@ -63,16 +63,16 @@ void run_against_map(std::uint64_t seed, std::uint32_t entries_max, std::uint64_
   for (const auto& [slot, hash] : kept) ASSERT_EQ(find(hash, slot), Slot{slot});
 }
 
-TEST(NameIndex, AgreesWithAMapUnderRandomUse) {
+TEST(NameIndex, MatchesStdMapUnderRandomUse) {
   for (std::uint64_t seed = 0; seed < 5; ++seed) {
     run_against_map(seed, 500, ~0ull);
     run_against_map(seed, 1, ~0ull);
-    run_against_map(seed, 100, 0xf000'0000'0000'0001);  // a few homes, two tags
-    run_against_map(seed, 60, 0);                       // one home, one tag
+    run_against_map(seed, 100, 0xf000'0000'0000'0001);  // 32 distinct hashes
+    run_against_map(seed, 60, 0);                       // a single hash
   }
 }
 
-TEST(NameIndex, FillsToTheBrimAndForgetsEverything) {
+TEST(NameIndex, ErasingAllEntriesClearsOverflowCounts) {
   Rng rng(2);
   constexpr std::uint32_t entries = 10'000;
   test::ArenaBlock block(NameIndex::footprint(entries));
@@ -84,15 +84,15 @@ TEST(NameIndex, FillsToTheBrimAndForgetsEverything) {
       index.insert(hashes[i], name_of(i), {.slot = Slot{i}, .name = SlabRef{1}});
     }
     for (std::uint32_t i = 0; i < entries; ++i) index.erase(hashes[i], name_of(i), Slot{i});
-    // No trace of them is left: a search ends in its first group.
+    // No overflow count remains, so every lookup ends in its first group.
     for (std::uint32_t i = 0; i < entries; ++i) {
       ASSERT_EQ(index.groups_read(hashes[i], name_of(i)), 1u);
     }
   }
 }
 
-// Names that somebody outside has chosen to lie together, in a table with room for four times as
-// many; and what a search for one more of them reads, and compares.
+// The worst lookup cost, in groups read and names compared, while adversarial names are inserted
+// into an index with four times the required capacity.
 struct Search {
   std::uint32_t groups_most = 0;
   std::uint32_t compared_most = 0;
@@ -114,7 +114,7 @@ Search search_among(std::span<const std::string> names) {
   return search;
 }
 
-TEST(NameIndex, NamesOfNeighbouringBucketsDoNotLieTogether) {
+TEST(NameIndex, NamesInAdjacentBucketsDoNotCluster) {
   std::vector<std::string> names;
   for (std::uint32_t i = 0; names.size() < 4'096; ++i) {
     const std::string name = std::to_string(i);
@@ -125,9 +125,9 @@ TEST(NameIndex, NamesOfNeighbouringBucketsDoNotLieTogether) {
   EXPECT_LE(search.compared_most, 4u);
 }
 
-// XXH3 multiplies the first eight bytes, once they are mixed with a constant, by the next eight:
-// with the constant itself in front, those count for nothing.
-TEST(NameIndex, NamesOfOneHashDoNotLieTogether) {
+// XXH3 XORs the first eight bytes with a constant and multiplies them by the next eight. If a name
+// starts with that constant, the next eight bytes do not affect the hash.
+TEST(NameIndex, NamesWithEqualHashDoNotCluster) {
   std::vector<std::string> names;
   for (std::uint64_t i = 0; i < 4'096; ++i) {
     std::string name(32, 'x');
@@ -141,7 +141,7 @@ TEST(NameIndex, NamesOfOneHashDoNotLieTogether) {
   EXPECT_LE(search.compared_most, NameIndex::tags_per_group + 4u);
 }
 
-TEST(NameIndexDeath, ErasingWhatIsNotThereIsOurMistake) {
+TEST(NameIndexDeath, ErasingAbsentEntryAborts) {
   test::ArenaBlock block(NameIndex::footprint(10));
   NameIndex index(block.arena(), 10, HashKey(1));
   EXPECT_DEATH(index.erase(NameHash{5}, "a", Slot{1}), "CHECK failed");

@@ -26,27 +26,27 @@ struct Peers {
 
 constexpr auto nobody = [](Slot) { return false; };
 
-TEST(PeerList, ANewMemberSwapsWithAnyEarlierPlaceEquallyOften) {
+TEST(PeerList, InsertPicksUniformEarlierPosition) {
   Rng rng(1);
   std::array<int, 4> place{};
   for (int round = 0; round < 8000; ++round) {
     Peers peers(4);
     peers.fill(rng, 4);
-    // Appended, then swapped with one of the three before it: never last.
+    // The new member is swapped with one of the three before it, so it is never last.
     for (std::uint32_t i = 0; i < 4; ++i) place.at(i) += peers.list.at(i) == Slot{3} ? 1 : 0;
   }
   for (std::size_t i = 0; i < 3; ++i) EXPECT_NEAR(place[i], 8000 / 3, 250);
   EXPECT_EQ(place[3], 0);
 }
 
-TEST(PeerList, ASweepRemovesWhoIsGoneInPortions) {
+TEST(PeerList, SweepRemovesMembersInBatches) {
   for (const std::uint32_t budget : {1u, 7u, 50u, 100u, 1000u}) {
     Rng rng(2);
     Peers peers(100);
     peers.fill(rng, 100);
     const auto odd = [](Slot slot) { return to_number(slot) % 2 == 1; };
     EXPECT_FALSE(peers.list.sweeping());
-    EXPECT_EQ(peers.list.sweep(budget, odd), 0u) << "nothing to do before it starts";
+    EXPECT_EQ(peers.list.sweep(budget, odd), 0u) << "no sweep has started";
     peers.list.start_sweep();
     std::uint32_t removed = 0, asked = 0, portions = 0;
     while (peers.list.sweeping()) {
@@ -71,8 +71,8 @@ TEST(PeerList, ASweepRemovesWhoIsGoneInPortions) {
   }
 }
 
-TEST(PeerList, SamplesAreDistinctAcceptableAndUniform) {
-  // Below three times the wish a shuffled copy is used, above it draws.
+TEST(PeerList, SamplesAreDistinctEligibleAndUniform) {
+  // Lists shorter than three times the sample size are shuffled; longer ones use random picks.
   for (const std::uint32_t members : {1u, 3u, 8u, 9u, 40u}) {
     Rng rng(members);
     Peers peers(members);
@@ -103,7 +103,7 @@ TEST(PeerList, SamplesAreDistinctAcceptableAndUniform) {
   }
 }
 
-TEST(PeerList, SamplingGivesUpWhenNobodyIsAcceptable) {
+TEST(PeerList, SampleIsEmptyWhenAllAreExcluded) {
   Rng rng(5);
   Peers peers(100);
   std::array<Slot, 3> out{};
@@ -116,11 +116,11 @@ TEST(PeerList, SamplingGivesUpWhenNobodyIsAcceptable) {
                                 return true;
                               }),
             0u);
-  EXPECT_EQ(asked, 400) << "three draws a member, then each of so few once more";
+  EXPECT_EQ(asked, 400) << "three picks per member, then one pass over the short list";
   EXPECT_EQ(peers.list.sample(rng, {}, nobody), 0u);
 }
 
-TEST(PeerList, ALongListIsDrawnFromABoundedNumberOfTimes) {
+TEST(PeerList, SampleAttemptsAreBoundedForLongList) {
   Rng rng(5);
   Peers peers(20'000);
   peers.fill(rng, 20'000);
@@ -145,7 +145,7 @@ TEST(PeerList, AllocatesNothing) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
-TEST(PeerListTurns, VisitsEveryAcceptableMemberOncePerRound) {
+TEST(PeerListProbeOrder, VisitsEveryEligibleMemberOncePerRound) {
   Rng rng(7);
   Peers peers(20);
   peers.fill(rng, 20);
@@ -168,7 +168,7 @@ TEST(PeerListTurns, VisitsEveryAcceptableMemberOncePerRound) {
   EXPECT_EQ(orders.size(), 5u) << "each round has its own order";
 }
 
-TEST(PeerListTurns, EveryOrderIsEquallyLikely) {
+TEST(PeerListProbeOrder, EveryOrderIsEquallyLikely) {
   Rng rng(10);
   Peers peers(4);
   peers.fill(rng, 4);
@@ -176,7 +176,7 @@ TEST(PeerListTurns, EveryOrderIsEquallyLikely) {
   constexpr int rounds = 24'000;
   for (int round = 0; round < rounds; ++round) {
     std::vector<Slot> order;
-    // The wrap is one of the four checks of a call, but each call finds somebody at once.
+    // The wrap uses one of a call's four checks, but the next check always finds a member.
     for (int i = 0; i < 4; ++i) order.push_back(peers.list.next(rng, nobody, [] {}).value());
     ++orders[order];
   }
@@ -184,7 +184,7 @@ TEST(PeerListTurns, EveryOrderIsEquallyLikely) {
   for (const auto& [order, count] : orders) EXPECT_NEAR(count, rounds / 24, 6 * std::sqrt(1000.0));
 }
 
-TEST(PeerListTurns, CountsTheWrapAsOneCheckAndGivesUpAfterOneRound) {
+TEST(PeerListProbeOrder, WrapCountsAsOneCheckAndCallStopsAfterOneRound) {
   Rng rng(8);
   Peers peers(4);
   int wraps = 0, skips = 0;
@@ -199,13 +199,13 @@ TEST(PeerListTurns, CountsTheWrapAsOneCheckAndGivesUpAfterOneRound) {
   EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
   EXPECT_EQ(skips, 4);
   EXPECT_EQ(wraps, 0);
-  // At the end of the round now: the wrap uses up one of the four checks.
+  // The round is now complete, so the wrap uses one of the four checks.
   EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
   EXPECT_EQ(wraps, 1);
   EXPECT_EQ(skips, 7);
 }
 
-TEST(PeerListTurns, AMillionDeadDoNotHoldATurnUpAndAreAllPassed) {
+TEST(PeerListProbeOrder, SkipsManyDeadMembersOverSeveralCalls) {
   Rng rng(11);
   Peers peers(20'000);
   peers.fill(rng, 20'000);
@@ -218,7 +218,7 @@ TEST(PeerListTurns, AMillionDeadDoNotHoldATurnUpAndAreAllPassed) {
   EXPECT_GT(calls, 2);
 }
 
-TEST(PeerListTurns, SurviveAWrapThatReapsEverybody) {
+TEST(PeerListProbeOrder, HandlesWrapThatRemovesAllMembers) {
   Rng rng(9);
   Peers peers(3);
   peers.fill(rng, 3);
@@ -231,8 +231,8 @@ TEST(PeerListTurns, SurviveAWrapThatReapsEverybody) {
   EXPECT_TRUE(peers.list.empty());
 }
 
-// Whoever is removed, and wherever in a round the sweep runs: the others have one turn each.
-TEST(PeerListTurns, ASweepCostsNobodyATurnAndGivesNobodyTwo) {
+// Covers every subset of removed members and every point in the round at which the sweep can run.
+TEST(PeerListProbeOrder, SweepNeitherSkipsNorRepeatsMembers) {
   for (std::uint32_t turns_before = 0; turns_before <= 8; ++turns_before) {
     for (std::uint32_t gone = 0; gone < 256; ++gone) {
       Rng rng(gone);

@@ -7,36 +7,40 @@ namespace {
 
 using std::chrono::milliseconds;
 
-TEST(QuorumProbe, FindsByTheseRulesWhateverWasSeen) {
+TEST(QuorumRules, ResultFollowsQuorumForEveryTally) {
   for (std::uint32_t voters = 0; voters <= voters_max; ++voters) {
     for (std::uint32_t there = 0; there <= voters; ++there) {
-      const QuorumResult silent = judge({.voters = voters, .there = there, .reached = false});
-      EXPECT_EQ(judge({.voters = voters, .there = there, .reached = true}), QuorumResult::alive)
-          << "who answers is alive, whoever else does";
+      const QuorumResult silent =
+          quorum_verdict({.voters = voters, .there = there, .reached = false});
+      EXPECT_EQ(quorum_verdict({.voters = voters, .there = there, .reached = true}),
+                QuorumResult::alive)
+          << "a target that acks is alive, regardless of the voters";
       EXPECT_NE(silent, QuorumResult::alive);
       EXPECT_EQ(silent == QuorumResult::gone, 2 * there >= voters && (voters < 16 || there >= 12))
           << there << " of " << voters;
-      // More who are there never make it less clear.
+      // More responsive voters never make the result inconclusive.
       if (there < voters && silent == QuorumResult::gone) {
-        EXPECT_EQ(judge({.voters = voters, .there = there + 1, .reached = false}),
+        EXPECT_EQ(quorum_verdict({.voters = voters, .there = there + 1, .reached = false}),
                   QuorumResult::gone);
       }
     }
   }
 }
 
-TEST(QuorumProbe, NobodyIsGoneForOneWhoHearsNobody) {
+TEST(QuorumRules, InconclusiveWhenNoVoterResponds) {
   for (std::uint32_t voters = 1; voters <= voters_max; ++voters) {
-    EXPECT_EQ(judge({.voters = voters, .there = 0, .reached = false}), QuorumResult::unclear);
+    EXPECT_EQ(quorum_verdict({.voters = voters, .there = 0, .reached = false}),
+              QuorumResult::unclear);
   }
 }
 
-TEST(QuorumProbe, TwoMembersHaveNobodyToAsk) {
-  EXPECT_EQ(judge({}), QuorumResult::gone);
+TEST(QuorumRules, GoneWithoutVoters) {
+  EXPECT_EQ(quorum_verdict({}), QuorumResult::gone);
 }
 
-TEST(QuorumProbe, WhoCountsFindsThoseWhoAreHalfThere) {
-  // Sixteen jurors, five questions each; losses of the network, and of the accused's own.
+TEST(QuorumRules, CountingSeparatesLossyTargetFromLossyNetwork) {
+  // Sixteen voters with five requests each. The arguments are the network's and the target's loss
+  // rate.
   const auto seen = [](double network, double own) {
     const double way = 1 - network;
     const double there_and_back = way * way;
@@ -53,7 +57,7 @@ TEST(QuorumProbe, WhoCountsFindsThoseWhoAreHalfThere) {
     EXPECT_EQ(weigh(seen(network, 0.8)), QuorumResult::lossy) << network;
     EXPECT_EQ(weigh(seen(network, 1)), QuorumResult::gone) << network;
   }
-  // Fewer answers never make it more alive, and without jurors nothing is known.
+  // Fewer acks never turn the result into alive. Without a quorum it is inconclusive.
   for (std::uint32_t answers = 0; answers < 80; ++answers) {
     const QuorumTally more{
         .voters = 16, .there = 14, .questions = 80, .replies = 70, .answers = answers + 1};
@@ -67,7 +71,7 @@ TEST(QuorumProbe, WhoCountsFindsThoseWhoAreHalfThere) {
   }
 }
 
-TEST(QuorumProbe, AJurorIsThereAfterTwoAnswersWithTimeBetweenThem) {
+TEST(QuorumRules, VoterIsResponsiveAfterTwoSpacedAcks) {
   const Instant now{std::chrono::seconds(5)};
   Voter voter({IpAddress::v4(10, 0, 0, 1), 7946});
   EXPECT_FALSE(voter.there());
@@ -75,7 +79,7 @@ TEST(QuorumProbe, AJurorIsThereAfterTwoAnswersWithTimeBetweenThem) {
   EXPECT_FALSE(voter.there());
   voter.answered(now, milliseconds(30));
   voter.answered(now + milliseconds(29), milliseconds(30));
-  EXPECT_FALSE(voter.there()) << "these have waited together";
+  EXPECT_FALSE(voter.there()) << "these acks are too close together";
   voter.answered(now + milliseconds(30), milliseconds(30));
   EXPECT_TRUE(voter.there());
   voter.answered(now + milliseconds(31), milliseconds(30));

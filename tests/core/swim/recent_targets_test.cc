@@ -5,9 +5,9 @@
 namespace starling {
 namespace {
 
-TEST(RecentTargets, AreRememberedUpToTheWantedNumber) {
+TEST(RecentTargets, KeepTruncatesToMostRecent) {
   RecentTargets recent;
-  EXPECT_FALSE(recent.contains(Slot{0})) << "nobody yet";
+  EXPECT_FALSE(recent.contains(Slot{0})) << "initially empty";
   for (std::uint32_t i = 0; i < 5; ++i) recent.add(Slot{i});
   EXPECT_EQ(recent.at(0), Slot{4});
   EXPECT_EQ(recent.at(4), Slot{0});
@@ -16,10 +16,10 @@ TEST(RecentTargets, AreRememberedUpToTheWantedNumber) {
   EXPECT_TRUE(recent.contains(Slot{2}));
   EXPECT_FALSE(recent.contains(Slot{1}));
   recent.keep(100);
-  EXPECT_EQ(recent.size(), 3u) << "the forgotten do not come back";
+  EXPECT_EQ(recent.size(), 3u) << "a larger count restores nothing";
 }
 
-TEST(RecentTargets, AreThereOnceInTheOrderOfTheirLastPacket) {
+TEST(RecentTargets, RepeatedTargetMovesToFront) {
   RecentTargets recent;
   for (const std::uint32_t slot : {1, 2, 3, 2, 1, 1}) recent.add(Slot{slot});
   ASSERT_EQ(recent.size(), 3u);
@@ -28,7 +28,7 @@ TEST(RecentTargets, AreThereOnceInTheOrderOfTheirLastPacket) {
   EXPECT_EQ(recent.at(2), Slot{3});
 }
 
-TEST(RecentTargets, TheOldestGoWhenThereIsNoBuffer) {
+TEST(RecentTargets, OldestIsEvictedWhenFull) {
   RecentTargets recent;
   for (std::uint32_t i = 0; i < 40; ++i) recent.add(Slot{i});
   EXPECT_EQ(recent.size(), RecentTargets::slots_max);

@@ -28,7 +28,7 @@ void for_every_known(Visit&& visit) {
 TEST(Rules, SuspectFollowsSection10_3) {
   int combinations = 0;
   for_every_known([&](Known known, Incarnation claimed) {
-    // The text as a list of steps; the first that applies decides.
+    // The specification as a list of steps. The first step that applies decides.
     struct Step {
       bool applies;
       Verdict verdict;
@@ -72,7 +72,7 @@ TEST(Rules, DeadFollowsSection10_4) {
   EXPECT_EQ(state_after_dead(false), MemberState::dead);
 }
 
-// Section 10.2 played through with an entry that changes, as the text tells it.
+// A literal, step-by-step implementation of section 10.2.
 AliveVerdict read_section_10_2(const AliveFacts& facts) {
   if (facts.leaving) {
     if (facts.is_self) return AliveVerdict::ignore;  // step 1
@@ -82,7 +82,7 @@ AliveVerdict read_section_10_2(const AliveFacts& facts) {
     std::uint64_t incarnation = 0;
   } entry;
   bool updates_node = false;
-  if (!facts.exists) {  // step 4: created from the message, so its address is equal
+  if (!facts.exists) {  // step 4: the entry is created from the message, so the addresses match
     if (!facts.address_allowed) return AliveVerdict::ignore;
   } else {  // step 5
     entry = {facts.state, to_number(facts.stored)};
@@ -138,39 +138,39 @@ TEST(Rules, AliveFollowsSection10_2) {
   for (const int count : seen) EXPECT_GT(count, 0);
 }
 
-TEST(Rules, AliveConsequencesThatWereObserved) {
+TEST(Rules, AliveMatchesObservedMemberlistBehavior) {
   const AliveFacts known{.exists = true, .stored = Incarnation{5}, .state = MemberState::alive};
-  // Same incarnation, other meta: ignored.
+  // The same incarnation with different metadata is ignored.
   AliveFacts facts = known;
   facts.claimed = Incarnation{5};
   EXPECT_EQ(judge_alive(facts), AliveVerdict::ignore);
-  // A dead node comes back only with a strictly higher incarnation at the same address.
+  // At the same address, a dead node returns only with a strictly higher incarnation.
   facts.state = MemberState::dead;
   EXPECT_EQ(judge_alive(facts), AliveVerdict::ignore);
   facts.claimed = Incarnation{6};
   EXPECT_EQ(judge_alive(facts), AliveVerdict::accept);
-  // A left node at a new address: any incarnation, even a lower one.
+  // At a new address, a left node returns with any incarnation, even a lower one.
   facts.state = MemberState::left;
   facts.address_differs = true;
   facts.claimed = Incarnation{1};
   EXPECT_EQ(judge_alive(facts), AliveVerdict::accept);
-  // An address conflict applies to messages about ourselves as well.
+  // Address conflicts also apply to messages about the local member.
   facts = known;
   facts.is_self = facts.address_differs = true;
   facts.claimed = Incarnation{9};
   EXPECT_EQ(judge_alive(facts), AliveVerdict::conflict);
-  // A higher incarnation with identical content about ourselves is refuted.
+  // A higher incarnation for the local member is refuted, even with identical content.
   facts.address_differs = false;
   facts.same_content = true;
   EXPECT_EQ(judge_alive(facts), AliveVerdict::refute);
   facts.claimed = Incarnation{5};
   EXPECT_EQ(judge_alive(facts), AliveVerdict::ignore);
-  // Our own start.
+  // The local member's own alive message at startup is accepted.
   EXPECT_EQ(judge_alive({.is_self = true, .bootstrap = true, .claimed = Incarnation{1}}),
             AliveVerdict::accept);
 }
 
-TEST(Rules, EventsFollowTheOldState) {
+TEST(Rules, EventDependsOnPreviousState) {
   for (const bool meta_changed : booleans) {
     EXPECT_EQ(change_after_alive(MemberState::dead, meta_changed), StatusChange::join);
     EXPECT_EQ(change_after_alive(MemberState::left, meta_changed), StatusChange::join);

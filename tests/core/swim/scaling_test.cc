@@ -78,8 +78,8 @@ TEST(Scaling, RetransmitLimitMatchesTheFormulaInFloatingPoint) {
   }
 }
 
-TEST(Scaling, SuspicionConfirmationsNeedEnoughOthers) {
-  // LAN wants 2, so two members besides the accused and us must exist.
+TEST(Scaling, NoConfirmationsExpectedInTooSmallCluster) {
+  // The LAN profile expects 2, which needs two members besides the suspect and the local member.
   EXPECT_EQ(suspicion_confirmations(4, 3), 0u);
   EXPECT_EQ(suspicion_confirmations(4, 4), 2u);
   EXPECT_EQ(suspicion_confirmations(6, 5), 0u);

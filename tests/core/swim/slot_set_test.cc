@@ -10,7 +10,7 @@
 namespace starling {
 namespace {
 
-TEST(SlotSet, GivesTheLowestFreeSlotUntilFull) {
+TEST(SlotSet, ReturnsLowestFreeSlotUntilFull) {
   for (const std::uint32_t slots_max : {1u, 63u, 64u, 65u, 128u, 4096u, 5000u}) {
     test::ArenaBlock block(SlotSet::footprint(slots_max));
     SlotSet slots(block.arena(), slots_max);
@@ -26,7 +26,7 @@ TEST(SlotSet, GivesTheLowestFreeSlotUntilFull) {
   }
 }
 
-TEST(SlotSet, AgreesWithASetUnderRandomUse) {
+TEST(SlotSet, MatchesStdSetUnderRandomUse) {
   Rng rng(1);
   constexpr std::uint32_t slots_max = 9000;
   test::ArenaBlock block(SlotSet::footprint(slots_max));

@@ -23,7 +23,7 @@ struct SuspicionFixture {
   Suspicions suspicions;
 };
 
-TEST(Suspicion, EachNewAccuserBringsTheEndCloser) {
+TEST(Suspicion, EachNewAccuserShortensTimeout) {
   SuspicionFixture f(8);
   Suspicions& s = f.suspicions;
   EXPECT_FALSE(s.running(member));
@@ -33,12 +33,12 @@ TEST(Suspicion, EachNewAccuserBringsTheEndCloser) {
   EXPECT_EQ(s.started(member), start);
   EXPECT_EQ(s.confirmations(member), 0u);
 
-  EXPECT_FALSE(s.confirm(member, start + 1s, NameHash{1}));  // started it
+  EXPECT_FALSE(s.confirm(member, start + 1s, NameHash{1}));  // the original accuser
   EXPECT_EQ(s.confirm(member, start + 1s, NameHash{2}), start + 11'381ms);
   EXPECT_EQ(s.ends(member), start + 11'381ms);
   EXPECT_FALSE(s.confirm(member, start + 2s, NameHash{2}));
   EXPECT_EQ(s.confirm(member, start + 2s, NameHash{3}), start + 4s);
-  EXPECT_FALSE(s.confirm(member, start + 2s, NameHash{4}));  // enough have been heard
+  EXPECT_FALSE(s.confirm(member, start + 2s, NameHash{4}));  // no more confirmations are needed
   EXPECT_EQ(s.confirmations(member), 2u);
   EXPECT_EQ(s.confirmations_needed(member), 2u);
   EXPECT_EQ(s.ends(member), start + 4s);
@@ -47,20 +47,20 @@ TEST(Suspicion, EachNewAccuserBringsTheEndCloser) {
             (std::vector{NameHash{1}, NameHash{2}, NameHash{3}}));
 }
 
-TEST(Suspicion, AConfirmationAfterTheNewEndEndsItNow) {
+TEST(Suspicion, LateConfirmationExpiresSuspicionImmediately) {
   SuspicionFixture f(8);
   f.suspicions.start(member, start, lan, NameHash{1});
   EXPECT_EQ(f.suspicions.confirm(member, start + 20s, NameHash{2}), start + 20s);
 }
 
-TEST(Suspicion, WithoutNeedOfConfirmationItEndsAfterTheMinimum) {
+TEST(Suspicion, UsesMinimumTimeoutWhenNoConfirmationsAreNeeded) {
   SuspicionFixture f(8);
   EXPECT_EQ(f.suspicions.start(member, start, {.min = 4s, .max = 24s}, NameHash{1}), start + 4s);
   EXPECT_FALSE(f.suspicions.confirm(member, start, NameHash{2}));
   EXPECT_EQ(f.suspicions.ends(member), start + 4s);
 }
 
-TEST(Suspicion, EndsAreThoseOfTheFormula) {
+TEST(Suspicion, DeadlinesMatchFormula) {
   for (std::uint32_t needed = 1; needed <= Suspicions::confirmers_max; ++needed) {
     SuspicionFixture f(8);
     const SuspicionTiming timing{.min = 3s, .max = 18s, .confirmations_needed = needed};
@@ -74,7 +74,7 @@ TEST(Suspicion, EndsAreThoseOfTheFormula) {
   }
 }
 
-TEST(Suspicion, MoreAccusersThanKeptAreCut) {
+TEST(Suspicion, ConfirmationsAreCappedAtMaximum) {
   SuspicionFixture f(8);
   f.suspicions.start(member, start, {.min = 1s, .max = 6s, .confirmations_needed = 50},
                      NameHash{0});
@@ -83,7 +83,7 @@ TEST(Suspicion, MoreAccusersThanKeptAreCut) {
   EXPECT_EQ(heard, Suspicions::confirmers_max);
 }
 
-TEST(Suspicion, ForgettingMakesRoomForANewStart) {
+TEST(Suspicion, ForgetFreesRecordForReuse) {
   SuspicionFixture f(2);
   Suspicions& s = f.suspicions;
   s.forget(Slot{0});

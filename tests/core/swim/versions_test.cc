@@ -13,10 +13,10 @@ namespace {
 
 using test::from_hex;
 
-TEST(Versions, ReadAndWrite) {
+TEST(Versions, EncodesAndDecodesWireOrder) {
   EXPECT_EQ(versions_in(from_hex("010502020505")), Versions{});
   EXPECT_TRUE(equal(write_versions({}), from_hex("010502020505")));
-  // Each number at its place, the last only when there is something to say.
+  // Distinct values verify the order. The seventh byte is written only if it is nonzero.
   const Versions different{.protocol_min = 1,
                            .protocol_max = 5,
                            .protocol_current = 2,
@@ -28,7 +28,7 @@ TEST(Versions, ReadAndWrite) {
   EXPECT_EQ(versions_in(from_hex("0105020304000699")), different);
 }
 
-TEST(Versions, SanityOfAliveMessages) {
+TEST(Versions, SanityCheckRejectsZeroOrInvertedRange) {
   for (const char* passed : {"", "00", "0000", "010502", "050505", "010100", "010502020505"}) {
     EXPECT_TRUE(versions_sane(from_hex(passed))) << passed;
   }
@@ -42,7 +42,7 @@ struct Entry {
   std::vector<std::byte> wire;
 };
 
-// Section 7.2 read sentence by sentence, with all entries of those who are there at hand.
+// A literal implementation of section 7.2 over all entries that are not dead or left.
 bool reference(const std::vector<Entry>& remote, const std::vector<Entry>& local) {
   std::vector<Entry> all = local;
   std::ranges::copy_if(remote, std::back_inserter(all),
@@ -73,7 +73,7 @@ std::vector<std::byte> random_versions(Rng& rng, std::size_t size) {
   return wire;
 }
 
-TEST(Versions, TheIncrementalCheckAgreesWithTheText) {
+TEST(Versions, IncrementalCheckMatchesSpecification) {
   Rng rng(1);
   int compatible = 0, incompatible = 0;
   for (int round = 0; round < 20'000; ++round) {
@@ -96,7 +96,7 @@ TEST(Versions, TheIncrementalCheckAgreesWithTheText) {
   EXPECT_GT(incompatible, 500);
 }
 
-TEST(Versions, ExamplesOfTheDocument) {
+TEST(Versions, MatchesSpecificationExamples) {
   // A node without delegate versions cannot join a Serf cluster.
   VersionCheck serf;
   serf.add_alive(Versions{});
@@ -104,7 +104,7 @@ TEST(Versions, ExamplesOfTheDocument) {
   VersionCheck plain = serf;
   plain.add_remote(0, from_hex("010502000000"));
   EXPECT_FALSE(plain.compatible());
-  // One entry without versions blocks the exchange, unless its member is gone.
+  // One entry without versions blocks the exchange, unless its member is dead or has left.
   serf.add_remote(2, {});
   serf.add_remote(3, from_hex("050505020505"));
   EXPECT_TRUE(serf.compatible());

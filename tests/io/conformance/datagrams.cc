@@ -42,7 +42,7 @@ TEST_P(DatagramConformance, CarriesBothWaysOverIpv6) {
   EXPECT_EQ(at_b[0].from.address.bytes().size(), 16U);
 }
 
-TEST_P(DatagramConformance, ReachesAMappedIpv4AddressFromAnIpv4Port) {
+TEST_P(DatagramConformance, ReachesMappedIpv4AddressFromIpv4Transport) {
   Side a, b;
   OPEN(a);
   OPEN(b);
@@ -53,14 +53,14 @@ TEST_P(DatagramConformance, ReachesAMappedIpv4AddressFromAnIpv4Port) {
   ASSERT_EQ(receive_texts(*b.transport, 1).size(), 1U);
 }
 
-TEST_P(DatagramConformance, LosesNothingOfABurstThatIsDrained) {
+TEST_P(DatagramConformance, DrainedBurstsLoseNoDatagrams) {
   Side a, b;
   OPEN(a);
   OPEN(b);
   constexpr std::size_t rounds = 20, per_round = 200;
   std::set<std::string> expected, seen;
   for (std::size_t round = 0; round < rounds; ++round) {
-    // More than one system call's batch in a single send().
+    // One send() with more packets than fit in one system call.
     std::array<TxPacket, per_round> tx_buffers;
     ASSERT_EQ(a.transport->datagrams().borrow(tx_buffers), per_round);
     for (std::size_t i = 0; i < per_round; ++i) {
@@ -77,7 +77,8 @@ TEST_P(DatagramConformance, LosesNothingOfABurstThatIsDrained) {
   EXPECT_EQ(seen, expected);
 }
 
-// Fills a batch with datagrams of these sizes to one peer, each full of its own letter.
+// Sends one batch with datagrams of `sizes`, each filled with a distinct character. Returns their
+// payloads.
 std::vector<std::string> send_sizes(Transport& from, const Endpoint& to,
                                     std::span<const std::size_t> sizes) {
   std::vector<TxPacket> tx_buffers(sizes.size());
@@ -99,44 +100,45 @@ std::vector<std::string> texts_of(const std::vector<Received>& received) {
   return texts;
 }
 
-// Whether the kernel carries the datagrams: it cuts apart what is put together.
+// Returns true if the datagrams pass through the kernel, which supports UDP GSO.
 bool has_kernel(const Transport& transport) {
   return transport.name() == "io_uring" || transport.name() == "sockets";
 }
 
-TEST_P(DatagramConformance, KeepsTheOrderAndTheSizesOfWhatGoesToOnePeer) {
+TEST_P(DatagramConformance, PreservesOrderAndSizesToOnePeer) {
   Side a, b;
   OPEN(a);
   OPEN(b);
-  // Runs of one size, shorter ends, lone ones, more than a send takes by number and by bytes.
+  // Covers equal-sized runs, shorter last packets, single packets, and runs that exceed the segment
+  // and byte limits of one send.
   std::vector<std::size_t> sizes{100, 100, 100, 7, 7, 8, 1, 1, 1};
   sizes.insert(sizes.end(), 130, 33);
   sizes.push_back(5);
   sizes.insert(sizes.end(), 60, 1400);
-  const std::size_t large = a.transport->name() == "dpdk" ? 1472 : 2048;  // a frame holds no more
+  const std::size_t large = a.transport->name() == "dpdk" ? 1472 : 2048;  // 1472 fills one frame
   sizes.insert(sizes.end(), {large, large, 1, large});
   const auto sent = send_sizes(*a.transport, b.transport->bound(), sizes);
   EXPECT_EQ(texts_of(receive_texts(*b.transport, sizes.size())), sent);
   EXPECT_EQ(a.transport->counters().datagrams_sent, sizes.size());
   EXPECT_EQ(a.transport->counters().datagrams_send_failed, 0U);
   EXPECT_EQ(a.transport->counters().groups_refused, 0U);
-  // Where there is no kernel, nothing needs to be put together. The second 7 and the last one fit
-  // to no neighbour.
+  // Only kernel transports group datagrams. The second 7-byte datagram and the last datagram belong
+  // to no run.
   EXPECT_EQ(a.transport->counters().datagrams_grouped,
             has_kernel(*a.transport) ? sizes.size() - 2 : 0U);
 }
 
-TEST_P(DatagramConformance, PeersInTurnsGetTheirOwn) {
+TEST_P(DatagramConformance, InterleavedDestinationsReceiveOnlyTheirDatagrams) {
   Side a, b, c;
   OPEN(a);
-  if (a.transport->name() == "dpdk") GTEST_SKIP() << "the tests' wire has two ends";
+  if (a.transport->name() == "dpdk") GTEST_SKIP() << "the test link has only two ends";
   OPEN(b);
   OPEN(c);
   std::array<TxPacket, 48> tx_buffers;
   ASSERT_EQ(a.transport->datagrams().borrow(tx_buffers), tx_buffers.size());
   std::vector<std::string> to_b, to_c;
   for (std::size_t i = 0; i < tx_buffers.size(); ++i) {
-    // b, c, b, b, c, b, b, b, c ...: every run is of another length.
+    // b, c, b, b, c, b, b, b, c ...: each run has a different length.
     const bool for_c = i == 1 || i == 4 || i == 8 || i == 13 || i == 19 || i == 26 || i == 34;
     const std::string text = (for_c ? "c" : "b") + std::to_string(10 + i);
     (for_c ? to_c : to_b).push_back(text);
@@ -149,7 +151,7 @@ TEST_P(DatagramConformance, PeersInTurnsGetTheirOwn) {
   EXPECT_EQ(texts_of(receive_texts(*c.transport, to_c.size())), to_c);
 }
 
-// The kernel does not cut apart what leaves a socket without checksums.
+// Disables UDP checksums on the socket at `bound`, which makes the kernel reject GSO.
 bool switch_checksums_off(const Endpoint& bound) {
   for (int descriptor = 0; descriptor < 1024; ++descriptor) {
     int type = 0;
@@ -165,11 +167,11 @@ bool switch_checksums_off(const Endpoint& bound) {
   return false;
 }
 
-TEST_P(DatagramConformance, SendsOneByOneWhatTheKernelDoesNotCutApart) {
+TEST_P(DatagramConformance, SendsIndividuallyWhenKernelRejectsSegmentation) {
   Side a, b;
   OPEN(a);
   OPEN(b);
-  if (!has_kernel(*a.transport)) GTEST_SKIP() << "no kernel";
+  if (!has_kernel(*a.transport)) GTEST_SKIP() << "this transport does not use kernel segmentation";
   ASSERT_TRUE(switch_checksums_off(a.transport->bound()));
   const std::array<std::size_t, 7> sizes{64, 64, 64, 9, 9, 9, 3};
   for (std::uint64_t round = 1; round <= 3; ++round) {
@@ -186,7 +188,7 @@ TEST_P(DatagramConformance, SendsOneByOneWhatTheKernelDoesNotCutApart) {
   EXPECT_EQ(a.transport->counters().datagrams_send_failed, 0U);
 }
 
-TEST_P(DatagramConformance, LendsNoMoreThanItsSlotsAndTakesThemBack) {
+TEST_P(DatagramConformance, LendsAtMostSendSlotsAndReclaimsThem) {
   Side a;
   OPEN(a, {.bind = loopback_v4(), .send_slots = 8});
   std::array<TxPacket, 16> tx_buffers;
@@ -196,7 +198,7 @@ TEST_P(DatagramConformance, LendsNoMoreThanItsSlotsAndTakesThemBack) {
   for (const TxPacket& tx_buffer : std::span(tx_buffers).first(8)) {
     EXPECT_GE(tx_buffer.buffer.size(), 2048U);
   }
-  // Given back unsent: nothing was filled.
+  // Empty buffers are returned without being sent.
   a.transport->datagrams().send(std::span(tx_buffers).first(8));
   EXPECT_EQ(a.transport->counters().datagrams_sent, 0U);
   EXPECT_EQ(a.transport->datagrams().borrow(none), 8U);
@@ -220,13 +222,13 @@ TEST_P(DatagramConformance, StopsReceivingWhileAllSlotsAreHeld) {
     seen.emplace_back(as_text(packet.bytes));
   }
   b.transport->datagrams().release(std::span(burst).first(held));
-  // What the port did not take was kept for it.
+  // The datagrams that arrived during the pause were queued, not dropped.
   for (const Received& received : receive_texts(*b.transport, 8)) seen.push_back(received.text);
   EXPECT_EQ(seen.size(), 12U);
   EXPECT_GE(b.transport->counters().receive_pauses, 1U);
 }
 
-TEST_P(DatagramConformance, DropsAndCountsWhatIsTooLarge) {
+TEST_P(DatagramConformance, DropsAndCountsOversizedDatagram) {
   Side a, b;
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .datagram_bytes_max = 100});
@@ -238,7 +240,7 @@ TEST_P(DatagramConformance, DropsAndCountsWhatIsTooLarge) {
   EXPECT_EQ(b.transport->counters().datagrams_too_large, 1U);
 }
 
-TEST_P(DatagramConformance, TakesTheLargestDatagram) {
+TEST_P(DatagramConformance, ReceivesMaximumSizeDatagram) {
   Side a, b;
   OPEN(a, {.bind = loopback_v4(), .tx_buffer_bytes = 65'507});
   OPEN(b);
@@ -249,7 +251,7 @@ TEST_P(DatagramConformance, TakesTheLargestDatagram) {
   EXPECT_EQ(seen[0].text, large);
 }
 
-TEST_P(DatagramConformance, CountsWhatCannotBeSentAndSendsTheRest) {
+TEST_P(DatagramConformance, CountsUnsendablePacketAndSendsTheRest) {
   Side a, b;
   OPEN(a);
   OPEN(b);
@@ -259,7 +261,7 @@ TEST_P(DatagramConformance, CountsWhatCannotBeSentAndSendsTheRest) {
     tx_buffer.to = b.transport->bound();
     tx_buffer.bytes = 1;
   }
-  tx_buffers[1].to = {loopback_v6().address, 7946};  // no way from an IPv4 port
+  tx_buffers[1].to = {loopback_v6().address, 7946};  // unreachable from an IPv4 transport
   a.transport->datagrams().send(tx_buffers);
   EXPECT_EQ(receive_texts(*b.transport, 2).size(), 2U);
   EXPECT_EQ(a.transport->counters().datagrams_send_failed, 1U);

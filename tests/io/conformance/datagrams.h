@@ -1,4 +1,4 @@
-// The datagram half of the conformance suite; each kind of port instantiates it.
+// The datagram tests of the conformance suite. Each transport instantiates them.
 #pragma once
 
 #include "tests/io/conformance/harness.h"

@@ -1,5 +1,5 @@
-// What the conformance tests of all ports share: opening a kind of port, and small bounded loops
-// that stand in for a shard.
+// Shared helpers for the transport conformance tests: opening each kind of transport, and bounded
+// loops that stand in for a shard.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -17,8 +17,8 @@
 
 namespace starling::io {
 
-// How a test suite opens ports of one kind. `skip` says why this machine cannot (then ports is
-// null).
+// Opens transports of one kind for a test suite. If this machine cannot, `transport` is null and
+// `skip` gives the reason.
 struct TransportKind {
   std::string name;
   struct Result {
@@ -36,7 +36,7 @@ inline std::string name_of(const testing::TestParamInfo<TransportKind>& info) {
 
 TransportKind sockets_kind();
 TransportKind uring_kind();
-TransportKind memory_kind();  // one network for all ports of a kind
+TransportKind memory_kind();  // all transports opened through one result share a network
 
 inline Endpoint loopback_v4() {
   return {test::own_address(), 0};
@@ -47,10 +47,11 @@ inline Endpoint loopback_v6() {
   return {IpAddress(raw), 0};
 }
 
-// What is due comes within half of it, even where others have the processor for many seconds.
+// Upper bound for every wait. Expected events arrive within half of it, even on a machine that
+// starves the test of CPU for many seconds.
 constexpr Duration patience = std::chrono::seconds(60);
 
-// Calls `step` until `done` or until patience ends; whether it was done.
+// Calls `step` until `done` returns true. Returns false if io_test_timeout elapses first.
 bool until(const std::function<bool()>& done, const std::function<void()>& step);
 
 struct Received {
@@ -60,7 +61,7 @@ struct Received {
 
 // Sends one datagram.
 void send_text(Transport& transport, const Endpoint& to, std::string_view text);
-// Receives at least `count` datagrams, or what came within patience.
+// Receives until at least `count` datagrams have arrived or io_test_timeout elapses.
 std::vector<Received> receive_texts(Transport& transport, std::size_t count);
 
 struct SeenEvent {
@@ -80,7 +81,7 @@ class Recorder final : public StreamTransport::Sink {
   }
   std::size_t count(StreamEvent::Kind kind) const;
   std::size_t count(StreamEvent::Kind kind, StreamId stream) const;
-  // The first event of a kind; the test must know there is one.
+  // Returns the first event of `kind`. Aborts if there is none.
   const SeenEvent& first(StreamEvent::Kind kind) const;
   // All bytes read from a stream.
   std::string bytes_of(StreamId stream) const;
@@ -88,12 +89,12 @@ class Recorder final : public StreamTransport::Sink {
   std::vector<SeenEvent> events;
 };
 
-// Ports and what they reported.
+// A transport and the stream events that it delivered.
 struct Side {
   std::unique_ptr<Transport> transport;
   Recorder seen;
 
-  void turn(Duration wait_at_most = std::chrono::milliseconds(1)) {
+  void poll_once(Duration wait_at_most = std::chrono::milliseconds(1)) {
     transport->wait(wait_at_most);
     transport->streams().deliver(seen);
   }
@@ -115,11 +116,12 @@ struct Side {
   }
 };
 
-// Opens ports of the suite's kind; skips the test with the reason where that cannot be.
+// Opens transports of the suite's kind. Skips the test, with the reason, if they are unavailable.
 class Conformance : public testing::TestWithParam<TransportKind> {
  protected:
   void open(Side& side, TransportOptions options = {.bind = loopback_v4()}) {
-    // A test that stands still for a second must not be taken for a peer that never ends.
+    // Extend the default linger time, so that a one-second stall of the test does not close
+    // streams.
     if (options.linger_max == TransportOptions().linger_max) options.linger_max = 6 * patience;
     TransportKind::Result result = GetParam().open(options);
     if (result.transport == nullptr) GTEST_SKIP() << result.skip;

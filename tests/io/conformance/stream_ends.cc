@@ -1,4 +1,4 @@
-// Ends of streams that are not the usual ones.
+// Conformance tests for streams that end in unusual ways.
 #include <cerrno>
 
 #include "tests/io/conformance/streams.h"
@@ -9,85 +9,85 @@ namespace {
 
 using Kind = StreamEvent::Kind;
 
-TEST_P(StreamConformance, ARefusalNamesThePeer) {
+TEST_P(StreamConformance, RejectedConnectReportsPeer) {
   OPEN(a, {.bind = loopback_v4(), .streams_max = 1});
   OPEN(b);
   a.connect(StreamId{1}, b.transport->bound());
   a.connect(StreamId{2}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::failed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::failed) == 1; }));
   EXPECT_EQ(a.seen.first(Kind::failed).stream, StreamId{2});
   EXPECT_EQ(a.seen.first(Kind::failed).peer, b.transport->bound());
 }
 
-TEST_P(StreamConformance, ARefusedDialThatWasClosedIsNotReported) {
+TEST_P(StreamConformance, RejectedConnectIsNotReportedAfterClose) {
   OPEN(a, {.bind = loopback_v4(), .streams_max = 1});
   OPEN(b);
   a.connect(StreamId{1}, b.transport->bound());
   a.connect(StreamId{2}, b.transport->bound());
   a.close(StreamId{2});
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::connected) == 1; }));
   expect_silence();
   EXPECT_EQ(a.seen.events.size(), 1U);
 }
 
-TEST_P(StreamConformance, AStreamMayBeFinishedBeforeItIsConnected) {
+TEST_P(StreamConformance, FinishBeforeConnectClosesBothSides) {
   OPEN(a);
   OPEN(b);
   a.connect(dialled, b.transport->bound());
   a.finish(dialled);
-  // b hears a's end, and ends its own side by that.
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::closed) == 1; }));
+  // b receives a's FIN, which also ends b's side.
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(a.seen.count(Kind::connected), 1U);
 }
 
-TEST_P(StreamConformance, AStreamIsHeardWhileOthersAreThrownAway) {
+TEST_P(StreamConformance, DeliversInputWhileClosedStreamsDiscardTheirs) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .linger_max = 6 * patience});
   constexpr std::uint32_t last = 19;
   for (std::uint32_t i = 0; i <= last; ++i) a.connect(StreamId{i}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] {
+  ASSERT_TRUE(poll_until([&] {
     return a.seen.count(Kind::connected) == last + 1 && b.seen.count(Kind::accepted) == last + 1;
   }));
-  a.write(StreamId{last}, "hear");
-  ASSERT_TRUE(turn_until(
+  a.write(StreamId{last}, "read");
+  ASSERT_TRUE(poll_until(
       [&] { return b.seen.count(Kind::readable) == 1 && a.seen.count(Kind::written) == 1; }));
   const StreamId heard = b.seen.first(Kind::readable).stream;
   for (const SeenEvent& event : std::vector(b.seen.events)) {
     if (event.kind == Kind::accepted && event.stream != heard) b.close(event.stream);
   }
-  // a has not heard of their ends yet.
+  // a has not polled since b closed the other streams.
   for (std::uint32_t i = 0; i <= last; ++i) a.write(StreamId{i}, " me");
-  // What nobody reads may take the port's buffers for a moment only.
+  // Discarded input may occupy the transport's buffers only briefly.
   const Instant before = MonotonicClock::now();
   ASSERT_TRUE(
-      until([&] { return b.seen.bytes_of(heard) == "hear me"; }, [&] { b.turn(patience); }));
+      until([&] { return b.seen.bytes_of(heard) == "read me"; }, [&] { b.poll_once(patience); }));
   EXPECT_LT(MonotonicClock::now() - before, patience / 2);
 }
 
-TEST_P(StreamConformance, WhatThePeerSaidBeforeAResetIsHeard) {
+TEST_P(StreamConformance, InputBeforeResetIsDelivered) {
   OPEN_PAIR();
   const std::string big(8u << 20, 'x');
   a.write(dialled, big);
   b.write(accepted, "no thanks");
-  ASSERT_TRUE(until([&] { return b.seen.count(Kind::written) == 1; }, [&] { b.turn(); }));
+  ASSERT_TRUE(until([&] { return b.seen.count(Kind::written) == 1; }, [&] { b.poll_once(); }));
   b.transport->leave();
   b.transport.reset();  // with unread input: the peer sees a reset
-  ASSERT_TRUE(until([&] { return a.seen.count(Kind::failed) == 1; }, [&] { a.turn(); }));
+  ASSERT_TRUE(until([&] { return a.seen.count(Kind::failed) == 1; }, [&] { a.poll_once(); }));
   EXPECT_EQ(a.seen.bytes_of(dialled), "no thanks");
 }
 
-TEST_P(StreamConformance, APeerWhoDialledHearsThatWeLeft) {
+TEST_P(StreamConformance, LeaveEndsConnectionsNotYetDelivered) {
   OPEN(a);
   OPEN(b);
-  b.turn();
-  // The system takes the connection for b, which never hears of it.
+  b.poll_once();
+  // The kernel completes the handshake, but b never delivers the `accepted` event.
   a.connect(dialled, b.transport->bound());
-  ASSERT_TRUE(until([&] { return a.seen.count(Kind::connected) == 1; }, [&] { a.turn(); }));
+  ASSERT_TRUE(until([&] { return a.seen.count(Kind::connected) == 1; }, [&] { a.poll_once(); }));
   b.transport->leave();
   b.transport.reset();
   EXPECT_TRUE(until([&] { return a.seen.count(Kind::failed) + a.seen.count(Kind::closed) == 1; },
-                    [&] { a.turn(); }));
+                    [&] { a.poll_once(); }));
 }
 
 }  // namespace

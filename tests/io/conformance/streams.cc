@@ -15,19 +15,19 @@ std::string pattern(std::size_t bytes) {
 }
 
 TEST_P(StreamConformance, CarriesBytesBothWays) {
-  // The address that the system dials from.
+  // The source address that the kernel selects for loopback connections.
   const Endpoint usual{IpAddress::v4(127, 0, 0, 1), 0};
   OPEN_PAIR({.bind = usual});
   EXPECT_TRUE(is_accepted(accepted));
   EXPECT_EQ(b.seen.first(Kind::accepted).peer.address, usual.address);
   const std::string question = "state?", answer = pattern(100'000);
   a.write(dialled, question);
-  ASSERT_TRUE(turn_until([&] { return b.seen.bytes_of(accepted) == question; }));
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::written) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == question; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::written) == 1; }));
   b.write(accepted, answer);
-  ASSERT_TRUE(turn_until([&] { return a.seen.bytes_of(dialled).size() == answer.size(); }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.bytes_of(dialled).size() == answer.size(); }));
   EXPECT_EQ(a.seen.bytes_of(dialled), answer);
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::written) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::written) == 1; }));
   expect_silence();
 }
 
@@ -35,36 +35,36 @@ TEST_P(StreamConformance, CarriesBytesOverIpv6) {
   OPEN_PAIR({.bind = loopback_v6()});
   EXPECT_EQ(b.seen.first(Kind::accepted).peer.address, loopback_v6().address);
   a.write(dialled, "six");
-  ASSERT_TRUE(turn_until([&] { return b.seen.bytes_of(accepted) == "six"; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == "six"; }));
 }
 
 TEST_P(StreamConformance, ReportsARefusedConnect) {
-  OPEN(a);  // first, or the system may give it the port that has just become free
+  OPEN(a);  // open first, or a could be assigned the port that is freed below
   Endpoint nobody;
   {
     Side gone;
     OPEN(gone);
     nobody = gone.transport->bound();
-    gone.turn();
+    gone.poll_once();
     gone.transport->leave();
   }
   a.connect(dialled, nobody);
-  ASSERT_TRUE(until([&] { return !a.seen.events.empty(); }, [&] { a.turn(); }));
+  ASSERT_TRUE(until([&] { return !a.seen.events.empty(); }, [&] { a.poll_once(); }));
   ASSERT_EQ(a.seen.events.size(), 1U);
   EXPECT_EQ(a.seen.events[0].kind, Kind::failed);
   EXPECT_EQ(a.seen.events[0].stream, dialled);
   EXPECT_EQ(a.seen.events[0].error_number, ECONNREFUSED);
   // The id is free again.
   a.connect(dialled, nobody);
-  ASSERT_TRUE(until([&] { return a.seen.events.size() == 2; }, [&] { a.turn(); }));
+  ASSERT_TRUE(until([&] { return a.seen.events.size() == 2; }, [&] { a.poll_once(); }));
 }
 
 TEST_P(StreamConformance, HoldsBackABigWriteUntilTheReaderReads) {
   OPEN_PAIR();
   const std::string big = pattern(8u << 20);
   a.write(dialled, big);
-  // The reader takes nothing: what lies between the two is bounded by the buffers.
-  for (int i = 0; i < 50; ++i) a.turn();
+  // While the reader does not poll, only the socket buffers can take data.
+  for (int i = 0; i < 50; ++i) a.poll_once();
   EXPECT_EQ(a.seen.count(Kind::written), 0U);
   // Each call yields at most one chunk of this stream.
   std::size_t chunks_max = 0, chunk_bytes_max = 0;
@@ -72,19 +72,19 @@ TEST_P(StreamConformance, HoldsBackABigWriteUntilTheReaderReads) {
                     [&] {
                       for (int i = 0; i < 16; ++i) {
                         const std::size_t before = b.seen.events.size();
-                        b.turn();
+                        b.poll_once();
                         chunks_max = std::max(chunks_max, b.seen.events.size() - before);
                         if (b.seen.events.size() > before) {
                           chunk_bytes_max =
                               std::max(chunk_bytes_max, b.seen.events.back().bytes.size());
                         }
-                        a.turn(Duration::zero());
+                        a.poll_once(Duration::zero());
                       }
                     }));
   EXPECT_EQ(chunks_max, 1U);
   EXPECT_LE(chunk_bytes_max, 65'536U);
   EXPECT_EQ(b.seen.bytes_of(accepted), big);
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::written) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::written) == 1; }));
 }
 
 TEST_P(StreamConformance, CarriesBigWritesBothWaysAtOnce) {
@@ -92,7 +92,7 @@ TEST_P(StreamConformance, CarriesBigWritesBothWaysAtOnce) {
   const std::string up = pattern(3u << 20), down = pattern(2u << 20);
   a.write(dialled, up);
   b.write(accepted, down);
-  ASSERT_TRUE(turn_until([&] {
+  ASSERT_TRUE(poll_until([&] {
     return a.seen.count(Kind::written) == 1 && b.seen.count(Kind::written) == 1 &&
            a.seen.bytes_of(dialled).size() == down.size() &&
            b.seen.bytes_of(accepted).size() == up.size();
@@ -101,98 +101,98 @@ TEST_P(StreamConformance, CarriesBigWritesBothWaysAtOnce) {
   EXPECT_EQ(b.seen.bytes_of(accepted), up);
 }
 
-TEST_P(StreamConformance, FinishSendsEverythingThenTheEnd) {
+TEST_P(StreamConformance, FinishSendsPendingWriteThenFin) {
   OPEN_PAIR();
   const std::string state = pattern(1u << 20);
   b.write(accepted, state);
   b.finish(accepted);
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(a.seen.bytes_of(dialled), state);
   EXPECT_EQ(a.seen.count(Kind::failed), 0U);
-  // `closed` freed the stream at a, which ends it at b as well.
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
+  // The `closed` event freed the stream at a, which also ends it at b.
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(b.seen.count(Kind::written), 1U);
   expect_silence();
 }
 
-TEST_P(StreamConformance, AfterFinishThePeerMayStillAnswer) {
+TEST_P(StreamConformance, PeerCanRespondAfterFinish) {
   OPEN_PAIR();
   a.write(dialled, "question");
   a.finish(dialled);
-  ASSERT_TRUE(turn_until([&] { return b.seen.bytes_of(accepted) == "question"; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == "question"; }));
   const std::string answer = pattern(200'000);
-  // The end of the question may be reported only after the answer is out.
+  // b must report `closed` only after its response is written.
   b.write(accepted, answer);
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(a.seen.bytes_of(dialled), answer);
 }
 
-TEST_P(StreamConformance, CloseAfterTheLastByteDoesNotDestroyIt) {
+TEST_P(StreamConformance, CloseWithUnreadInputPreservesWrittenBytes) {
   OPEN_PAIR();
   // b has not read all of a's bytes when it closes: a plain close would reset the connection.
   const std::string answer = pattern(60'000);
   a.write(dialled, pattern(100'000));
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::written) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::written) == 1; }));
   b.write(accepted, answer);
-  ASSERT_TRUE(until([&] { return b.seen.count(Kind::written) == 1; }, [&] { b.turn(); }));
+  ASSERT_TRUE(until([&] { return b.seen.count(Kind::written) == 1; }, [&] { b.poll_once(); }));
   b.close(accepted);
   const std::size_t at_close = b.seen.events.size();
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(a.seen.bytes_of(dialled), answer);
   EXPECT_EQ(a.seen.count(Kind::failed), 0U);
-  for (int i = 0; i < 20; ++i) turn();
-  EXPECT_EQ(b.seen.events.size(), at_close);  // nothing after close
+  for (int i = 0; i < 20; ++i) poll_once();
+  EXPECT_EQ(b.seen.events.size(), at_close);  // no events after close
 }
 
 TEST_P(StreamConformance, CloseWithAPendingWriteAbandonsIt) {
   OPEN_PAIR();
   const std::string big = pattern(8u << 20);
   a.write(dialled, big);
-  a.turn();
+  a.poll_once();
   a.close(dialled);
   const std::size_t at_close = a.seen.events.size();
   ASSERT_TRUE(
-      turn_until([&] { return b.seen.count(Kind::closed) + b.seen.count(Kind::failed) == 1; }));
+      poll_until([&] { return b.seen.count(Kind::closed) + b.seen.count(Kind::failed) == 1; }));
   EXPECT_LT(b.seen.bytes_of(accepted).size(), big.size());
   EXPECT_EQ(a.seen.events.size(), at_close);
-  // The id is free at once.
+  // The id can be reused immediately.
   a.connect(dialled, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 2; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::connected) == 2; }));
 }
 
-TEST_P(StreamConformance, CloseOfAPendingConnectIsSilent) {
+TEST_P(StreamConformance, CloseOfPendingConnectDeliversNoEvent) {
   OPEN(a);
   OPEN(b);
   for (int i = 0; i < 20; ++i) {
     a.connect(dialled, b.transport->bound());
     a.close(dialled);
   }
-  for (int i = 0; i < 50; ++i) turn();
+  for (int i = 0; i < 50; ++i) poll_once();
   EXPECT_TRUE(a.seen.events.empty());
   a.connect(dialled, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::connected) == 1; }));
 }
 
-TEST_P(StreamConformance, APeerThatVanishesFailsAPendingWrite) {
+TEST_P(StreamConformance, PeerResetFailsPendingWrite) {
   OPEN_PAIR();
   const std::string big = pattern(8u << 20);
   a.write(dialled, big);
-  for (int i = 0; i < 5; ++i) a.turn();
+  for (int i = 0; i < 5; ++i) a.poll_once();
   b.transport->leave();
   b.transport.reset();  // with unread input: the peer sees a reset
   ASSERT_TRUE(until([&] { return a.seen.count(Kind::failed) + a.seen.count(Kind::closed) == 1; },
-                    [&] { a.turn(); }));
+                    [&] { a.poll_once(); }));
   EXPECT_EQ(a.seen.count(Kind::failed), 1U);
   EXPECT_EQ(a.seen.count(Kind::written), 0U);
   const int number = a.seen.first(Kind::failed).error_number;
   EXPECT_TRUE(number == ECONNRESET || number == EPIPE) << number;
 }
 
-TEST_P(StreamConformance, OperationsOnAGoneStreamAreIgnored) {
+TEST_P(StreamConformance, OperationsOnEndedStreamAreIgnored) {
   OPEN_PAIR();
   a.close(dialled);
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
   a.close(dialled);
   a.finish(dialled);
   a.write(dialled, "late");
@@ -201,26 +201,26 @@ TEST_P(StreamConformance, OperationsOnAGoneStreamAreIgnored) {
   expect_silence();
 }
 
-TEST_P(StreamConformance, AnAcceptedIdIsNotUsedAgainAtOnce) {
+TEST_P(StreamConformance, AcceptedIdIsNotReusedImmediately) {
   OPEN_PAIR();
   a.close(dialled);
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
   a.connect(dialled, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 2; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 2; }));
   EXPECT_EQ(b.seen.count(Kind::accepted, accepted), 1U);
 }
 
-TEST_P(StreamConformance, ManyStreamsKeepTheirBytesApart) {
+TEST_P(StreamConformance, ConcurrentStreamsDoNotMixBytes) {
   OPEN(a);
   OPEN(b);
   constexpr std::uint32_t streams = 40;
   std::vector<std::string> texts;
   for (std::uint32_t i = 0; i < streams; ++i) texts.push_back("stream " + std::to_string(i));
   for (std::uint32_t i = 0; i < streams; ++i) a.connect(StreamId{i}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == streams; }));
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == streams; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::connected) == streams; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == streams; }));
   for (std::uint32_t i = 0; i < streams; ++i) a.write(StreamId{i}, texts[i]);
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::readable) == streams; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::readable) == streams; }));
   std::vector<std::string> seen;
   for (const SeenEvent& event : b.seen.events) {
     if (event.kind == Kind::accepted) seen.push_back(b.seen.bytes_of(event.stream));
@@ -230,61 +230,61 @@ TEST_P(StreamConformance, ManyStreamsKeepTheirBytesApart) {
   EXPECT_EQ(seen, texts);
 }
 
-TEST_P(StreamConformance, PeersBeyondTheLimitWaitTheirTurn) {
+TEST_P(StreamConformance, InboundConnectionsBeyondLimitWaitInBacklog) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .streams_max = 2});
   for (std::uint32_t i = 0; i < 5; ++i) a.connect(StreamId{i}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 2; }));
-  for (int i = 0; i < 20; ++i) turn();
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 2; }));
+  for (int i = 0; i < 20; ++i) poll_once();
   EXPECT_EQ(b.seen.count(Kind::accepted), 2U);
-  // Each that goes makes room for one.
+  // Each closed stream admits one waiting connection.
   for (std::size_t gone = 0; gone < 3; ++gone) {
     std::vector<StreamId> ids;
     for (const SeenEvent& event : b.seen.events) {
       if (event.kind == Kind::accepted) ids.push_back(event.stream);
     }
     b.close(ids[gone]);
-    ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 3 + gone; }));
+    ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 3 + gone; }));
   }
-  // Dialling is not held up by peers that dialled us.
+  // Accepted streams do not count against the limit on outbound streams.
   b.connect(StreamId{1}, a.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::connected) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::connected) == 1; }));
 }
 
-TEST_P(StreamConformance, OneThatIsToLastTakesNoRoomFromOthers) {
+TEST_P(StreamConformance, LongLivedStreamDoesNotCountAgainstLimit) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .streams_max = 1});
   a.connect(StreamId{1}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 1; }));
   const StreamId lasting = b.seen.first(Kind::accepted).stream;
   b.keep(lasting);
   a.keep(StreamId{1});
   a.connect(StreamId{2}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 2; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 2; }));
   a.write(StreamId{1}, "still there");
-  ASSERT_TRUE(turn_until([&] { return b.seen.bytes_of(lasting) == "still there"; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(lasting) == "still there"; }));
   a.close(StreamId{1});
-  ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed, lasting) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed, lasting) == 1; }));
 }
 
 TEST_P(StreamConformance, DialsBeyondTheLimitFail) {
   OPEN(a, {.bind = loopback_v4(), .streams_max = 2});
   OPEN(b);
   for (std::uint32_t i = 0; i < 3; ++i) a.connect(StreamId{i}, b.transport->bound());
-  ASSERT_TRUE(turn_until([&] { return a.seen.events.size() == 3; }));
+  ASSERT_TRUE(poll_until([&] { return a.seen.events.size() == 3; }));
   EXPECT_EQ(a.seen.count(Kind::connected), 2U);
   EXPECT_EQ(a.seen.first(Kind::failed).stream, StreamId{2});
   EXPECT_EQ(a.seen.first(Kind::failed).error_number, ENOBUFS);
 }
 
-TEST_P(StreamConformance, AFinishedStreamIsClosedEvenIfThePeerStays) {
+TEST_P(StreamConformance, FinishedStreamClosesAfterLingerMaxWithoutPeerFin) {
   OPEN_PAIR({.bind = loopback_v4(), .linger_max = std::chrono::milliseconds(50)});
   b.write(accepted, "bye");
   b.finish(accepted);
-  // a never turns: its side stays open.
+  // a is never polled, so its side stays open.
   const Instant before = MonotonicClock::now();
   ASSERT_TRUE(until([&] { return b.seen.count(Kind::closed) == 1; },
-                    [&] { b.turn(std::chrono::milliseconds(500)); }));
+                    [&] { b.poll_once(std::chrono::milliseconds(500)); }));
   EXPECT_LT(MonotonicClock::now() - before, patience / 2);
 }
 
@@ -293,17 +293,17 @@ TEST_P(StreamConformance, SurvivesAThousandShortStreams) {
   OPEN(b);
   for (std::size_t i = 0; i < 1000; ++i) {
     a.connect(dialled, b.transport->bound());
-    a.turn(Duration::zero());
-    ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::accepted) == 1; }));
-    ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::connected) == 1; }));
+    a.poll_once(Duration::zero());
+    ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 1; }));
+    ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::connected) == 1; }));
     const StreamId id = b.seen.first(Kind::accepted).stream;
     a.write(dialled, "ping");
-    ASSERT_TRUE(turn_until([&] { return b.seen.bytes_of(id) == "ping"; }));
+    ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(id) == "ping"; }));
     b.write(id, "ack");
     b.finish(id);
-    ASSERT_TRUE(turn_until([&] { return a.seen.count(Kind::closed) == 1; }));
+    ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
     ASSERT_EQ(a.seen.bytes_of(dialled), "ack");
-    ASSERT_TRUE(turn_until([&] { return b.seen.count(Kind::closed) == 1; }));
+    ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
     a.seen.events.clear();
     b.seen.events.clear();
   }

@@ -1,34 +1,34 @@
-// The stream half of the conformance suite; each kind of port instantiates it.
+// The stream tests of the conformance suite. Each transport instantiates them.
 #pragma once
 
 #include "tests/io/conformance/harness.h"
 
 namespace starling::io {
 
-// Two ports with one stream between them: a dialled, b accepted.
+// Two transports and one stream between them: a connects, b accepts.
 class StreamConformance : public Conformance {
  protected:
   void open_pair(TransportOptions b_options = {.bind = loopback_v4()}) {
     OPEN(a, {.bind = b_options.bind});
     OPEN(b, b_options);
     a.connect(dialled, b.transport->bound());
-    ASSERT_TRUE(
-        until([&] { return a.seen.count(StreamEvent::Kind::connected) == 1; }, [&] { turn(); }));
-    ASSERT_TRUE(
-        until([&] { return b.seen.count(StreamEvent::Kind::accepted) == 1; }, [&] { turn(); }));
+    ASSERT_TRUE(until([&] { return a.seen.count(StreamEvent::Kind::connected) == 1; },
+                      [&] { poll_once(); }));
+    ASSERT_TRUE(until([&] { return b.seen.count(StreamEvent::Kind::accepted) == 1; },
+                      [&] { poll_once(); }));
     accepted = b.seen.first(StreamEvent::Kind::accepted).stream;
   }
-  void turn() {
-    a.turn();
-    b.turn();
+  void poll_once() {
+    a.poll_once();
+    b.poll_once();
   }
-  bool turn_until(const std::function<bool()>& done) {
-    return until(done, [&] { turn(); });
+  bool poll_until(const std::function<bool()>& done) {
+    return until(done, [&] { poll_once(); });
   }
-  // A few turns in which nothing more may be reported.
+  // Polls both sides 20 times and expects no new events.
   void expect_silence() {
     const std::size_t before = a.seen.events.size() + b.seen.events.size();
-    for (int i = 0; i < 20; ++i) turn();
+    for (int i = 0; i < 20; ++i) poll_once();
     EXPECT_EQ(a.seen.events.size() + b.seen.events.size(), before);
   }
 

@@ -8,21 +8,21 @@ namespace {
 
 using std::chrono::milliseconds;
 
-TEST_P(WaitConformance, EndsAfterItsTime) {
+TEST_P(WaitConformance, ReturnsAfterTimeout) {
   Side a;
   OPEN(a);
   const Instant before = MonotonicClock::now();
-  // It may return early, so several waits together must take about their time.
+  // A single wait may return early, so check the total of several.
   for (int i = 0; i < 5; ++i) a.transport->wait(milliseconds(20));
   const Duration took = MonotonicClock::now() - before;
   EXPECT_GE(took, milliseconds(70));
   EXPECT_LT(took, patience / 2);
 }
 
-TEST_P(WaitConformance, DoesNotSleepWhenTheTimeHasPassed) {
+TEST_P(WaitConformance, DoesNotSleepForZeroOrNegativeTimeout) {
   Side a;
   OPEN(a);
-  // Others may hold up one try, but not each.
+  // The scheduler may delay one attempt, but not all of them.
   Duration shortest = Duration::max();
   for (int i = 0; i < 10; ++i) {
     const Instant before = MonotonicClock::now();
@@ -89,7 +89,7 @@ TEST_P(WaitConformance, ADatagramWakesTheWaiter) {
   EXPECT_EQ(receive_texts(*a.transport, 1).size(), 1U);
 }
 
-TEST_P(WaitConformance, PortsOpenedHereMayBeUsedByAnotherThread) {
+TEST_P(WaitConformance, TransportCanBeHandedToAnotherThread) {
   Side a, b;
   OPEN(a);
   OPEN(b);
@@ -104,12 +104,12 @@ TEST_P(WaitConformance, PortsOpenedHereMayBeUsedByAnotherThread) {
   EXPECT_EQ(seen[0].text, "from the shard");
 }
 
-TEST_P(WaitConformance, AnAddressIsFreeAgainAfterLeaving) {
+TEST_P(WaitConformance, AddressCanBeReboundAfterLeave) {
   Side a;
   OPEN(a);
   for (int i = 0; i < 5; ++i) {
     const Endpoint bound = a.transport->bound();
-    a.turn();
+    a.poll_once();
     a.transport->leave();
     a.transport.reset();
     TransportKind::Result again =

@@ -1,4 +1,4 @@
-// Waiting and waking; each kind of port instantiates it.
+// The wait() and wake() tests of the conformance suite. Each transport instantiates them.
 #pragma once
 
 #include "tests/io/conformance/harness.h"

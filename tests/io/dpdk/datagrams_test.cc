@@ -11,7 +11,7 @@ INSTANTIATE_TEST_SUITE_P(Dpdk, DatagramConformance, testing::Values(dpdk_kind())
 
 using Packet = std::vector<std::byte>;
 
-// One port, with the test as everything else on its wire.
+// One DpdkDatagrams. The test acts as every other host on its link.
 class OnTheWire : public testing::Test {
  protected:
   static constexpr MacAddress peer_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{9}}};
@@ -29,7 +29,8 @@ class OnTheWire : public testing::Test {
   }
 
   void send(std::string_view text, const IpAddress& to) { send_together({text}, to); }
-  // All at one instant: a search for a neighbour has its times, and the test may be held up.
+  // Sends all in one call, so that a delay of the test cannot trigger a resolution retry or
+  // timeout.
   void send_together(const std::vector<std::string_view>& texts, const IpAddress& to) {
     std::vector<TxPacket> tx_buffers(texts.size());
     ASSERT_EQ(port->borrow(tx_buffers), texts.size());
@@ -56,7 +57,7 @@ class OnTheWire : public testing::Test {
     const std::size_t bytes = write_answer(buffer, {peer, peer_mac}, {own, MacAddress{}});
     wire->arrive(Bytes(buffer).first(bytes));
   }
-  // How many datagrams came; they are given back at once.
+  // Receives and releases one burst. Returns the number of datagrams.
   std::size_t receive() {
     const std::size_t got = port->receive(burst);
     port->release(std::span(burst).first(got));
@@ -70,11 +71,11 @@ class OnTheWire : public testing::Test {
   std::array<RxPacket, 16> burst;
 };
 
-TEST_F(OnTheWire, AsksForANeighbourAndThenSendsWhatWaited) {
+TEST_F(OnTheWire, ResolvesNeighborThenSendsQueuedPackets) {
   send_together({"first", "second"}, peer);
-  const auto asked = wire->sent();
-  ASSERT_EQ(asked.size(), 1U);
-  EXPECT_EQ(parse_frame(asked[0], {}).kind, FrameKind::arp);
+  const auto requests = wire->sent();
+  ASSERT_EQ(requests.size(), 1U);
+  EXPECT_EQ(parse_frame(requests[0], {}).kind, FrameKind::arp);
   EXPECT_TRUE(port->searching());
   answer_discovery();
   EXPECT_EQ(receive(), 0U);
@@ -93,7 +94,7 @@ TEST_F(OnTheWire, AsksForANeighbourAndThenSendsWhatWaited) {
   EXPECT_EQ(wire->sent().size(), 1U);
 }
 
-TEST_F(OnTheWire, WaitingPacketsAreBoundedAndTheRestIsCounted) {
+TEST_F(OnTheWire, DropsAndCountsPacketsBeyondResolutionQueue) {
   send_together(std::vector<std::string_view>(options.send_slots, "x"), peer);
   EXPECT_EQ(counters.datagrams_send_failed, 0U);
   for (std::size_t i = options.send_slots; i < 20; ++i) send("x", peer);
@@ -103,7 +104,7 @@ TEST_F(OnTheWire, WaitingPacketsAreBoundedAndTheRestIsCounted) {
   EXPECT_EQ(counters.datagrams_sent, options.send_slots);
 }
 
-TEST_F(OnTheWire, AnswersWhoAsksForItsAddress) {
+TEST_F(OnTheWire, RepliesToArpRequestForOwnAddress) {
   std::array<std::byte, discovery_bytes_max> buffer;
   const std::size_t bytes = write_request(buffer, {peer, peer_mac}, own);
   wire->arrive(Bytes(buffer).first(bytes));
@@ -115,7 +116,7 @@ TEST_F(OnTheWire, AnswersWhoAsksForItsAddress) {
   EXPECT_EQ(answer->sender->address, own);
 }
 
-TEST_F(OnTheWire, TakesOnlyWhatIsForItsAddressAndPort) {
+TEST_F(OnTheWire, ReceivesOnlyValidDatagramsForOwnAddressAndPort) {
   wire->arrive(from_peer("ours"));
   wire->arrive(from_peer("another port", 7947));
   Packet damaged = from_peer("damaged");
@@ -141,14 +142,14 @@ TEST_F(OnTheWire, CountsAFragmentAsTooLarge) {
   EXPECT_EQ(counters.datagrams_too_large, 1U);
 }
 
-TEST_F(OnTheWire, WhatIsLargerThanTheLinkIsCountedAndNotSent) {
+TEST_F(OnTheWire, DropsAndCountsPacketAboveMtu) {
   send(std::string(1500 - 28 + 1, 'x'), peer);
   EXPECT_EQ(counters.datagrams_send_failed, 1U);
   send(std::string(1500 - 28, 'x'), peer);
   EXPECT_EQ(counters.datagrams_send_failed, 1U);
 }
 
-TEST_F(OnTheWire, HoldsWhatDidNotFitIntoTheBurst) {
+TEST_F(OnTheWire, KeepsDatagramsThatExceedCallersBurst) {
   for (int i = 0; i < 10; ++i) wire->arrive(from_peer(std::to_string(i)));
   std::string seen;
   for (int i = 0; i < 10; ++i) {
@@ -159,12 +160,13 @@ TEST_F(OnTheWire, HoldsWhatDidNotFitIntoTheBurst) {
   EXPECT_EQ(seen, "0123456789");
 }
 
-TEST_F(OnTheWire, AWildcardNeedsTheKernelsRoutes) {
+TEST_F(OnTheWire, WildcardBindFailsWithoutKernelInterface) {
   port.reset();
   const auto created = DpdkDatagrams::create(options, {IpAddress::v4(0, 0, 0, 0), 7946},
                                              wire->device(), std::nullopt, counters);
   ASSERT_FALSE(created);
-  EXPECT_NE(created.error().find("needs one address"), std::string::npos) << created.error();
+  EXPECT_NE(created.error().find("bind to a specific address"), std::string::npos)
+      << created.error();
 }
 
 }  // namespace

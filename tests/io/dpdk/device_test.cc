@@ -6,7 +6,7 @@ namespace starling::io {
 
 namespace {
 
-TEST(Device, IsTakenUntilItGoes) {
+TEST(Device, IsExclusiveUntilDestroyed) {
   NEED_EAL();
   const RingPair pair = ring_pair();
   {
@@ -14,14 +14,14 @@ TEST(Device, IsTakenUntilItGoes) {
     ASSERT_TRUE(first) << first.error();
     const auto again = Device::open(pair.a, {});
     ASSERT_FALSE(again);
-    EXPECT_NE(again.error().find("take it"), std::string::npos) << again.error();
+    EXPECT_NE(again.error().find("take ownership"), std::string::npos) << again.error();
     EXPECT_NE(Device::first_free(false), pair.a);
   }
   EXPECT_TRUE(Device::open(pair.a, {}));
   EXPECT_EQ(Device::first_free(true), std::nullopt);
 }
 
-TEST(Device, TellsWhatItIs) {
+TEST(Device, ReportsItsProperties) {
   NEED_EAL();
   const auto device = Device::open(ring_pair().a, {});
   ASSERT_TRUE(device);
@@ -32,8 +32,8 @@ TEST(Device, TellsWhatItIs) {
   EXPECT_FALSE(device->name().empty());
 }
 
-// IPv6 neighbour discovery comes to multicast addresses.
-TEST(Device, HearsMulticast) {
+// IPv6 neighbor discovery uses multicast addresses.
+TEST(Device, EnablesAllMulticast) {
   NEED_EAL();
   const RingPair pair = ring_pair();
   const auto device = Device::open(pair.a, {});
@@ -41,19 +41,19 @@ TEST(Device, HearsMulticast) {
   EXPECT_EQ(rte_eth_allmulticast_get(static_cast<std::uint16_t>(pair.a)), 1);
 }
 
-TEST(Device, RefusesRoomsThatNoPacketHas) {
+TEST(Device, RejectsBufferSizeAboveMbufLimit) {
   NEED_EAL();
   const auto device = Device::open(ring_pair().a, {.tx_buffer_bytes = 65'507});
   ASSERT_FALSE(device);
   EXPECT_NE(device.error().find("65507 bytes"), std::string::npos) << device.error();
 }
 
-TEST(Device, AnUnknownNumberIsAnError) {
+TEST(Device, UnknownPortIdIsAnError) {
   NEED_EAL();
   EXPECT_FALSE(Device::open(DeviceNumber{31}, {}));
 }
 
-TEST(Device, MovesPacketsAndFreesWhatTheOtherEndCannotTake) {
+TEST(Device, SendsPacketsAndFreesThoseNotAccepted) {
   NEED_EAL();
   auto a = Device::open(ring_pair().a, {}), b = Device::open(ring_pair().b, {});
   ASSERT_TRUE(a && b);
@@ -62,7 +62,7 @@ TEST(Device, MovesPacketsAndFreesWhatTheOtherEndCannotTake) {
   }
   const unsigned free_before = rte_mempool_avail_count(a->pool());
   std::size_t sent = 0, offered = 0;
-  // More than the ring holds, in all.
+  // In total, more packets than the ring holds.
   for (int i = 0; i < 80; ++i) {
     ASSERT_EQ(rte_pktmbuf_alloc_bulk(a->pool(), packets.data(), packets.size()), 0);
     sent += a->send(packets);

@@ -35,7 +35,7 @@ Packet answer(const Neighbour& own, const Neighbour& asker) {
   return {buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(bytes)};
 }
 
-TEST(Discovery, AskingAndAnsweringInBothFamilies) {
+TEST(Discovery, RequestAndReplyRoundTripInBothFamilies) {
   for (const bool six : {false, true}) {
     const Neighbour a = node(six, 1), b = node(six, 2), c = node(six, 3);
     const Packet asked = request(a, b.address);
@@ -61,12 +61,12 @@ TEST(Discovery, AskingAndAnsweringInBothFamilies) {
   }
 }
 
-TEST(Discovery, AnArpRequestAsBytes) {
+TEST(Discovery, ArpRequestMatchesExpectedBytes) {
   const std::array<std::uint8_t, 42> wanted{
       0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2,  0, 0, 0, 0, 1, 8, 6,  // Ethernet
       0,    1,    8,    0,    6,    4,    0,  1,                    // a request
-      2,    0,    0,    0,    0,    1,    10, 0, 0, 1,              // from
-      0,    0,    0,    0,    0,    0,    10, 0, 0, 2};             // for
+      2,    0,    0,    0,    0,    1,    10, 0, 0, 1,              // sender
+      0,    0,    0,    0,    0,    0,    10, 0, 0, 2};             // target
   const Packet asked = request(node(false, 1), node(false, 2).address);
   ASSERT_EQ(asked.size(), wanted.size());
   for (std::size_t i = 0; i < wanted.size(); ++i) {
@@ -74,7 +74,7 @@ TEST(Discovery, AnArpRequestAsBytes) {
   }
 }
 
-TEST(Discovery, ASolicitationGoesToTheSolicitedNodesGroup) {
+TEST(Discovery, SolicitationGoesToSolicitedNodeGroup) {
   const Packet asked = request(node(true, 1), v6_of_node(2));
   const std::array<std::uint8_t, 6> mac{0x33, 0x33, 0xff, 0xab, 0, 2};
   EXPECT_TRUE(equal(Bytes(asked).first(6), std::as_bytes(std::span(mac))));
@@ -83,7 +83,7 @@ TEST(Discovery, ASolicitationGoesToTheSolicitedNodesGroup) {
   EXPECT_EQ(std::to_integer<int>(asked[21]), 255);  // hop limit
 }
 
-TEST(Discovery, EveryTruncationIsRefused) {
+TEST(Discovery, RejectsEveryTruncation) {
   for (const bool six : {false, true}) {
     const Neighbour a = node(six, 1), b = node(six, 2);
     for (const Packet& whole : {request(a, b.address), answer(a, b)}) {
@@ -95,13 +95,13 @@ TEST(Discovery, EveryTruncationIsRefused) {
   }
 }
 
-TEST(Discovery, WhatARouterMayHaveForwardedIsRefused) {
+TEST(Discovery, RejectsHopLimitBelow255) {
   Packet asked = request(node(true, 1), v6_of_node(2));
   asked[21] = std::byte{254};
   EXPECT_FALSE(read_discovery(asked, node(true, 2)));
 }
 
-TEST(Discovery, ADamagedMessageIsRefused) {
+TEST(Discovery, RejectsCorruptedMessage) {
   const Packet asked = request(node(true, 1), v6_of_node(2));
   for (std::size_t at = 54; at < asked.size(); ++at) {
     Packet damaged = asked;
@@ -110,7 +110,7 @@ TEST(Discovery, ADamagedMessageIsRefused) {
   }
 }
 
-TEST(Discovery, AProbeForAFreeAddressTeachesNothing) {
+TEST(Discovery, ArpProbeYieldsNoSender) {
   Packet probe = request(node(false, 1), node(false, 2).address);
   put_bytes(probe, 28, std::array<std::byte, 4>{});
   const auto found = read_discovery(probe, node(false, 2));
@@ -119,7 +119,7 @@ TEST(Discovery, AProbeForAFreeAddressTeachesNothing) {
   EXPECT_FALSE(found->asks_for_us);
 }
 
-TEST(Discovery, AGroupIsNobodysMac) {
+TEST(Discovery, MulticastSenderMacYieldsNoSender) {
   Packet asked = request(node(false, 1), node(false, 2).address);
   put_bytes(asked, 22, mac_broadcast.octets);
   const auto found = read_discovery(asked, node(false, 2));
@@ -127,7 +127,7 @@ TEST(Discovery, AGroupIsNobodysMac) {
   EXPECT_FALSE(found->sender);
 }
 
-TEST(Discovery, RandomDamageStaysInside) {
+TEST(Discovery, RandomCorruptionStaysInBounds) {
   std::uint32_t state = 3;
   const auto draw = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
   for (int round = 0; round < 50'000; ++round) {
@@ -137,7 +137,7 @@ TEST(Discovery, RandomDamageStaysInside) {
       packet[draw() % packet.size()] = static_cast<std::byte>(draw());
     }
     if (six && draw() % 2 == 0) {
-      // With its checksum mended the message reaches the options.
+      // Fix the checksum, so that parsing reaches the options.
       put_big16(packet, 56, 0);
       const std::uint16_t sum =
           pseudo_header_sum(Bytes(packet).subspan(22, 16), Bytes(packet).subspan(38, 16), 58, 32)

@@ -14,7 +14,7 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-TEST(SplitArguments, AsAShellDoes) {
+TEST(SplitArguments, SplitsLikeAShell) {
   const std::vector<std::pair<std::string_view, Words>> cases{
       {"", {}},
       {"  ", {}},
@@ -36,10 +36,10 @@ TEST(SplitArguments, AsAShellDoes) {
   }
 }
 
-TEST(SplitArguments, SaysWhatIsNotClosed) {
-  EXPECT_EQ(split_arguments("a 'b").error(), "' is not closed");
-  EXPECT_EQ(split_arguments("\"b\\\"").error(), "\" is not closed");
-  EXPECT_EQ(split_arguments("b\\").error(), "nothing follows the last \\");
+TEST(SplitArguments, ReportsUnterminatedQuoteAndTrailingBackslash) {
+  EXPECT_EQ(split_arguments("a 'b").error(), "missing closing '");
+  EXPECT_EQ(split_arguments("\"b\\\"").error(), "missing closing \"");
+  EXPECT_EQ(split_arguments("b\\").error(), "trailing backslash");
 }
 
 bool has(const Words& words, const std::string& word) {
@@ -55,7 +55,7 @@ TEST(EalArguments, DefaultsDependOnHugePages) {
   EXPECT_FALSE(has(ordinary, "--in-memory"));
 }
 
-TEST(EalArguments, TheUserDecidesFirst) {
+TEST(EalArguments, UserArgumentsOverrideDefaults) {
   EXPECT_FALSE(has(eal_arguments({"-a", "0000:01:00.0"}, true), "--no-pci"));
   EXPECT_FALSE(has(eal_arguments({"--allow=0000:01:00.0"}, true), "--no-pci"));
   EXPECT_FALSE(has(eal_arguments({"--no-huge"}, true), "--in-memory"));
@@ -67,11 +67,11 @@ TEST(EalArguments, TheUserDecidesFirst) {
   for (const std::string cores : {"-l0", "--lcores=0", "-c1"}) {
     EXPECT_FALSE(has(eal_arguments({cores}, true), "-l")) << cores;
   }
-  // Ours come first, so that a repeated option is the user's.
+  // The defaults come first, so the user's value of a repeated option wins.
   EXPECT_EQ(eal_arguments({"--log-level=8"}, true).back(), "--log-level=8");
 }
 
-TEST(EalFailure, LeavesProgressOut) {
+TEST(EalFailure, OmitsProgressLines) {
   EXPECT_EQ(eal_failure("EAL: Detected CPU lcores: 2\nEAL: Detected NUMA nodes: 1\n"), "");
   EXPECT_EQ(eal_failure("starling: unrecognized option '--x'\nEAL: Detected CPU lcores: 2\n"
                         "EAL: Invalid 'command line' arguments.\n"
@@ -80,7 +80,7 @@ TEST(EalFailure, LeavesProgressOut) {
   EXPECT_EQ(eal_failure("no end"), "no end");
 }
 
-// EAL can be started once in a process, so each start has one of its own.
+// Runs `succeeds` in a child process, because EAL can start only once per process.
 int in_a_child(const std::function<bool()>& succeeds) {
   const pid_t child = ::fork();
   if (child == 0) ::_exit(succeeds() ? 0 : 1);
@@ -89,7 +89,7 @@ int in_a_child(const std::function<bool()>& succeeds) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-TEST(Eal, NamesTheArgumentThatItRefuses) {
+TEST(Eal, ErrorNamesRejectedArgument) {
   EXPECT_EQ(in_a_child([] {
               const auto started = start_eal("--no-huge --bogus");
               return !started && started.error().find("--bogus") != std::string::npos &&
@@ -103,7 +103,7 @@ TEST(Eal, NamesTheArgumentThatItRefuses) {
             0);
 }
 
-TEST(Eal, StartsOnceAndLeavesTheThreadItsCores) {
+TEST(Eal, StartsOnceAndPreservesThreadAffinity) {
   EXPECT_EQ(in_a_child([] {
               cpu_set_t before, after;
               ::sched_getaffinity(0, sizeof before, &before);

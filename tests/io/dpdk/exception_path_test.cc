@@ -9,14 +9,14 @@ namespace starling::io {
 
 namespace {
 
-TEST(Mute, ASocketHearsNothingAndKeepsItsPort) {
+TEST(Mute, MutedSocketReceivesNothingAndKeepsItsPort) {
   const TransportOptions loopback{.bind = loopback_v4()};
-  const auto deaf = bind_sockets(loopback), speaker = bind_sockets(loopback);
-  ASSERT_TRUE(deaf && speaker);
+  const auto deaf = bind_sockets(loopback), sender = bind_sockets(loopback);
+  ASSERT_TRUE(deaf && sender);
   SocketAddress to;
   ASSERT_TRUE(to_socket_address(deaf->bound, AF_INET, Zone::none, to));
   const auto heard_within = [&](int milliseconds) {
-    EXPECT_EQ(::sendto(speaker->datagrams.descriptor(), "x", 1, 0, to.get(), to.bytes), 1);
+    EXPECT_EQ(::sendto(sender->datagrams.descriptor(), "x", 1, 0, to.get(), to.bytes), 1);
     pollfd arrival{.fd = deaf->datagrams.descriptor(), .events = POLLIN, .revents = 0};
     if (::poll(&arrival, 1, milliseconds) != 1) return false;
     std::array<char, 4> buffer;
@@ -25,8 +25,8 @@ TEST(Mute, ASocketHearsNothingAndKeepsItsPort) {
   EXPECT_TRUE(heard_within(60'000));
   ASSERT_TRUE(mute(deaf->datagrams.descriptor()));
   EXPECT_FALSE(heard_within(0));
-  // Nobody was told that the port is closed: an error would stand in the speaker's queue.
-  pollfd event{.fd = speaker->datagrams.descriptor(), .events = 0, .revents = 0};
+  // No "port unreachable" was sent: it would leave an error in the sender's queue.
+  pollfd event{.fd = sender->datagrams.descriptor(), .events = 0, .revents = 0};
   EXPECT_EQ(::poll(&event, 1, 0), 0);
 }
 
@@ -52,7 +52,7 @@ TEST(ExceptionPath, MovesFramesBothWays) {
   EXPECT_EQ(kernel.sent(), std::vector<std::vector<std::byte>>(1, up));
 }
 
-TEST(ExceptionPath, AFloodIsMovedInPieces) {
+TEST(ExceptionPath, PumpForwardsFloodInBoundedBatches) {
   NEED_EAL();
   WireTap wire, kernel;
   auto device = Device::open(wire.device(), {});

@@ -45,7 +45,7 @@ LocalAddress local(const IpAddress& address) {
   return LocalAddress::from(mac_ending_in(2), {address, 8000});
 }
 
-// The sum of words as RFC 1071 defines it, without any cleverness.
+// A straightforward reference implementation of the RFC 1071 sum.
 std::uint16_t plain_sum(Bytes bytes) {
   std::uint32_t sum = 0;
   for (std::size_t i = 0; i < bytes.size(); i += 2) {
@@ -71,7 +71,7 @@ TEST(InternetSum, KeepsEveryCarry) {
   EXPECT_EQ(__builtin_bswap16(InternetSum().add(ones).folded()), plain_sum(ones));
 }
 
-TEST(Headers, RewrittenOnesAreThoseOfADatagramSentThere) {
+TEST(Headers, IncrementalRewriteMatchesFreshHeaders) {
   std::uint32_t state = 5;
   for (int round = 0; round < 100'000; ++round) {
     state = state * 1664525 + 1013904223;
@@ -91,13 +91,13 @@ TEST(Headers, RewrittenOnesAreThoseOfADatagramSentThere) {
   }
 }
 
-TEST(Headers, ADatagramWithoutChecksumGetsNone) {
+TEST(Headers, ZeroUdpChecksumStaysZero) {
   Packet packet(2);
   change_udp_checksum(packet, 0, 0x1234);
   EXPECT_EQ(big16(packet, 0), 0);
 }
 
-TEST(Headers, ADatagramOfAnotherStackAsBytes) {
+TEST(Headers, DatagramMatchesHandWrittenBytes) {
   // 10.0.0.1:7946 -> 10.0.0.2:8000 "hi", written out by hand from RFC 791 and 768.
   const std::array<std::uint8_t, 44> wanted{
       2,    0,  0, 0,  0, 2,    2,    0,    0,    0,  0,    1,    8,    0,  // Ethernet
@@ -131,14 +131,14 @@ TEST(Headers, ChecksumsHoldForEveryPayloadLength) {
   }
 }
 
-TEST(Headers, HardwareGetsThePseudoHeadersSumOnly) {
+TEST(Headers, HardwareOffloadWritesOnlyPseudoHeaderSum) {
   const Packet packet = built(route(a4, b4), "hi", Checksums::hardware);
-  EXPECT_EQ(big16(packet, 24), 0);  // IPv4's
+  EXPECT_EQ(big16(packet, 24), 0);  // the IPv4 header checksum
   const std::array<std::uint8_t, 12> pseudo{10, 0, 0, 1, 10, 0, 0, 2, 0, 17, 0, 10};
   EXPECT_EQ(big16(packet, 40), plain_sum(std::as_bytes(std::span(pseudo))));
 }
 
-TEST(Headers, WhatIsWrittenIsRead) {
+TEST(Headers, WrittenDatagramParsesBack) {
   for (const bool six : {false, true}) {
     const DatagramRoute way = six ? route(v6(1), v6(2)) : route(a4, b4);
     const Packet packet = built(way, "payload");
@@ -160,7 +160,7 @@ TEST(Headers, PaddingBehindAShortDatagramIsNotPayload) {
   EXPECT_EQ(as_text(parse_frame(packet, local(b4)).payload), "x");
 }
 
-TEST(Headers, ADatagramForSomebodyElseIsNotOurs) {
+TEST(Headers, DatagramForOtherDestinationIsClassifiedAsOther) {
   const Packet packet = built(route(a4, b4), "x");
   const auto kind = [&](const LocalAddress& who) { return parse_frame(packet, who).kind; };
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {a4, 8000})), FrameKind::other);
@@ -171,7 +171,7 @@ TEST(Headers, ADatagramForSomebodyElseIsNotOurs) {
   EXPECT_EQ(parse_frame(six, local(IpAddress::v4(0, 0, 0, 0))).kind, FrameKind::other);
 }
 
-TEST(Headers, OtherKindsAreTold) {
+TEST(Headers, ClassifiesNonUdpFrames) {
   Packet packet = built(route(a4, b4), "x");
   packet[23] = std::byte{6};  // TCP
   put_big16(packet, 24, 0);
@@ -184,7 +184,7 @@ TEST(Headers, OtherKindsAreTold) {
   EXPECT_EQ(parse_frame(packet, local(b4)).kind, FrameKind::other);
 }
 
-TEST(Headers, FragmentsAreTold) {
+TEST(Headers, ClassifiesFragments) {
   const auto with = [](std::uint16_t field) {
     Packet packet = built(route(a4, b4), "x");
     put_big16(packet, 20, field);
@@ -194,24 +194,24 @@ TEST(Headers, FragmentsAreTold) {
     return parse_frame(packet, local(b4)).kind;
   };
   EXPECT_EQ(with(0x4000), FrameKind::datagram);
-  EXPECT_EQ(with(0x2000), FrameKind::fragment);  // the first piece
-  EXPECT_EQ(with(0x2001), FrameKind::other);     // a later one has no port to know it by
+  EXPECT_EQ(with(0x2000), FrameKind::fragment);  // the first fragment
+  EXPECT_EQ(with(0x2001), FrameKind::other);     // later fragments carry no UDP port
   EXPECT_EQ(with(0x0001), FrameKind::other);
 }
 
-TEST(Headers, EveryTruncationIsRefused) {
+TEST(Headers, RejectsEveryTruncation) {
   for (const bool six : {false, true}) {
     const DatagramRoute way = six ? route(v6(1), v6(2)) : route(a4, b4);
     const Packet packet = built(way, "payload");
     for (std::size_t size = 0; size < packet.size(); ++size) {
-      // A copy of its own, so that a read beyond it is seen.
+      // A separate allocation, so that a sanitizer detects reads past the end.
       const Packet cut(packet.begin(), packet.begin() + static_cast<std::ptrdiff_t>(size));
       EXPECT_EQ(parse_frame(cut, local(way.destination)).kind, FrameKind::bad) << size;
     }
   }
 }
 
-TEST(Headers, ContradictingLengthsAreRefused) {
+TEST(Headers, RejectsInconsistentLengths) {
   const auto ipv4 = [](std::size_t at, std::uint16_t value) {
     Packet packet = built(route(a4, b4), "payload");
     put_big16(packet, at, value);
@@ -221,7 +221,7 @@ TEST(Headers, ContradictingLengthsAreRefused) {
     return parse_frame(packet, local(b4)).kind;
   };
   EXPECT_EQ(ipv4(16, 19), FrameKind::bad);      // total shorter than the header
-  EXPECT_EQ(ipv4(16, 27), FrameKind::bad);      // no room for UDP's header
+  EXPECT_EQ(ipv4(16, 27), FrameKind::bad);      // too short for the UDP header
   EXPECT_EQ(ipv4(16, 36), FrameKind::bad);      // beyond the frame
   EXPECT_EQ(ipv4(14, 0x4400), FrameKind::bad);  // header of 16 bytes
   EXPECT_EQ(ipv4(14, 0x6500), FrameKind::bad);  // another version
@@ -232,7 +232,7 @@ TEST(Headers, ContradictingLengthsAreRefused) {
   EXPECT_EQ(parse_frame(damaged, local(b4)).kind, FrameKind::bad);  // header checksum
 }
 
-TEST(Headers, RandomDamageStaysInside) {
+TEST(Headers, RandomCorruptionStaysInBounds) {
   std::uint32_t state = 7;
   const auto draw = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
   for (int round = 0; round < 50'000; ++round) {

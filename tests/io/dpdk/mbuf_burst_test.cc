@@ -13,7 +13,7 @@ TEST(MbufBurst, LendsFillsAndReadsBack) {
   rte_mempool* const pool = rte_pktmbuf_pool_create("burst", 63, 0, 0, 2176, SOCKET_ID_ANY);
   ASSERT_NE(pool, nullptr);
   std::array<TxPacket, 100> tx_buffers;
-  // All or none of each 32.
+  // The pool holds 63 mbufs, and allocation is all-or-nothing per batch of 32.
   ASSERT_EQ(lend_mbufs(pool, tx_buffers), 32U);
   EXPECT_GE(tx_buffers[0].buffer.size(), 2048U);
   const std::string_view text = "ping";
@@ -26,7 +26,7 @@ TEST(MbufBurst, LendsFillsAndReadsBack) {
         checksums);
     EXPECT_EQ(rte_pktmbuf_pkt_len(mbuf), 42U + text.size());
     EXPECT_EQ((mbuf->ol_flags & RTE_MBUF_F_TX_UDP_CKSUM) != 0, checksums == Checksums::hardware);
-    if (checksums == Checksums::hardware) continue;  // its header is not yet complete
+    if (checksums == Checksums::hardware) continue;  // the checksums are incomplete
     const Frame frame = parse_frame(frame_of(mbuf), LocalAddress::from({}, {b, 2}));
     ASSERT_EQ(frame.kind, FrameKind::datagram);
     const RxPacket packet = received(mbuf, frame);

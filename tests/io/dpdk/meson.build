@@ -1,4 +1,4 @@
-# EAL starts once in a process: its own tests have a program of theirs.
+# EAL starts only once per process, so its tests are a separate program.
 io_dpdk_eal_test = executable('io_dpdk_eal_test', files('eal_test.cc'),
   dependencies: [io_with_dpdk, gtest], cpp_args: test_arguments)
 test('io_dpdk_eal', io_dpdk_eal_test)

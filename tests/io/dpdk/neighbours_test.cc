@@ -36,7 +36,7 @@ class OwnSearch : public testing::Test {
   }
 };
 
-TEST_F(OwnSearch, AsksAndLearns) {
+TEST_F(OwnSearch, SendsRequestAndLearnsFromReply) {
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::searching);
   const std::size_t bytes = neighbours.take_request(buffer);
   const auto asked = read_discovery(Bytes(buffer).first(bytes), {peer, peer_mac});
@@ -49,7 +49,7 @@ TEST_F(OwnSearch, AsksAndLearns) {
   EXPECT_EQ(found.hop.source, own_address);
 }
 
-TEST_F(OwnSearch, AsksAgainFourTimesASecondAndThenGivesUpForAWhile) {
+TEST_F(OwnSearch, RetriesFourTimesPerSecondThenBacksOff) {
   std::size_t asked = 0;
   Neighbours::Answer answer = Answer::searching;
   const Instant began = now;
@@ -66,7 +66,7 @@ TEST_F(OwnSearch, AsksAgainFourTimesASecondAndThenGivesUpForAWhile) {
   EXPECT_EQ(neighbours.find(now + milliseconds(600), peer).answer, Answer::searching);
 }
 
-TEST_F(OwnSearch, AnEntryIsBelievedForTenSecondsAndAChangeIsHeard) {
+TEST_F(OwnSearch, EntryIsUpdatedByRepliesAndExpiresAfterTenSeconds) {
   neighbours.find(now, peer);
   hear_answer(peer, peer_mac);
   EXPECT_EQ(neighbours.find(now + milliseconds(9'999), peer).answer, Answer::known);
@@ -75,19 +75,19 @@ TEST_F(OwnSearch, AnEntryIsBelievedForTenSecondsAndAChangeIsHeard) {
   EXPECT_EQ(neighbours.find(now + seconds(10), peer).answer, Answer::searching);
 }
 
-TEST_F(OwnSearch, AnAnswerThatNobodyAskedForIsIgnored) {
+TEST_F(OwnSearch, UnsolicitedReplyIsIgnored) {
   hear_answer(peer, peer_mac);
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::searching);
 }
 
-TEST_F(OwnSearch, WhoAsksForUsIsKnown) {
+TEST_F(OwnSearch, LearnsSenderOfRequestForOwnAddress) {
   std::array<std::byte, discovery_bytes_max> frame, reply;
   const std::size_t bytes = write_request(frame, {peer, peer_mac}, own_address);
   EXPECT_GT(neighbours.on_discovery(now, Bytes(frame).first(bytes), reply), 0U);
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::known);
 }
 
-TEST_F(OwnSearch, AnswersRequestsForItsAddressOnly) {
+TEST_F(OwnSearch, RepliesOnlyToRequestsForOwnAddress) {
   std::array<std::byte, discovery_bytes_max> frame, reply;
   std::size_t bytes = write_request(frame, {peer, peer_mac}, own_address);
   const std::size_t answered = neighbours.on_discovery(now, Bytes(frame).first(bytes), reply);
@@ -98,7 +98,7 @@ TEST_F(OwnSearch, AnswersRequestsForItsAddressOnly) {
   EXPECT_EQ(neighbours.on_discovery(now, Bytes(frame).first(bytes), reply), 0U);
 }
 
-TEST_F(OwnSearch, ManyDestinationsPushOutTheOldest) {
+TEST_F(OwnSearch, FullCacheEvictsOldestEntries) {
   for (std::uint8_t i = 2; i < 200; ++i) {
     neighbours.find(now, IpAddress::v4(10, 0, 1, i));
     hear_answer(IpAddress::v4(10, 0, 1, i), peer_mac);
@@ -107,7 +107,7 @@ TEST_F(OwnSearch, ManyDestinationsPushOutTheOldest) {
   requests();
   std::size_t known = 0;
   for (std::uint8_t i = 2; i < 200; ++i) {
-    // From the newest on, as a search would push out others.
+    // Check the newest first, because each miss evicts an entry.
     const auto last = static_cast<std::uint8_t>(201 - i);
     if (neighbours.find(now, IpAddress::v4(10, 0, 1, last)).answer != Answer::known) break;
     ++known;
@@ -116,8 +116,8 @@ TEST_F(OwnSearch, ManyDestinationsPushOutTheOldest) {
   EXPECT_LE(known, 16U);
 }
 
-// The loopback interface leads nowhere by Ethernet; its addresses are this machine's own.
-TEST(KernelSearch, OwnAddressesAndOtherInterfacesAreNowhere) {
+// The loopback interface has no Ethernet neighbors: all of its addresses are local.
+TEST(KernelNeighborResolution, LocalAddressesAndOtherInterfacesAreUnreachable) {
   auto neighbours = Neighbours::create(
       {.local = LocalAddress::from(own_mac, {own_address, 7946}), .interface = InterfaceIndex{1}});
   ASSERT_TRUE(neighbours) << neighbours.error();

@@ -13,27 +13,27 @@ TransportOptions options_for(std::string arguments) {
           .dpdk_arguments = std::move(arguments)};
 }
 
-TEST(OpenDpdk, TakesTheFirstFreeDeviceAndSaysWhich) {
+TEST(OpenDpdk, OpensFirstFreeDeviceAndReportsIt) {
   NEED_EAL();
   ring_pair();
   auto opened = open_transport(options_for(test_eal_arguments));
   ASSERT_TRUE(opened) << opened.error();
   EXPECT_EQ(opened->transport->name(), "dpdk");
   EXPECT_TRUE(opened->reason.starts_with("dpdk: ")) << opened->reason;
-  EXPECT_NE(opened->reason.find("(net_ring), own neighbour search, ordinary pages"),
+  EXPECT_NE(opened->reason.find("(net_ring), built-in neighbor resolution, ordinary pages"),
             std::string::npos)
       << opened->reason;
   EXPECT_NE(opened->transport->bound().port, 0);
 }
 
-TEST(OpenDpdk, OtherArgumentsThanTheFirstAreAnError) {
+TEST(OpenDpdk, DifferentEalArgumentsAreAnError) {
   NEED_EAL();
   const auto opened = open_transport(options_for("-m 32"));
   ASSERT_FALSE(opened);
-  EXPECT_EQ(opened.error(), "DPDK was started with other arguments: --no-huge -m 512");
+  EXPECT_EQ(opened.error(), "DPDK is already running with different arguments: --no-huge -m 512");
 }
 
-TEST(OpenDpdk, ATakenAddressIsAnError) {
+TEST(OpenDpdk, AddressInUseIsAnError) {
   NEED_EAL();
   ring_pair();
   const auto first = open_transport(options_for(test_eal_arguments));

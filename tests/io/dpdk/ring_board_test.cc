@@ -18,7 +18,7 @@ rte_mempool* new_pool(const char* name) {
   return rte_pktmbuf_pool_create(name, 255, 0, 0, 2176, SOCKET_ID_ANY);
 }
 
-TEST(RingBoard, FindsWhoIsThereByEitherFormOfAnAddress) {
+TEST(RingBoard, FindsInboxByIpv4OrMappedAddress) {
   NEED_EAL();
   RingBoard board(new_pool("board_a"), 4, 63);
   const Endpoint place{IpAddress::v4(127, 0, 0, 1), 5};
@@ -34,7 +34,7 @@ TEST(RingBoard, FindsWhoIsThereByEitherFormOfAnAddress) {
   EXPECT_EQ(board.find(place), nullptr);
 }
 
-TEST(RingBoard, FreesWhatNobodyHasRead) {
+TEST(RingBoard, FreesUnreadPacketsWithInbox) {
   NEED_EAL();
   rte_mempool* const pool = new_pool("board_b");
   RingBoard board(pool, 4, 63);
@@ -46,8 +46,7 @@ TEST(RingBoard, FreesWhatNobodyHasRead) {
   EXPECT_EQ(rte_mempool_in_use_count(pool), 0u);
 }
 
-// A port that sleeps is woken by what is put into its ring.
-TEST(RingBoard, WakesASleeper) {
+TEST(RingBoard, DatagramWakesSleepingReceiver) {
   TransportKind kind = rings_kind();
   TransportKind::Result a = kind.open({.bind = loopback_v4()});
   if (a.transport == nullptr) GTEST_SKIP() << a.skip;

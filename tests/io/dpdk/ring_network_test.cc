@@ -9,25 +9,25 @@ namespace starling::io {
 
 namespace {
 
-TEST(RingNetwork, RefusesMorePortsThanItHasRoomFor) {
+TEST(RingNetwork, RejectsTransportsBeyondLimit) {
   NEED_EAL();
-  auto network =
-      RingNetwork::create({.ports_max = 2, .waiting_max = 100, .port = {}}, open_memory_network());
+  auto network = RingNetwork::create({.ports_max = 2, .waiting_max = 100, .transport = {}},
+                                     open_memory_network());
   ASSERT_TRUE(network) << network.error();
   auto a = network->open({.bind = loopback_v4()});
   auto b = network->open({.bind = loopback_v4()});
   ASSERT_TRUE(a && b);
   const auto c = network->open({.bind = loopback_v4()});
   ASSERT_FALSE(c);
-  EXPECT_TRUE(c.error().starts_with("no ring for 127.")) << c.error();
+  EXPECT_TRUE(c.error().starts_with("create ring for 127.")) << c.error();
   a->reset();
-  EXPECT_TRUE(network->open({.bind = loopback_v4()})) << "a place is free again";
+  EXPECT_TRUE(network->open({.bind = loopback_v4()})) << "closing a transport must free its slot";
 }
 
-TEST(RingNetwork, SaysThatAnAddressIsTaken) {
+TEST(RingNetwork, AddressInUseIsAnError) {
   NEED_EAL();
-  auto network =
-      RingNetwork::create({.ports_max = 2, .waiting_max = 100, .port = {}}, open_memory_network());
+  auto network = RingNetwork::create({.ports_max = 2, .waiting_max = 100, .transport = {}},
+                                     open_memory_network());
   ASSERT_TRUE(network) << network.error();
   const auto a = network->open({.bind = loopback_v4()});
   ASSERT_TRUE(a);
@@ -36,27 +36,27 @@ TEST(RingNetwork, SaysThatAnAddressIsTaken) {
   EXPECT_NE(again.error().find("address already in use"), std::string::npos) << again.error();
 }
 
-TEST(RingNetwork, SaysHowMuchMemoryThereIsNot) {
+TEST(RingNetwork, ReportsPoolAllocationFailure) {
   NEED_EAL();
   const auto network = RingNetwork::create(
-      {.ports_max = 10'000, .waiting_max = 100'000, .port = {}}, open_memory_network());
+      {.ports_max = 10'000, .waiting_max = 100'000, .transport = {}}, open_memory_network());
   ASSERT_FALSE(network);
-  EXPECT_TRUE(network.error().starts_with("DPDK has no ")) << network.error();
+  EXPECT_TRUE(network.error().starts_with("DPDK cannot allocate ")) << network.error();
 }
 
-TEST(RingNetwork, RefusesPacketsLargerThanItsOwn) {
+TEST(RingNetwork, RejectsBufferSizeAbovePoolBufferSize) {
   NEED_EAL();
-  auto network =
-      RingNetwork::create({.ports_max = 2, .waiting_max = 100, .port = {}}, open_memory_network());
+  auto network = RingNetwork::create({.ports_max = 2, .waiting_max = 100, .transport = {}},
+                                     open_memory_network());
   ASSERT_TRUE(network) << network.error();
   const auto port = network->open({.bind = loopback_v4(), .tx_buffer_bytes = 65'536});
   ASSERT_FALSE(port);
-  EXPECT_EQ(port.error(), "packets of this network hold 2048 bytes, 65536 are wanted");
+  EXPECT_EQ(port.error(), "tx_buffer_bytes 65536 exceeds the network's buffer size 2048");
 }
 
-TEST(RingNetwork, AsksEalForEnoughMemory) {
+TEST(RingNetwork, EalArgumentsReserveEnoughMemory) {
   const std::string arguments =
-      RingNetwork::eal_arguments({.ports_max = 16, .waiting_max = 4096, .port = {}});
+      RingNetwork::eal_arguments({.ports_max = 16, .waiting_max = 4096, .transport = {}});
   EXPECT_TRUE(arguments.starts_with("--no-huge -m ")) << arguments;
   const int mib = std::stoi(arguments.substr(arguments.rfind(' ')));
   EXPECT_GE(mib, 16 * (4096 + 512 + 256) * 2432 / (1 << 20));

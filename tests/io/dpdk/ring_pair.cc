@@ -51,7 +51,8 @@ MacAddress mac_of(DeviceNumber device) {
   return mac_at(std::as_bytes(std::span(address.addr_bytes)), 0);
 }
 
-// The other end, whose address is the same loopback address, asks for this one.
+// Teaches `transport` the MAC of the other end by injecting a request from it. Both ends use the
+// same loopback address.
 void introduce(Transport& transport, rte_ring* to_it, DeviceNumber from) {
   const Neighbour other{transport.bound().address, mac_of(from)};
   std::array<std::byte, discovery_bytes_max> buffer;
@@ -67,7 +68,7 @@ void introduce(Transport& transport, rte_ring* to_it, DeviceNumber from) {
 std::string start_test_eal() {
   const auto started = start_eal(test_eal_arguments);
   if (!started) return started.error();
-  // Before any other device, so that the pair is what is found free first.
+  // Create the pair before any other device, so that first_free() finds it first.
   ring_pair();
   return "";
 }
@@ -111,49 +112,47 @@ std::unique_ptr<Transport> muted_kernel(const TransportOptions& options) {
 }
 
 TransportKind dpdk_kind() {
-  return {
-      .name = "dpdk", .open = [](const TransportOptions& options) {
-        if (std::string problem = start_test_eal(); !problem.empty()) {
-          return TransportKind::Result{nullptr, std::move(problem)};
-        }
-        if (options.tx_buffer_bytes > 2048) {
-          return TransportKind::Result{nullptr, "a datagram must fit into a packet of the link"};
-        }
-        const RingPair pair = ring_pair();
-        const auto device = Device::first_free(false);
-        CHECK(device.has_value());
-        auto kernel = muted_kernel(options);
-        CHECK(kernel != nullptr);
-        auto transport = DpdkTransport::create(options, {.main = *device}, std::move(kernel));
-        EXPECT_TRUE(transport) << transport.error();
-        if (!transport) return TransportKind::Result{nullptr, transport.error()};
-        const bool first = *device == pair.a;
-        introduce(**transport, first ? pair.to_a : pair.to_b, first ? pair.b : pair.a);
-        return TransportKind::Result{std::move(*transport), ""};
-      }};
+  return {.name = "dpdk", .open = [](const TransportOptions& options) {
+            if (std::string problem = start_test_eal(); !problem.empty()) {
+              return TransportKind::Result{nullptr, std::move(problem)};
+            }
+            if (options.tx_buffer_bytes > 2048) {
+              return TransportKind::Result{nullptr, "a datagram must fit in one frame"};
+            }
+            const RingPair pair = ring_pair();
+            const auto device = Device::first_free(false);
+            CHECK(device.has_value());
+            auto kernel = muted_kernel(options);
+            CHECK(kernel != nullptr);
+            auto transport = DpdkTransport::create(options, {.main = *device}, std::move(kernel));
+            EXPECT_TRUE(transport) << transport.error();
+            if (!transport) return TransportKind::Result{nullptr, transport.error()};
+            const bool first = *device == pair.a;
+            introduce(**transport, first ? pair.to_a : pair.to_b, first ? pair.b : pair.a);
+            return TransportKind::Result{std::move(*transport), ""};
+          }};
 }
 
 TransportKind rings_kind() {
-  return {
-      .name = "rings", .open = [](const TransportOptions& options) {
-        if (const std::string problem = start_test_eal(); !problem.empty()) {
-          return TransportKind::Result{nullptr, problem};
-        }
-        if (options.tx_buffer_bytes > 2048) {
-          return TransportKind::Result{nullptr, "a datagram must fit into one of DPDK's packets"};
-        }
-        // One for all tests: EAL has memory for few.
-        static std::optional<RingNetwork> network;
-        if (!network) {
-          auto made = RingNetwork::create({.ports_max = 8, .waiting_max = 1024, .port = {}},
-                                          open_memory_network());
-          EXPECT_TRUE(made) << made.error();
-          network.emplace(std::move(*made));
-        }
-        auto opened = network->open(options);
-        EXPECT_TRUE(opened) << opened.error();
-        return TransportKind::Result{std::move(*opened), ""};
-      }};
+  return {.name = "rings", .open = [](const TransportOptions& options) {
+            if (const std::string problem = start_test_eal(); !problem.empty()) {
+              return TransportKind::Result{nullptr, problem};
+            }
+            if (options.tx_buffer_bytes > 2048) {
+              return TransportKind::Result{nullptr, "a datagram must fit in one mbuf"};
+            }
+            // All tests share one network, because EAL has memory for only a few.
+            static std::optional<RingNetwork> network;
+            if (!network) {
+              auto made = RingNetwork::create(
+                  {.ports_max = 8, .waiting_max = 1024, .transport = {}}, open_memory_network());
+              EXPECT_TRUE(made) << made.error();
+              network.emplace(std::move(*made));
+            }
+            auto opened = network->open(options);
+            EXPECT_TRUE(opened) << opened.error();
+            return TransportKind::Result{std::move(*opened), ""};
+          }};
 }
 
 }  // namespace starling::io

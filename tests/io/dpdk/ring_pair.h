@@ -1,5 +1,4 @@
-// Two DPDK devices that are the ends of one wire made of rings, in this process, and starling's
-// ports on them. For tests.
+// Test helpers: two DPDK devices connected by in-process rings, and transports on top of them.
 #pragma once
 
 #include <string>
@@ -10,9 +9,9 @@
 
 namespace starling::io {
 
-// Room for the packets of all the devices that the tests make.
+// Reserves enough memory for the packet pools of all test devices.
 constexpr const char* test_eal_arguments = "--no-huge -m 512";
-// Starts EAL with ordinary pages for this test program. The reason when it cannot; empty else.
+// Starts EAL with ordinary pages. Returns the error, or an empty string on success.
 std::string start_test_eal();
 
 struct RingPair {
@@ -20,17 +19,16 @@ struct RingPair {
   rte_ring* to_a = nullptr;
   rte_ring* to_b = nullptr;
 };
-// The pair that all tests share; its devices are taken and given back by each.
+// Returns the pair that all tests share. Each test opens and releases its devices.
 RingPair ring_pair();
-// A device with the test at the other end of its wire: it sees what is sent and writes what
-// arrives.
+// A device with the test at the other end of its link, to inspect sent frames and inject others.
 class WireTap {
  public:
   explicit WireTap(std::size_t receive_queues = 1, std::size_t send_queues = 1);
   DeviceNumber device() const { return device_; }
-  // The frames that the device sent since the last call.
+  // Returns the frames that the device sent on `queue` since the last call.
   std::vector<std::vector<std::byte>> sent(std::size_t queue = 0);
-  // Lets a frame arrive.
+  // Injects `frame` into the device's receive `queue`.
   void arrive(Bytes frame, std::size_t queue = 0);
 
  private:
@@ -38,16 +36,16 @@ class WireTap {
   std::vector<rte_ring*> to_device_, from_device_;
 };
 
-// Kernel ports with muted datagrams, as open.cc makes them.
+// Opens a socket transport with muted datagrams, as io/open.cc does.
 std::unique_ptr<Transport> muted_kernel(const TransportOptions& options);
-// Ports of one RingNetwork.
+// Opens transports of one RingNetwork.
 TransportKind rings_kind();
-// Ports on the free end of the shared pair, who know the other end's MAC already: the suites poll
-// one end at a time.
+// Opens transports on the free end of the shared pair. Each already knows the other end's MAC,
+// because the suites poll only one end at a time.
 TransportKind dpdk_kind();
 
 }  // namespace starling::io
 
-// Ends a test that needs EAL where there is none.
+// Skips the test if EAL cannot start.
 #define NEED_EAL() \
   if (const std::string problem = start_test_eal(); !problem.empty()) GTEST_SKIP() << problem

@@ -16,7 +16,7 @@ INSTANTIATE_TEST_SUITE_P(Rings, StreamConformance, testing::Values(rings_kind())
 class RingTransportTest : public Conformance {};
 INSTANTIATE_TEST_SUITE_P(Rings, RingTransportTest, testing::Values(rings_kind()), name_of);
 
-TEST_P(RingTransportTest, LosesWhatDoesNotFitTheRing) {
+TEST_P(RingTransportTest, DropsDatagramsWhenRingIsFull) {
   Side a, b;
   OPEN(a);
   OPEN(b);
@@ -30,19 +30,19 @@ TEST_P(RingTransportTest, LosesWhatDoesNotFitTheRing) {
   }
   EXPECT_GE(received, 1'024u);
   EXPECT_LT(received, sent);
-  // The lost ones' buffers are free again.
+  // The buffers of the dropped datagrams are free again.
   send_text(*a.transport, b.transport->bound(), "once more");
   ASSERT_EQ(receive_texts(*b.transport, 1).size(), 1u);
 }
 
-TEST_P(RingTransportTest, APeerThatGoesAndComesBackIsFoundAgain) {
+TEST_P(RingTransportTest, ReachesPeerThatReopensSameAddress) {
   Side a, b;
   OPEN(a);
   OPEN(b);
   const Endpoint place = b.transport->bound();
   send_text(*a.transport, place, "never read");
   b.transport.reset();
-  send_text(*a.transport, place, "to nobody");
+  send_text(*a.transport, place, "to a closed address");
   OPEN(b, {.bind = place});
   send_text(*a.transport, place, "to the new one");
   const auto received = receive_texts(*b.transport, 1);

@@ -77,17 +77,17 @@ TEST(Rtnetlink, ReadsARoute) {
   EXPECT_EQ(parse_route(route_answer(RTN_UNICAST, false), 5, far)->next_hop, far);
 }
 
-TEST(Rtnetlink, RefusesWhatIsNoWay) {
+TEST(Rtnetlink, RejectsNonUnicastMismatchedAndErrorResponses) {
   EXPECT_FALSE(parse_route(route_answer(RTN_LOCAL), 5, far));
   EXPECT_FALSE(parse_route(route_answer(RTN_UNREACHABLE), 5, far));
-  EXPECT_FALSE(parse_route(route_answer(), 6, far));  // another question's
+  EXPECT_FALSE(parse_route(route_answer(), 6, far));  // a different sequence number
   Packet refused = message(NLMSG_ERROR, 5);
   append(refused, nlmsgerr{-101, {}});
   finish(refused);
   EXPECT_FALSE(parse_route(refused, 5, far));
 }
 
-TEST(Rtnetlink, ReadsANeighbourInEveryState) {
+TEST(Rtnetlink, ParsesNeighborInEveryState) {
   for (const int flag : {NUD_REACHABLE, NUD_DELAY, NUD_PROBE, NUD_PERMANENT, NUD_NOARP}) {
     const auto state = static_cast<std::uint16_t>(flag);
     const auto neighbour = parse_neighbour(neighbour_answer(state), 6);
@@ -103,7 +103,7 @@ TEST(Rtnetlink, ReadsANeighbourInEveryState) {
   EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_REACHABLE, Bytes(mac).first(4)), 6));
 }
 
-TEST(Rtnetlink, EveryTruncationStaysInside) {
+TEST(Rtnetlink, RejectsEveryTruncation) {
   for (const Packet& whole : {route_answer(), neighbour_answer(NUD_REACHABLE)}) {
     for (std::size_t size = 0; size < whole.size(); ++size) {
       const Packet cut(whole.begin(), whole.begin() + static_cast<std::ptrdiff_t>(size));
@@ -113,7 +113,7 @@ TEST(Rtnetlink, EveryTruncationStaysInside) {
   }
 }
 
-TEST(Rtnetlink, RandomDamageStaysInside) {
+TEST(Rtnetlink, RandomCorruptionStaysInBounds) {
   std::uint32_t state = 11;
   const auto draw = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
   for (int round = 0; round < 50'000; ++round) {
@@ -140,8 +140,8 @@ TEST(Rtnetlink, RequestsFitTheirBuffer) {
   }
 }
 
-// This machine's own kernel: its own addresses are no way out.
-TEST(Rtnetlink, TheKernelAnswers) {
+// Queries the real kernel. A local address has no unicast route.
+TEST(Rtnetlink, KernelReturnsNoRouteForLocalAddress) {
   auto netlink = Rtnetlink::open();
   ASSERT_TRUE(netlink) << netlink.error();
   EXPECT_FALSE(netlink->route(IpAddress::v4(127, 0, 0, 1)));

@@ -12,7 +12,7 @@ namespace {
 
 constexpr MacAddress outsider_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{9}}};
 
-// Two shards on one device, with the test as everything else on its wire.
+// Two shards on one device. The test acts as every other host on its link.
 class TwoShards {
  public:
   TwoShards(std::size_t receive_queues, std::size_t send_queues)
@@ -68,15 +68,15 @@ class TwoShards {
   }
 
   const IpAddress own = IpAddress::v4(10, 0, 0, 1), peer = IpAddress::v4(10, 0, 0, 9);
-  // DPDK keeps the packets of every device there ever was: those with equal queues are used again.
+  // Reuses devices with the same queue counts, because their packet pools are never freed.
   static WireTap& wire_of(std::size_t receive_queues, std::size_t send_queues) {
     static std::map<std::pair<std::size_t, std::size_t>, WireTap> taps;
     return taps.try_emplace({receive_queues, send_queues}, receive_queues, send_queues)
         .first->second;
   }
-  // Lets a shard know where the peer is, by way of the first shard.
+  // Resolves the peer's MAC for `shard`, through shard 0.
   void introduce(std::size_t shard) {
-    send(shard, "who");
+    send(shard, "hello");
     transport[0]->gather();
     answer_discovery(0);
     transport[0]->gather();
@@ -91,11 +91,11 @@ class TwoShards {
   std::array<std::unique_ptr<DpdkDatagrams>, 2> transport;
 };
 
-TEST(SharedDevice, EachShardHasItsQueues) {
+TEST(SharedDevice, EachShardUsesItsOwnQueues) {
   NEED_EAL();
   TwoShards shards(2, 2);
   EXPECT_EQ(shards.shared->layout(),
-            "2 receive queues for 2 shards, spread by the driver, each sends by its own queue");
+            "2 receive queues for 2 shards, spread by the driver, one send queue per shard");
   shards.wire.arrive(shards.datagram(), 1);
   EXPECT_EQ(shards.receive(0), 0u);
   EXPECT_EQ(shards.receive(1), 1u);
@@ -104,15 +104,16 @@ TEST(SharedDevice, EachShardHasItsQueues) {
   EXPECT_EQ(shards.receive(0), 1u);
 }
 
-// The answer comes to the first shard, though the second has asked.
-TEST(SharedDevice, ANeighbourThatOneShardHearsIsKnownToAll) {
+// Shard 1 sends the request, but the reply arrives at shard 0.
+TEST(SharedDevice, NeighborReplyIsSharedWithAllShards) {
   NEED_EAL();
   TwoShards shards(2, 2);
-  // On the wire before the question: while a shard waits, a look that comes late ends its search.
+  // Queue the reply before the request is sent, so that a delay of the test cannot time out the
+  // resolution.
   shards.answer_discovery(0);
   EXPECT_FALSE(shards.transport[1]->gather());
   shards.send(1, "wait");
-  EXPECT_EQ(shards.wire.sent(1).size(), 1u) << "the question";
+  EXPECT_EQ(shards.wire.sent(1).size(), 1u) << "the ARP request";
   shards.transport[0]->gather();
   shards.transport[1]->gather();
   EXPECT_EQ(shards.datagrams_sent(1), 1u);
@@ -120,12 +121,12 @@ TEST(SharedDevice, ANeighbourThatOneShardHearsIsKnownToAll) {
   EXPECT_EQ(shards.counters[0].datagrams_sent, 0u);
 }
 
-TEST(SharedDevice, WithOneQueueThePairIsTheFirstShards) {
+TEST(SharedDevice, SingleQueuePairBelongsToShardZero) {
   NEED_EAL();
   TwoShards shards(1, 1);
   EXPECT_EQ(shards.shared->layout(),
-            "1 receive queue for 2 shards, the others hear by mail, all send through the first "
-            "shard");
+            "1 receive queue for 2 shards, the others receive through shard messages, all send "
+            "through shard 0");
   shards.wire.arrive(shards.datagram());
   EXPECT_EQ(shards.receive(1), 0u);
   EXPECT_EQ(shards.receive(0), 1u);
@@ -136,18 +137,19 @@ TEST(SharedDevice, WithOneQueueThePairIsTheFirstShards) {
   EXPECT_EQ(shards.datagrams_sent(0), 1u);
 }
 
-TEST(SharedDevice, ShardsMayReceiveByOneQueueAndSendByMany) {
+TEST(SharedDevice, SupportsOneReceiveQueueWithSendQueuePerShard) {
   NEED_EAL();
   TwoShards shards(1, 2);
   EXPECT_EQ(shards.shared->layout(),
-            "1 receive queue for 2 shards, the others hear by mail, each sends by its own queue");
+            "1 receive queue for 2 shards, the others receive through shard messages, one send "
+            "queue per shard");
   shards.introduce(1);
   shards.send(1, "by its own");
   EXPECT_EQ(shards.datagrams_sent(1), 1u);
 }
 
-// What a driver spreads by rules of its own must be fetched from all its queues.
-TEST(SharedDevice, MoreQueuesThanShardsAreSharedOut) {
+// A driver can distribute packets over all of its queues, so every queue must be polled.
+TEST(SharedDevice, ExtraQueuesAreDistributedAmongShards) {
   NEED_EAL();
   TwoShards shards(5, 2);
   for (std::size_t queue = 0; queue < 5; ++queue) shards.wire.arrive(shards.datagram(), queue);
@@ -155,7 +157,7 @@ TEST(SharedDevice, MoreQueuesThanShardsAreSharedOut) {
   EXPECT_EQ(shards.receive(1), 2u);
 }
 
-TEST(SharedDevice, WhatWaitsInItsRingsGoesWithIt) {
+TEST(SharedDevice, DestructorFreesQueuedPackets) {
   NEED_EAL();
   TwoShards shards(1, 1);
   shards.introduce(1);
@@ -168,7 +170,7 @@ TEST(SharedDevice, WhatWaitsInItsRingsGoesWithIt) {
   EXPECT_GE(rte_mempool_avail_count(pool), before);
 }
 
-TEST(SharedDevice, ShardPortsShareTheDevice) {
+TEST(SharedDevice, ShardTransportsShareOneDevice) {
   NEED_EAL();
   ring_pair();
   auto opened = open_shard_transport({.bind = {IpAddress::v4(127, 0, 0, 1), 0},

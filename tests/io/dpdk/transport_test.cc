@@ -16,7 +16,7 @@ INSTANTIATE_TEST_SUITE_P(Dpdk, StreamConformance, testing::Values(dpdk_kind()), 
 class DpdkTransportTest : public StreamConformance {};
 INSTANTIATE_TEST_SUITE_P(Dpdk, DpdkTransportTest, testing::Values(dpdk_kind()), name_of);
 
-TEST_P(DpdkTransportTest, CountsTheKernelsStreams) {
+TEST_P(DpdkTransportTest, CountsKernelStreams) {
   open_pair();
   if (IsSkipped()) return;
   EXPECT_EQ(a.transport->counters().streams_dialled, 1U);
@@ -24,7 +24,7 @@ TEST_P(DpdkTransportTest, CountsTheKernelsStreams) {
   EXPECT_EQ(a.transport->name(), "dpdk");
 }
 
-TEST_P(DpdkTransportTest, IdleWaitsSleep) {
+TEST_P(DpdkTransportTest, IdleWaitUsesLittleCpu) {
   OPEN(a);
   const auto processor_time = [] {
     rusage usage{};
@@ -35,7 +35,7 @@ TEST_P(DpdkTransportTest, IdleWaitsSleep) {
   const auto before = processor_time();
   const Instant until = MonotonicClock::now() + std::chrono::milliseconds(300);
   while (MonotonicClock::now() < until) a.transport->wait(std::chrono::milliseconds(100));
-  // A loop that asks without a pause would take all of it.
+  // A busy loop would use the full 300 ms.
   EXPECT_LT(processor_time() - before, std::chrono::milliseconds(150));
 }
 

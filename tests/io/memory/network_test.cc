@@ -10,7 +10,7 @@ namespace starling::io {
 
 namespace {
 
-TEST(MemoryNetwork, AnAddressIsTakenOnceAndOnlyInItsNetwork) {
+TEST(MemoryNetwork, AddressIsExclusiveWithinOneNetwork) {
   MemoryNetwork network, other;
   const auto first = network.open({.bind = loopback_v4()});
   ASSERT_TRUE(first) << first.error();
@@ -25,7 +25,7 @@ TEST(MemoryNetwork, AnAddressIsTakenOnceAndOnlyInItsNetwork) {
   EXPECT_NE((*third)->bound(), bound);
 }
 
-TEST(MemoryNetwork, PortsMayOutliveIt) {
+TEST(MemoryNetwork, TransportsOutliveNetwork) {
   std::unique_ptr<Transport> a, b;
   {
     MemoryNetwork network;
@@ -45,16 +45,16 @@ TEST(MemoryNetwork, TwoThreadsExchangeDatagramsAndBytes) {
   const std::string big(1u << 20, 'b');
   std::thread other([&] {
     for (int i = 0; i < datagrams; ++i) send_text(*b.transport, to_a, std::to_string(i));
-    until([&] { return b.seen.count(StreamEvent::Kind::closed) == 1; }, [&] { b.turn(); });
+    until([&] { return b.seen.count(StreamEvent::Kind::closed) == 1; }, [&] { b.poll_once(); });
   });
   a.connect(StreamId{1}, to_b);
-  ASSERT_TRUE(
-      until([&] { return a.seen.count(StreamEvent::Kind::connected) == 1; }, [&] { a.turn(); }));
+  ASSERT_TRUE(until([&] { return a.seen.count(StreamEvent::Kind::connected) == 1; },
+                    [&] { a.poll_once(); }));
   a.write(StreamId{1}, big);
   a.finish(StreamId{1});
   EXPECT_EQ(receive_texts(*a.transport, datagrams).size(), static_cast<std::size_t>(datagrams));
   ASSERT_TRUE(
-      until([&] { return a.seen.count(StreamEvent::Kind::closed) == 1; }, [&] { a.turn(); }));
+      until([&] { return a.seen.count(StreamEvent::Kind::closed) == 1; }, [&] { a.poll_once(); }));
   other.join();
   ASSERT_EQ(b.seen.count(StreamEvent::Kind::accepted), 1U);
   EXPECT_EQ(b.seen.bytes_of(b.seen.first(StreamEvent::Kind::accepted).stream), big);

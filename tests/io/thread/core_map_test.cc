@@ -9,8 +9,8 @@
 namespace starling::io {
 namespace {
 
-// As under `taskset -c LAST`: one core, and it is that one.
-TEST(CoreMap, HasWhatTheThreadMayUse) {
+// Equivalent to `taskset -c LAST`: the map holds exactly that core.
+TEST(CoreMap, ContainsOnlyCoresInThreadAffinity) {
   std::thread([] {
     cpu_set_t allowed;
     ASSERT_EQ(::sched_getaffinity(0, sizeof allowed, &allowed), 0);

@@ -10,7 +10,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-TEST(Doorbell, RingsUntilSilenced) {
+TEST(Doorbell, StaysRungUntilAcknowledged) {
   Doorbell bell;
   ASSERT_TRUE(bell.open());
   EXPECT_FALSE(bell.wait(milliseconds(0)));
@@ -24,7 +24,7 @@ TEST(Doorbell, RingsUntilSilenced) {
   EXPECT_TRUE(bell.wait(milliseconds(0)));
 }
 
-TEST(Doorbell, LosesNothingBetweenTwoThreads) {
+TEST(Doorbell, LosesNoWakeupBetweenThreads) {
   Doorbell bell;
   ASSERT_TRUE(bell.open());
   constexpr std::uint64_t last = 20'000;
@@ -36,7 +36,7 @@ TEST(Doorbell, LosesNothingBetweenTwoThreads) {
     }
   });
   std::uint64_t seen = 0;
-  // A bell that was lost would leave the reader asleep before the last number.
+  // A lost wakeup would leave the reader blocked before it sees the last value.
   while (seen < last && bell.wait(std::chrono::minutes(1))) {
     bell.silence();
     seen = written.load(std::memory_order_relaxed);

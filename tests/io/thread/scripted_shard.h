@@ -1,4 +1,4 @@
-// A stand-in for a shard: answers every datagram and every stream chunk with the same bytes.
+// A fake shard that echoes every datagram and every stream chunk.
 #pragma once
 
 #include <atomic>

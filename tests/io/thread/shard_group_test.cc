@@ -1,4 +1,4 @@
-// Real nodes of several shards on loopback: threads, sockets and mail together.
+// Runs real multi-shard nodes on loopback, covering threads, sockets and shard messages together.
 #include "io/thread/shard_group.h"
 
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-// One node: an engine, its ports, its threads, and what its owner has heard.
+// One node: an engine, its transports and threads, and the events that the application received.
 class RunningNode {
  public:
   RunningNode(const std::string& name, std::uint32_t shards, TransportChoice choice) {
@@ -39,7 +39,7 @@ class RunningNode {
     options.swim = SwimOptions::of(Profile::local);
     options.swim.probe_interval = milliseconds(100);
     options.swim.probe_timeout = milliseconds(50);
-    // Each joins once: the thread that answers may be held up.
+    // Each node joins only once, and the responding thread may be delayed.
     options.swim.stream_timeout = seconds(60);
     auto memory = MappedMemory::map({.bytes = Engine::footprint(options)});
     EXPECT_TRUE(memory);
@@ -61,7 +61,7 @@ class RunningNode {
     ASSERT_TRUE(engine_->commands().send(command));
     transport_.front()->wake();
   }
-  // What has been heard since; asks for numbers now and then.
+  // Drains the events, requests new statistics, and returns the latest ones received.
   const Stats& look() {
     engine_->events().drain(10'000, [&](const Event& event) {
       if (const auto* stats = event.as<events::Stats>()) stats_ = stats->stats;
@@ -84,7 +84,7 @@ class RunningNode {
 
 class TwoShards : public testing::TestWithParam<TransportChoice> {};
 
-TEST_P(TwoShards, FormAClusterPassEventsAndNoticeADeath) {
+TEST_P(TwoShards, FormClusterDeliverEventsAndDetectFailure) {
   constexpr std::size_t count = 5;
   std::vector<std::unique_ptr<RunningNode>> nodes;
   for (std::size_t i = 0; i < count; ++i) {
@@ -95,7 +95,7 @@ TEST_P(TwoShards, FormAClusterPassEventsAndNoticeADeath) {
     nodes[i]->command({.what = commands::Join{.at = nodes[0]->at(), .announce = true}});
   }
   const auto everybody = [&](auto&& agrees) {
-    for (int tries = 0; tries < 3000; ++tries) {  // a minute at the most
+    for (int tries = 0; tries < 3000; ++tries) {  // at most one minute
       if (std::ranges::all_of(nodes, agrees)) return true;
       std::this_thread::sleep_for(milliseconds(20));
     }
@@ -117,7 +117,7 @@ TEST_P(TwoShards, FormAClusterPassEventsAndNoticeADeath) {
     EXPECT_EQ(node->user_events(), 1u);
   }
   EXPECT_GT(nodes[2]->look().counters.shard_messages_sent, 0u)
-      << "three shards have something to say";
+      << "a node with three shards must send shard messages";
 }
 
 INSTANTIATE_TEST_SUITE_P(Transport, TwoShards,

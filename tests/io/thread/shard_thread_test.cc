@@ -19,7 +19,7 @@ std::unique_ptr<Transport> loopback_transport() {
   return std::move(opened->transport);
 }
 
-TEST(ShardThread, AnswersDatagramsAndStreams) {
+TEST(ShardThread, EchoesDatagramsAndStreams) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
   auto thread = ShardThread::start(shard, *transport, [] {}, {});
@@ -31,16 +31,16 @@ TEST(ShardThread, AnswersDatagramsAndStreams) {
 
   client.connect(StreamId{1}, transport->bound());
   ASSERT_TRUE(until([&] { return client.seen.count(StreamEvent::Kind::connected) == 1; },
-                    [&] { client.turn(); }));
+                    [&] { client.poll_once(); }));
   client.write(StreamId{1}, "hello");
   ASSERT_TRUE(until([&] { return client.seen.count(StreamEvent::Kind::closed) == 1; },
-                    [&] { client.turn(); }));
+                    [&] { client.poll_once(); }));
   EXPECT_EQ(client.seen.bytes_of(StreamId{1}), "hello");
   (*thread)->stop();
   EXPECT_FALSE(shard.went_backwards);
 }
 
-TEST(ShardThread, OffersAgainWhatTheShardDidNotTake) {
+TEST(ShardThread, OffersUnconsumedPacketsAgain) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
   shard.taken_max = 3;
@@ -53,7 +53,7 @@ TEST(ShardThread, OffersAgainWhatTheShardDidNotTake) {
     send_text(*client, transport->bound(), expected.back());
   }
   for (const Received& received : receive_texts(*client, 500)) seen.push_back(received.text);
-  EXPECT_EQ(seen, expected);  // and in order
+  EXPECT_EQ(seen, expected);  // also checks the order
 }
 
 TEST(ShardThread, AnIdleShardSleeps) {
@@ -70,19 +70,19 @@ TEST(ShardThread, AnIdleShardSleeps) {
   EXPECT_LE(shard.polls, 4 * sleeps);
 }
 
-TEST(ShardThread, ASpinningShardDoesNotSleepAtOnce) {
+TEST(ShardThread, SpinningShardKeepsPollingWhenIdle) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
   auto thread =
       ShardThread::start(shard, *transport, [] {}, {.name = "spin", .core = {}, .run = {patience}});
   ASSERT_TRUE(thread);
-  // One that sleeps after each turn gets to a second one at most.
+  // A shard that slept after each poll would poll at most twice.
   EXPECT_TRUE(until([&] { return shard.polls > 50; },
                     [] { std::this_thread::sleep_for(milliseconds(1)); }));
   (*thread)->stop();
 }
 
-TEST(ShardThread, StopsWhileAsleepAndTellsOfTurnsWithNews) {
+TEST(ShardThread, CallsOnEventsAndStopsWhileAsleep) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
   Doorbell bell;
@@ -90,9 +90,9 @@ TEST(ShardThread, StopsWhileAsleepAndTellsOfTurnsWithNews) {
   auto thread =
       ShardThread::start(shard, *transport, [&] { bell.ring(); }, {.name = "a-long-name-it-is"});
   ASSERT_TRUE(thread);
-  EXPECT_FALSE(bell.wait(milliseconds(50))) << "nothing has happened";
+  EXPECT_FALSE(bell.wait(milliseconds(50))) << "no events are ready yet";
   const std::unique_ptr<Transport> other = loopback_transport();
-  send_text(*other, transport->bound(), "news");
+  send_text(*other, transport->bound(), "ping");
   EXPECT_TRUE(bell.wait(patience));
   const Instant before = MonotonicClock::now();
   (*thread)->stop();
@@ -100,9 +100,9 @@ TEST(ShardThread, StopsWhileAsleepAndTellsOfTurnsWithNews) {
   EXPECT_LT(MonotonicClock::now() - before, shard.sleep / 2);
 }
 
-TEST(ShardThread, CallsAnOwnerWhoWantsToLookAtTheClock) {
+TEST(ShardThread, CallsOnEventsEveryApplicationInterval) {
   const std::unique_ptr<Transport> transport = loopback_transport();
-  EchoShard shard;  // has no news, and sleeps for a minute
+  EchoShard shard;  // reports no events and sleeps for a minute
   std::atomic<int> calls = 0;
   auto thread = ShardThread::start(shard, *transport, [&] { ++calls; },
                                    {.run = {.application_interval = milliseconds(5)}});
@@ -112,8 +112,8 @@ TEST(ShardThread, CallsAnOwnerWhoWantsToLookAtTheClock) {
   (*thread)->stop();
 }
 
-// Being bound is a wish: a thread that cannot be runs all the same.
-TEST(ShardThread, BindsToACoreOrSaysWhyNot) {
+// Pinning is best effort: a thread that cannot be pinned still runs.
+TEST(ShardThread, PinsToCoreOrReportsError) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
   {
@@ -125,7 +125,7 @@ TEST(ShardThread, BindsToACoreOrSaysWhyNot) {
   const std::unique_ptr<Transport> more = loopback_transport();
   auto nowhere = ShardThread::start(shard, *more, [] {}, {.name = "nowhere", .core = 100'000});
   ASSERT_TRUE(nowhere) << nowhere.error();
-  EXPECT_TRUE((*nowhere)->bind_problem().starts_with("core 100000: we may use "));
+  EXPECT_TRUE((*nowhere)->bind_problem().starts_with("bind to core 100000: only "));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Bells wake who sleeps, and nobody else.
+// Tests that ShardWakeups wakes only the shards that are asleep.
 #include "io/thread/shard_wakeups.h"
 
 #include <gtest/gtest.h>
@@ -21,22 +21,22 @@ class CountingTransport final : public Transport {
   TransportCounters counters_;
 };
 
-TEST(ShardWakeups, RingOnlyForThoseWhoLie) {
+TEST(ShardWakeups, WakesOnlySleepingShardsInMask) {
   CountingTransport a, b, c;
   ShardWakeups bells({&a, &b, &c});
-  bells.ring(0b111);
+  bells.wake(0b111);
   EXPECT_EQ(a.wakes + b.wakes + c.wakes, 0);
   bells.lie_down(1);
   bells.lie_down(2);
-  bells.ring(0b011);
+  bells.wake(0b011);
   EXPECT_EQ(a.wakes, 0);
   EXPECT_EQ(b.wakes, 1);
   EXPECT_EQ(c.wakes, 0);
   bells.get_up(1);
-  bells.ring(0b111);
+  bells.wake(0b111);
   EXPECT_EQ(b.wakes, 1);
   EXPECT_EQ(c.wakes, 1);
-  bells.ring(0);
+  bells.wake(0);
   EXPECT_EQ(c.wakes, 1);
 }
 

@@ -19,21 +19,21 @@ TEST(Thread, RunsAndIsJoined) {
     EXPECT_TRUE(moved.running());
     EXPECT_FALSE(thread->running());
     moved = Thread();
-    EXPECT_EQ(runs, 1) << "whom another takes the place of is waited for";
+    EXPECT_EQ(runs, 1) << "move assignment must join the replaced thread";
     moved.join();
   }
   EXPECT_EQ(runs, 1);
 }
 
-TEST(Thread, WithoutRoomForOneThereIsAnError) {
+TEST(Thread, ReturnsErrorAtThreadLimit) {
   const pid_t child = fork();
   if (child == 0) {
-    // The bound is one on all threads of a user; root has none.
+    // RLIMIT_NPROC counts all threads of a user and does not apply to root.
     const rlimit one{.rlim_cur = 1, .rlim_max = 1};
     if (getuid() == 0 && setuid(65534) != 0) _exit(2);
     setrlimit(RLIMIT_NPROC, &one);
     const auto thread = Thread::start([] {});
-    _exit(!thread && thread.error() == "no thread: resource temporarily unavailable" ? 0 : 1);
+    _exit(!thread && thread.error() == "create thread: resource temporarily unavailable" ? 0 : 1);
   }
   int status = 0;
   ASSERT_EQ(waitpid(child, &status, 0), child);

@@ -9,7 +9,7 @@ namespace starling::io {
 
 namespace {
 
-TEST(BufferRing, LendsEachBufferOnceUntilItIsGivenBack) {
+TEST(BufferRing, BufferIsNotReusedUntilGivenBack) {
   if (const auto problem = Ring::problem()) GTEST_SKIP() << *problem;
   auto ring = Ring::create();
   ASSERT_TRUE(ring) << ring.error();

@@ -22,7 +22,7 @@ class RingTest : public testing::Test {
   std::unique_ptr<Ring> ring;
 };
 
-TEST_F(RingTest, TagsComeBackAsTheyWere) {
+TEST_F(RingTest, TagRoundTrips) {
   const RingTag tag{RingTag::Kind::writable, 65'535, 0xdead'beef};
   const RingTag back = RingTag::from(tag.packed());
   EXPECT_EQ(back.kind, tag.kind);
@@ -30,7 +30,7 @@ TEST_F(RingTest, TagsComeBackAsTheyWere) {
   EXPECT_EQ(back.serial, tag.serial);
 }
 
-TEST_F(RingTest, MoreOperationsThanTheQueueHolds) {
+TEST_F(RingTest, CompletesMoreOperationsThanQueueSize) {
   ring->start();
   std::uint32_t next = 0, seen = 0;
   for (unsigned i = 0; i < 4 * ring->submissions_max(); ++i) {
@@ -44,7 +44,7 @@ TEST_F(RingTest, MoreOperationsThanTheQueueHolds) {
   EXPECT_EQ(seen, next);
 }
 
-TEST_F(RingTest, WaitingEndsInTime) {
+TEST_F(RingTest, WaitReturnsAfterTimeout) {
   ring->start();
   const Instant before = MonotonicClock::now();
   ring->wait(std::chrono::milliseconds(20));
@@ -53,7 +53,7 @@ TEST_F(RingTest, WaitingEndsInTime) {
   EXPECT_LT(took, std::chrono::seconds(30));
 }
 
-TEST_F(RingTest, TheStarterIsTheOwner) {
+TEST_F(RingTest, ThreadThatCallsStartIsOwner) {
   EXPECT_FALSE(ring->owned_by_this_thread());
   std::thread([&] {
     ring->start();
@@ -62,7 +62,7 @@ TEST_F(RingTest, TheStarterIsTheOwner) {
   EXPECT_FALSE(ring->owned_by_this_thread());
 }
 
-TEST_F(RingTest, CancelsEverything) {
+TEST_F(RingTest, CancelAllCancelsSubmittedAndPreparedOperations) {
   ring->start();
   int ends[2];
   ASSERT_EQ(::pipe(ends), 0);
@@ -71,7 +71,7 @@ TEST_F(RingTest, CancelsEverything) {
     io_uring_prep_read(ring->prepare({RingTag::Kind::read, 0, i}), ends[0], &byte, 1, 0);
   }
   ring->submit();
-  // Not handed over yet: it must not begin later.
+  // Prepared but not submitted: this read must not start after the cancellation.
   io_uring_prep_read(ring->prepare({RingTag::Kind::read, 0, 3}), ends[0], &byte, 1, 0);
   ring->cancel_all();
   int cancelled = 0;

@@ -1,4 +1,4 @@
-// What needs no etcd; tests/order/journals/etcd_store_test.cc has real servers.
+// Tests that need no etcd. tests/order/journals/etcd_store_test.cc uses real servers.
 #include "order/journals/etcd_client.h"
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A port of loopback that listens and never answers, or that refuses whoever comes.
+// A loopback port that either listens without responding or refuses connections.
 struct SilentTransport {
   explicit SilentTransport(bool listens)
       : socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -59,7 +59,7 @@ TEST(EtcdTexts, AreReadFromJson) {
   EXPECT_TRUE(member_at(member_at(json, "b"), "e").is_null());
 }
 
-TEST(EtcdClients, SayWhoDoesNotAnswer) {
+TEST(EtcdClients, ErrorNamesUnreachableServer) {
   const SilentTransport closed(false);
   EtcdClient client({closed.url});
   const auto answer = client.call("/v3/kv/txn", {});
@@ -68,7 +68,7 @@ TEST(EtcdClients, SayWhoDoesNotAnswer) {
   EXPECT_TRUE(answer.error().text.starts_with(closed.url)) << answer.error().text;
 }
 
-TEST(EtcdClients, EndInTimeAndWhenTheyAreTold) {
+TEST(EtcdClients, CallEndsOnTimeoutOrInterrupt) {
   const SilentTransport silent(true);
   EtcdClient client({silent.url});
   Instant start = io::MonotonicClock::now();

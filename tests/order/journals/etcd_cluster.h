@@ -1,4 +1,4 @@
-// Three real etcd servers on loopback, for one program. They and their files go with it.
+// Three real etcd servers on loopback. They and their files are removed when the program ends.
 #pragma once
 
 #include <array>
@@ -35,9 +35,9 @@ class EtcdCluster {
   }
 
   EtcdCluster() {
-    // Nobody else takes a port of this address, not even while a server is down.
+    // The address is private to this process, so ports stay free while a server is down.
     const std::string host = "http://" + io::to_text(own_address()) + ":";
-    std::vector<io::File> held;  // so that no port is drawn twice
+    std::vector<io::File> held;  // so that no port is picked twice
     for (std::size_t i = 0; i < servers; ++i) {
       clients_[i] = host + free_port(held);
       peers_[i] = host + free_port(held);
@@ -86,7 +86,7 @@ class EtcdCluster {
     processes_[number] = 0;
   }
 
-  // The server that leads the others; nothing within two minutes: there is none.
+  // Returns the leader, or nullopt if none is elected within two minutes.
   std::optional<std::size_t> leader() const {
     const Instant end = io::MonotonicClock::now() + std::chrono::minutes(2);
     while (io::MonotonicClock::now() < end) {

@@ -1,4 +1,4 @@
-// With three real etcd servers, which the first test starts.
+// Runs against three real etcd servers, started once for the suite.
 #include "order/journals/etcd_store.h"
 
 #include <gtest/gtest.h>
@@ -37,9 +37,9 @@ class EtcdStores : public testing::Test {
 
   void SetUp() override {
     if (!cluster) GTEST_SKIP() << "etcd is not installed (package etcd-server)";
-    ASSERT_TRUE(cluster->leader()) << "the servers do not find each other";
+    ASSERT_TRUE(cluster->leader()) << "etcd elected no leader";
   }
-  // Each test is a group of its own. A lease must outlast whatever holds the test up; only who is
+  // Each test uses its own group. Leases must outlast any stall of the test; only a writer that is
   // to be replaced has a short one.
   EtcdStore::Options options(std::string writer, std::chrono::seconds lease = 60s) const {
     return {.servers = cluster->urls(),
@@ -59,17 +59,17 @@ class EtcdStores : public testing::Test {
     }
     return opened;
   }
-  // Waits for its turn.
+  // Waits until the store is the writer.
   static Store::Opened open(EtcdStore& store) {
     return open_until(store, [](const Store::Opened& opened) { return opened.open; });
   }
-  // Asks until a server answers: a busy one may take longer than a call.
+  // Retries until a server responds, because a busy one may time out.
   static Store::Opened open_or_hear_who_writes(EtcdStore& store) {
     return open_until(
         store, [](const Store::Opened& opened) { return opened.open || !opened.writer.empty(); });
   }
 
-  // A call about the key of this test's writer, until a server answers.
+  // Sends a request for this test's writer key, retrying until a server responds.
   nlohmann::json ask_for_writer(const char* path) const {
     EtcdClient client(cluster->urls());
     const nlohmann::json key = {{"key", to_base64("/starling/" + options("").group + "/writer")}};
@@ -94,9 +94,9 @@ TEST_F(EtcdStores, KeepBatchesForTheNextWriter) {
   const Store::Opened refused = open_or_hear_who_writes(second);
   EXPECT_FALSE(refused.open);
   EXPECT_EQ(refused.writer, "n1");
-  first.reset();  // leaves without making anybody wait
+  first.reset();  // releases the journal immediately
   Store::Opened opened = open_or_hear_who_writes(second);
-  // It has less than a second for it. If the servers did not answer in that, another one leaves.
+  // The release times out in under a second. If the servers were too slow, try again.
   for (int i = 0; i < 2 && !opened.open; ++i) {
     first.emplace(options("n1"));
     ASSERT_TRUE(open(*first).open);
@@ -127,13 +127,13 @@ TEST_F(EtcdStores, KeepTheirLeaseWhileTheyRead) {
   EXPECT_EQ(opened.kept.size(), batches);
 }
 
-// Its lease would last for a minute, and it goes on keeping it.
-TEST_F(EtcdStores, MakeRoomWhenTheyAreClosed) {
+// The lease would last a minute, and keep() is still called.
+TEST_F(EtcdStores, ReleaseJournalOnClose) {
   EtcdStore first(options("n1"));
   EtcdStore second(options("n2"));
   const Instant begin = io::MonotonicClock::now();
   Store::Opened opened;
-  // A busy server may not have answered in time.
+  // A busy server may not have responded in time.
   for (int i = 0; i < 3 && !opened.open; ++i) {
     ASSERT_TRUE(open(first).open);
     first.close();
@@ -146,15 +146,15 @@ TEST_F(EtcdStores, MakeRoomWhenTheyAreClosed) {
   EXPECT_EQ(open_or_hear_who_writes(first).writer, "n2");
 }
 
-TEST_F(EtcdStores, LetNoReplacedWriterWrite) {
+TEST_F(EtcdStores, FenceReplacedWriter) {
   EtcdStore paused(options("n1", 2s));
   Result written = Result::not_writer;
-  for (int i = 0; i < 10 && written == Result::not_writer; ++i) {  // its lease may run out before
+  for (int i = 0; i < 10 && written == Result::not_writer; ++i) {  // the lease may expire first
     ASSERT_TRUE(open(paused).open);
     written = paused.append(batch_number(1)).result;
   }
   ASSERT_EQ(written, Result::durable);
-  EtcdStore next(options("n2"));  // after the lease, which nobody keeps
+  EtcdStore next(options("n2"));  // takes over once the lease expires
   const Store::Opened opened = open(next);
   ASSERT_TRUE(opened.open) << opened.why;
   EXPECT_EQ(numbers_of(opened.kept), (Numbers{1}));
@@ -165,7 +165,7 @@ TEST_F(EtcdStores, LetNoReplacedWriterWrite) {
   EXPECT_EQ(open_or_hear_who_writes(paused).writer, "n2");
 }
 
-// The same with a process that the system really stops, and that goes on as if nothing had been.
+// Fencing with a process that is stopped by SIGSTOP and later resumes unaware.
 TEST_F(EtcdStores, TakeOverFromAStoppedProcess) {
   std::array<int, 2> ends{};
   ASSERT_EQ(pipe(ends.data()), 0);
@@ -179,7 +179,7 @@ TEST_F(EtcdStores, TakeOverFromAStoppedProcess) {
     for (std::uint64_t number = 1;; ++number) {
       store.keep();
       const Result result = store.append(batch_number(number)).result;
-      // Before it is stopped nobody replaces it, even if it has been too slow for its lease.
+      // No other writer exists before the stop, so reopen if the lease expired.
       if (result != Result::durable && number <= 20) {
         if (!open(store).open) _exit(1);
         --number;
@@ -210,12 +210,12 @@ TEST_F(EtcdStores, TakeOverFromAStoppedProcess) {
   waitpid(writer, nullptr, 0);
   close(ends[0]);
   EXPECT_EQ(result, Result::not_writer);
-  EXPECT_LE(acknowledged, last) << "it was told of nothing that its successor has not";
+  EXPECT_LE(acknowledged, last) << "the successor has every acknowledged batch";
   const Numbers kept = numbers_of(open(next).kept);
   EXPECT_EQ(kept.size(), last + 1);
 }
 
-TEST_F(EtcdStores, DropWhatNobodyNeeds) {
+TEST_F(EtcdStores, DropUnneededBatches) {
   EtcdStore::Options small = options("n1");
   small.bytes_max = 20'000;
   EtcdStore store(small);
@@ -230,8 +230,8 @@ TEST_F(EtcdStores, DropWhatNobodyNeeds) {
   EXPECT_EQ(kept.back() - kept.front() + 1, kept.size());
 }
 
-// It may wait in a server that stands still, and would be written when nobody expects it any more.
-TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatNobodyAnswered) {
+// The append may be pending in a stalled server and must not be applied later.
+TEST_F(EtcdStores, FenceAppendThatTimedOut) {
   EtcdStore::Options impatient = options("n1");
   impatient.give_up = 100ms;
   EtcdStore store(impatient);
@@ -242,11 +242,11 @@ TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatNobodyAnswered) {
   for (std::size_t server = 0; server < 3; ++server) cluster->start(server);
   const Store::Opened opened = open_or_hear_who_writes(store);
   ASSERT_TRUE(opened.open) << opened.writer;
-  EXPECT_NE(writer(), before) << "the condition of that append holds no more";
+  EXPECT_NE(writer(), before) << "that append's condition no longer holds";
 }
 
-// The same where a first attempt hangs until the lease has run out, and the next one is refused.
-TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatWasRefusedInTheEnd) {
+// A first attempt may hang until the lease expires, and the retry is rejected.
+TEST_F(EtcdStores, FenceAppendThatWasFinallyRejected) {
   EtcdStore store(options("n1"));
   ASSERT_TRUE(open(store).open);
   const nlohmann::json before = writer();
@@ -256,8 +256,8 @@ TEST_F(EtcdStores, LeaveNoWayInForAnAppendThatWasRefusedInTheEnd) {
   EXPECT_NE(writer(), before);
 }
 
-// etcd's leader is killed under load, and comes back: nothing that was acknowledged is missing.
-TEST_F(EtcdStores, OutliveALeader) {
+// etcd's leader is killed under load and restarted. No acknowledged batch is lost.
+TEST_F(EtcdStores, SurviveEtcdLeaderFailure) {
   EtcdStore store(options("n1"));
   ASSERT_TRUE(open(store).open);
   Numbers acknowledged;
@@ -269,7 +269,7 @@ TEST_F(EtcdStores, OutliveALeader) {
       if (appended.result == Result::durable) {
         acknowledged.push_back(number);
       } else {
-        ASSERT_TRUE(open(store).open);  // the lease may have run out meanwhile
+        ASSERT_TRUE(open(store).open);  // the lease may have expired
       }
     }
   };
@@ -287,7 +287,7 @@ TEST_F(EtcdStores, OutliveALeader) {
   }
 }
 
-TEST_F(EtcdStores, SayThatNobodyAnswers) {
+TEST_F(EtcdStores, ReportUnreachableServers) {
   EtcdStore::Options nowhere = options("n1");
   nowhere.servers = {"http://127.0.0.1:1"};
   EtcdStore store(nowhere);

@@ -31,7 +31,7 @@ class FileStores : public testing::Test {
   FileStore::Options options() const {
     return {.directory = directory.path() + "/j", .writer = "n1"};
   }
-  // What another process would find, or why it does not start.
+  // Opens the directory as a new process would.
   Store::Opened reopen(FileStore::Options with) {
     store.reset();
     store.emplace(std::move(with));
@@ -88,7 +88,7 @@ TEST_F(FileStores, HaveOneWriterAtATime) {
   EXPECT_EQ(FileStore::writers(directory.path() + "/other"), Names());
 }
 
-TEST_F(FileStores, DropOldSegmentsThatNobodyNeeds) {
+TEST_F(FileStores, DropUnneededSegments) {
   FileStore::Options small = options();
   small.bytes_max = 20'000;
   small.segment_bytes = 5'000;
@@ -96,7 +96,7 @@ TEST_F(FileStores, DropOldSegmentsThatNobodyNeeds) {
   for (std::uint64_t i = 1; i <= 100; ++i) {
     ASSERT_EQ(store->append(batch_number(i, 1'000, 3)).result, Result::durable);
   }
-  EXPECT_EQ(numbers_of(reopen(small).kept).front(), 1u) << "its segment has what is needed";
+  EXPECT_EQ(numbers_of(reopen(small).kept).front(), 1u) << "its segment holds a needed batch";
   ASSERT_EQ(store->append(batch_number(101, 1'000, 100)).result, Result::durable);
   const Numbers kept = numbers_of(reopen(small).kept);
   EXPECT_EQ(kept.back(), 101u);
@@ -104,8 +104,8 @@ TEST_F(FileStores, DropOldSegmentsThatNobodyNeeds) {
   EXPECT_LE(kept.size(), 20u);
 }
 
-// Whatever a power cut leaves of the last batch, the others are there and it goes on.
-TEST_F(FileStores, CutOffAnInterruptedEnd) {
+// However a power failure tears the last batch, earlier ones survive and appends continue.
+TEST_F(FileStores, TruncateTornLastBatch) {
   ASSERT_TRUE(reopen(options()).open);
   for (std::uint64_t i = 1; i <= 3; ++i) store->append(batch_number(i));
   store.reset();
@@ -125,7 +125,7 @@ TEST_F(FileStores, CutOffAnInterruptedEnd) {
   }
 }
 
-TEST_F(FileStores, NeverGiveAWrongBatch) {
+TEST_F(FileStores, NeverReturnCorruptBatch) {
   FileStore::Options small = options();
   small.segment_bytes = 100;  // two batches each
   ASSERT_TRUE(reopen(small).open);
@@ -140,7 +140,7 @@ TEST_F(FileStores, NeverGiveAWrongBatch) {
       hurt[at] = static_cast<char>(hurt[at] ^ 0x10);
       overwrite(path, hurt);
       const Store::Opened opened = reopen(small);
-      if (last && at >= whole.size() / 2) {  // as if its writing had been interrupted
+      if (last && at >= whole.size() / 2) {  // looks like a torn write
         EXPECT_EQ(numbers_of(opened.kept), (Numbers{1, 2, 3}));
       } else {
         EXPECT_FALSE(opened.open);
@@ -152,8 +152,8 @@ TEST_F(FileStores, NeverGiveAWrongBatch) {
   EXPECT_EQ(numbers_of(reopen(small).kept), (Numbers{1, 2, 3, 4}));
 }
 
-// What was acknowledged is there, wherever its process was killed.
-TEST_F(FileStores, OutliveTheirProcess) {
+// Acknowledged batches survive, whenever the process is killed.
+TEST_F(FileStores, SurviveProcessKill) {
   FileStore::Options small = options();
   small.segment_bytes = 20'000;
   std::uint64_t last = 0;
@@ -183,13 +183,13 @@ TEST_F(FileStores, OutliveTheirProcess) {
     const Numbers kept = numbers_of(reopen(small).kept);
     store.reset();
     ASSERT_GE(kept.size(), acknowledged);
-    ASSERT_LE(kept.size(), acknowledged + 1) << "the last one may have been written, and not told";
+    ASSERT_LE(kept.size(), acknowledged + 1) << "the last batch may be durable but unacknowledged";
     last = kept.size();
     ASSERT_EQ(kept.back(), last) << "none is missing in between";
   }
 }
 
-TEST_F(FileStores, SayWhatIsWrongWithTheDirectory) {
+TEST_F(FileStores, ReportDirectoryErrors) {
   FileStore::Options nowhere = options();
   nowhere.directory = directory.path() + "/a/b";
   const Store::Opened opened = reopen(nowhere);
@@ -197,8 +197,8 @@ TEST_F(FileStores, SayWhatIsWrongWithTheDirectory) {
   EXPECT_EQ(opened.why, "make " + nowhere.directory + ": no such file or directory");
 }
 
-// A disk that fails in any way but that it is full: nothing is certain any more.
-TEST_F(FileStores, EndAfterAFailure) {
+// After any error other than a full disk, the file's state is uncertain.
+TEST_F(FileStores, StayFailedAfterWriteError) {
   ASSERT_TRUE(reopen(options()).open);
   ASSERT_EQ(store->append(batch_number(1)).result, Result::durable);
   rlimit before{};
@@ -212,11 +212,11 @@ TEST_F(FileStores, EndAfterAFailure) {
   EXPECT_NE(failed.why.find("file too large"), std::string::npos) << failed.why;
   EXPECT_EQ(store->append(batch_number(3)).result, Result::failed);
   EXPECT_FALSE(store->open().open);
-  EXPECT_EQ(numbers_of(reopen(options()).kept), (Numbers{1})) << "a new process goes on";
+  EXPECT_EQ(numbers_of(reopen(options()).kept), (Numbers{1})) << "a new process can continue";
 }
 
-TEST_F(FileStores, GiveUpOldBatchesOnAFullDisk) {
-  // A file system of its own, in a namespace that ends with this program.
+TEST_F(FileStores, DropOldBatchesOnFullDisk) {
+  // A private file system, in a mount namespace that ends with this program.
   if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
       mount("none", directory.path().c_str(), "tmpfs", 0, "size=16m") != 0) {
     GTEST_SKIP() << "mounting a small file system needs root";
@@ -226,7 +226,7 @@ TEST_F(FileStores, GiveUpOldBatchesOnAFullDisk) {
   for (; next <= 400; ++next) {  // 25 MB in all
     ASSERT_EQ(store->append(batch_number(next, 64'000, next - 1)).result, Result::durable) << next;
   }
-  // Everything is needed: it refuses, and goes on when there is room again.
+  // All batches are needed, so appends fail until older ones may be dropped.
   const std::uint64_t oldest = numbers_of(reopen(options()).kept).front();
   EXPECT_GT(oldest, 100u);
   while (store->append(batch_number(next, 64'000, oldest)).result == Result::durable) ++next;

@@ -57,11 +57,11 @@ class JournalThreads : public testing::Test {
   test::ApplicationLoop loop;
 };
 
-TEST_F(JournalThreads, AnswerOnTheOwnersThread) {
+TEST_F(JournalThreads, CallBackOnApplicationThread) {
   auto first = journal("n1");
   JournalUser user;
   first->open(user);
-  EXPECT_FALSE(user.open) << "not before the owner's loop has its turn";
+  EXPECT_FALSE(user.open) << "not before the application's loop runs";
   run_until([&] { return user.open; });
   for (std::uint64_t i = 1; i <= 3; ++i) {
     first->append(batch_number(i));
@@ -88,12 +88,12 @@ TEST_F(JournalThreads, WaitForTheWriterToGo) {
   second->open(successor);
   run_until([&] { return successor.waited > 0; });
   EXPECT_EQ(successor.writer, "n1");
-  EXPECT_FALSE(loop.turn(2 * JournalThread::open_again)) << "it says so once";
+  EXPECT_FALSE(loop.turn(2 * JournalThread::open_again)) << "the status is reported once";
   first.reset();
   run_until([&] { return successor.open; });
 }
 
-TEST_F(JournalThreads, LetAnotherOneWrite) {
+TEST_F(JournalThreads, CloseLetsAnotherMemberWrite) {
   auto first = journal("n1");
   JournalUser user;
   first->open(user);
@@ -116,7 +116,7 @@ TEST_F(JournalThreads, LetAnotherOneWrite) {
   EXPECT_EQ(user.result, Journal::Result::durable);
 }
 
-TEST_F(JournalThreads, AnswerNobodyWhoIsGone) {
+TEST_F(JournalThreads, DropCallbacksAfterDestruction) {
   for (int i = 0; i < 20; ++i) {
     auto gone = journal("n1");
     {

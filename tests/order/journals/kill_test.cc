@@ -1,6 +1,5 @@
-// A sequencer with its journal in a file, in a process that is killed again and again while events
-// come. Its publisher must end with every event marked once, in one unbroken order; also when the
-// directory is replaced by an old copy of it.
+// A sequencer with a file journal, in a process that is killed repeatedly under load. Every event
+// must be sequenced once, in one unbroken order, even if the directory is replaced by a stale copy.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -32,26 +31,26 @@ using namespace std::chrono_literals;
 
 using DirectMessageBuffer = std::array<std::byte, direct_message_bytes_max>;
 
-// Empty: nothing has come within this time.
+// Returns an empty span on timeout.
 Bytes receive_direct_message(int socket, Duration at_most, DirectMessageBuffer& buffer) {
   pollfd wanted{.fd = socket, .events = POLLIN};
   if (poll(&wanted, 1, static_cast<int>(at_most / 1ms)) <= 0) return {};
   const ssize_t size = recv(socket, buffer.data(), buffer.size(), MSG_DONTWAIT);
   return Bytes(buffer).first(size > 0 ? static_cast<std::size_t>(size) : 0);
 }
-void send_direct_message(int socket, Bytes note) {  // or lose it
+void send_direct_message(int socket, Bytes note) {  // best effort
   static_cast<void>(send(socket, note.data(), note.size(), MSG_DONTWAIT | MSG_NOSIGNAL) > 0);
 }
 
 struct KilledOptions {
   std::string directory;
-  // Members that a new process asks how far they have come. There is one.
+  // Peers queried during recovery. There is one.
   std::uint32_t asked = 1;
-  // The clock is always what it was first: only the journal and the members keep marks apart.
+  // Freezes the clock, so that only the journal and the peer keep ids unique.
   bool clock_stands = false;
 };
 
-// What runs in the process that is killed.
+// Runs in the process that is killed.
 class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
  public:
   KilledSequencer(const KilledOptions& options, int socket)
@@ -123,8 +122,8 @@ class PatientPublisher final : public DirectSender, public Publisher::Delegate {
   }
 
   std::uint64_t published = 0, marked = 0;
-  std::map<Hlc, Hlc> before;  // of each mark that was given
-  int twice = 0;              // marks that were given again
+  std::map<Hlc, Hlc> before;  // predecessor of each assigned id
+  int twice = 0;              // ids that were assigned twice
 
  private:
   void send(std::string_view, Bytes note) override { send_direct_message(socket_, note); }
@@ -147,8 +146,8 @@ class PatientPublisher final : public DirectSender, public Publisher::Delegate {
   Publisher publisher_{{.self = "me", .repeat = 3ms}, *this, *this};
 };
 
-// Publishes until it has marked something, and some milliseconds more, and kills it. At last until
-// all is marked.
+// Publishes until an event is sequenced and a few milliseconds more, then kills the sequencer. With
+// `last`, runs until all events are sequenced.
 void run_and_kill(const KilledOptions& options, PatientPublisher& publisher, int turns_left,
                   bool last = false) {
   std::array<int, 2> ends{};
@@ -165,7 +164,7 @@ void run_and_kill(const KilledOptions& options, PatientPublisher& publisher, int
   const std::uint64_t marked = publisher.marked;
   const Instant give_up = io::MonotonicClock::now() + 1min;
   while (io::MonotonicClock::now() < give_up) {
-    // On a busy machine more would come than is marked, and the last process had no end to it.
+    // Bounds the backlog, which the last process could not clear on a busy machine.
     constexpr std::uint64_t unmarked_max = 500;
     if (!last && publisher.published - publisher.marked < unmarked_max) publisher.publish();
     publisher.turn(ours.descriptor());
@@ -197,7 +196,7 @@ TEST(KilledSequencers, KeepOneOrder) {
   EXPECT_GT(publisher.published, 2u * kills);
 }
 
-// Each third process finds the directory as it was two processes ago.
+// Every third process finds the directory as it was two processes earlier.
 void run_on_old_copies(const KilledOptions& options, PatientPublisher& publisher) {
   const std::string copy = options.directory + ".copy";
   for (int round = 0; round < 12; ++round) {
@@ -210,15 +209,15 @@ void run_on_old_copies(const KilledOptions& options, PatientPublisher& publisher
   run_and_kill(options, publisher, 0, true);
 }
 
-TEST(KilledSequencers, GiveNoMarkTwiceFromAnOldCopyOfTheDisk) {
+TEST(KilledSequencers, NeverReuseAnIdAfterStaleDisk) {
   const test::TemporaryDirectory directory;
   PatientPublisher publisher;
   run_on_old_copies({.directory = directory.path("j"), .clock_stands = true}, publisher);
   expect_one_order(publisher);
 }
 
-// Or that would prove nothing.
-TEST(KilledSequencers, GiveMarksAgainIfTheyAskNobody) {
+// Shows that the previous test can fail.
+TEST(KilledSequencers, ReuseIdsWithoutRecovery) {
   const test::TemporaryDirectory directory;
   PatientPublisher publisher;
   run_on_old_copies({.directory = directory.path("j"), .asked = 0, .clock_stands = true},

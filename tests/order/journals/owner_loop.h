@@ -1,4 +1,5 @@
-// The thread of a journal's owner, for tests and benchmarks: what others want done on it, in order.
+// A minimal application event loop for journal tests and benchmarks. Runs posted functions in
+// order.
 #pragma once
 
 #include <condition_variable>
@@ -13,7 +14,7 @@ namespace starling::test {
 
 class ApplicationLoop {
  public:
-  // For JournalThread. Any thread.
+  // The posting function for JournalThread. Thread-safe.
   std::function<void(std::function<void()>)> handle() {
     return [this](std::function<void()> what) {
       {
@@ -23,7 +24,7 @@ class ApplicationLoop {
       changed_.notify_one();
     };
   }
-  // Does what is wanted, after waiting for it for at most so long. False: nothing was.
+  // Runs one posted function, waiting up to `at_most`. Returns false on timeout.
   bool turn(Duration at_most) {
     std::function<void()> next;
     {

@@ -22,7 +22,7 @@ std::vector<std::byte> segment_of(std::initializer_list<std::uint64_t> numbers) 
   return file;
 }
 
-TEST(Segments, GiveTheirBatches) {
+TEST(Segments, ScanReturnsAllBatches) {
   const auto file = segment_of({1, 2, 5});
   const SegmentScan scan = scan_segment(file, Hlc{9});
   EXPECT_EQ(scan.end, End::whole);
@@ -34,17 +34,17 @@ TEST(Segments, GiveTheirBatches) {
   EXPECT_EQ(scan_segment({}, Hlc{}).end, End::whole);
 }
 
-TEST(Segments, MarksGrow) {
+TEST(Segments, NonIncreasingIdsAreDamage) {
   EXPECT_EQ(scan_segment(segment_of({1, 2}), Hlc{10}).end, End::damaged);
   EXPECT_EQ(scan_segment(segment_of({2, 1}), Hlc{}).end, End::damaged);
 }
 
-// Writing stopped somewhere: what is whole stays, and nothing is called damaged.
-TEST(Segments, KnowAnInterruptedEnd) {
+// A torn write keeps the complete batches and is not reported as damage.
+TEST(Segments, DetectTornEnd) {
   const auto file = segment_of({1, 2});
   const std::size_t one = file.size() / 2;
   for (std::size_t size = 0; size < file.size(); ++size) {
-    for (const std::size_t zeros : {0, 1, 4'096}) {  // the file may have been made longer
+    for (const std::size_t zeros : {0, 1, 4'096}) {  // the file may have been extended
       std::vector<std::byte> cut(file.begin(), file.begin() + static_cast<std::ptrdiff_t>(size));
       cut.resize(size + zeros);
       const SegmentScan scan = scan_segment(cut, Hlc{});
@@ -55,7 +55,7 @@ TEST(Segments, KnowAnInterruptedEnd) {
   }
 }
 
-TEST(Segments, NeverGiveAWrongBatch) {
+TEST(Segments, NeverReturnCorruptBatch) {
   const auto file = segment_of({1, 2, 3});
   const std::size_t one = file.size() / 3;
   for (std::size_t bit = 0; bit < 8 * file.size(); ++bit) {

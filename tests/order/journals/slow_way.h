@@ -1,4 +1,4 @@
-// A way to an HTTP server on which whatever is asked takes its time. One connection at a time.
+// A proxy that delays every request to an HTTP server. Handles one connection at a time.
 #pragma once
 
 #include <array>
@@ -45,7 +45,7 @@ class SlowWay {
     }
   }
 
-  // False when one side has ended.
+  // Returns false when either side has closed.
   bool pass_on(int client, int server) const {
     std::array<pollfd, 2> sides{
         {{.fd = client, .events = POLLIN}, {.fd = server, .events = POLLIN}}};

@@ -1,4 +1,4 @@
-// Batches whose content says where they belong, for tests of stores: they do not look into them.
+// Self-identifying batches for tests of stores, which treat the content as opaque.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace starling::test {
 
-// The batch with this number: marks 10 * number and the one behind it.
+// The batch with this number, with ids 10 * number and 10 * number + 1.
 inline order::Journal::Batch batch_number(std::uint64_t number, std::size_t bytes = 20,
                                           std::uint64_t needed = 0) {
   std::string text = "batch " + std::to_string(number) + " ";
@@ -23,7 +23,7 @@ inline order::Journal::Batch batch_number(std::uint64_t number, std::size_t byte
       .content = std::make_shared<const std::vector<std::byte>>(content.begin(), content.end())};
 }
 
-// The number of a batch that was kept; 0: it is none of them, or was changed.
+// The number of a stored batch, or 0 if it is foreign or corrupt.
 inline std::uint64_t number_of(const order::Journal::Content& content) {
   const std::string text(as_text(*content));
   if (!text.starts_with("batch ")) return 0;

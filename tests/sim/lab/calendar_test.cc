@@ -7,10 +7,10 @@
 namespace starling::sim::lab {
 namespace {
 
-TEST(LabCalendar, HandsOutEachThingAtItsTick) {
+TEST(LabCalendar, DeliversEachItemAtItsTick) {
   Calendar<std::uint64_t> calendar(1'000);
   std::uint64_t seen = 0;
-  // More than a chunk in one tick, and every distance that is allowed.
+  // Cover every allowed distance, and more than one chunk in a tick.
   for (std::uint32_t ahead = 1; ahead <= 1'000; ++ahead) calendar.put(ahead, ahead);
   for (int i = 0; i < 200; ++i) calendar.put(7, 7);
   EXPECT_EQ(calendar.size(), 1'200u);
@@ -24,7 +24,7 @@ TEST(LabCalendar, HandsOutEachThingAtItsTick) {
   EXPECT_EQ(calendar.now(), 1'000u);
 }
 
-TEST(LabCalendar, TakesMoreWhileItHandsOut) {
+TEST(LabCalendar, AcceptsItemsDuringAdvance) {
   Calendar<std::uint64_t> calendar(10);
   calendar.put(1, 1);
   std::uint64_t last = 0;
@@ -32,7 +32,7 @@ TEST(LabCalendar, TakesMoreWhileItHandsOut) {
     calendar.advance([&](std::uint64_t due) {
       EXPECT_EQ(due, calendar.now());
       last = due;
-      calendar.put(10, due + 10);  // round the ring again and again
+      calendar.put(10, due + 10);  // wraps around the ring repeatedly
     });
   }
   EXPECT_EQ(last, 991u);

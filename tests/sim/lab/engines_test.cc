@@ -1,5 +1,5 @@
-// The model and production engines, given the same experiment, come to the same figures.
-// `starling lab -check` compares them with more members, and more closely.
+// Checks that the model and production engines produce the same statistics for one experiment.
+// `starling lab -check` makes a stricter comparison with more members.
 #include "sim/lab/engines.h"
 
 #include <gtest/gtest.h>
@@ -27,39 +27,39 @@ struct Sums {
   }
 };
 
-TEST(LabEngines, DoAsTheModelDoes) {
+TEST(LabEngines, MatchModel) {
   constexpr int runs = 40;
   for (const std::string_view rule : {"auto", "count", "digest", "hops:3,2"}) {
-    // Lost pings are asked for through others, whose packets the model leaves out.
+    // Lost pings cause indirect probes, whose packets the model omits.
     const Experiment experiment = case_of(rule, rule == "count" ? 0 : 0.05);
     EngineCluster cluster(experiment, 1);
     Sums engines, model;
     for (std::uint64_t run = 0; run < runs; ++run) {
       const Outcome outcome = cluster.run(experiment.rule);
-      EXPECT_EQ(outcome.judged, experiment.members);
+      EXPECT_EQ(outcome.eligible, experiment.members);
       EXPECT_GE(outcome.arrivals_us.size(), experiment.members - 1);
-      EXPECT_EQ(outcome.arrivals_us.front(), 0u) << "its sender";
+      EXPECT_EQ(outcome.arrivals_us.front(), 0u) << "the sender delivers at time 0";
       engines.add(outcome);
       model.add(simulate(experiment, run));
     }
     SCOPED_TRACE(rule);
-    const auto expect_same = [&](std::string_view what, std::vector<double> Sums::*figure) {
+    const auto expect_close = [&](std::string_view what, std::vector<double> Sums::*figure) {
       const Mean ours = mean_of(model.*figure);
       const Mean theirs = mean_of(engines.*figure);
-      // One comparison in ten thousand is farther apart by chance.
+      // By chance, one comparison in ten thousand exceeds this tolerance.
       EXPECT_LE(std::abs(ours.value - theirs.value),
                 std::max(4 * std::hypot(ours.error, theirs.error), 0.03 * theirs.value))
-          << what << ": " << ours.value << " in the model, " << theirs.value << " of engines";
+          << what << ": " << ours.value << " in the model, " << theirs.value << " with engines";
     };
-    expect_same("copies", &Sums::copies);
-    expect_same("ids", &Sums::ids);
-    expect_same("packets", &Sums::packets);
-    expect_same("bytes", &Sums::bytes);
-    expect_same("half", &Sums::half);
+    expect_close("copies", &Sums::copies);
+    expect_close("ids", &Sums::ids);
+    expect_close("packets", &Sums::packets);
+    expect_close("bytes", &Sums::bytes);
+    expect_close("half", &Sums::half);
   }
 }
 
-TEST(LabEngines, SayWhatTheyCannotDo) {
+TEST(LabEngines, RejectUnsupportedExperiments) {
   EXPECT_EQ(problem_for_engines(case_of("auto", 0)), std::nullopt);
   EXPECT_EQ(problem_for_engines(case_of("count", 0)), std::nullopt);
   const auto refused = [](auto&& change) {
@@ -74,19 +74,19 @@ TEST(LabEngines, SayWhatTheyCannotDo) {
   EXPECT_TRUE(refused([](Experiment& e) { e.repair = false; }));
 }
 
-TEST(LabEngines, HaveAsManyStrangersAsAskedFor) {
+TEST(LabEngines, UseExactShareOfSerfPeers) {
   Experiment experiment = case_of("auto", 0);
-  experiment.strangers = 0.25;
+  experiment.serf_share = 0.25;
   EngineCluster cluster(experiment, 3);
-  // Each of our kind tells ln n + 3 others the id, but for those who got the event itself.
+  // Each starling peer but the sender, which pushes the event itself, sends ln n + 3 ids.
   const Outcome outcome = cluster.run({});
-  const std::uint32_t told = event_fanout(24);
-  EXPECT_EQ(outcome.ids, 23 * told);
+  const std::uint32_t fanout = event_fanout(24);
+  EXPECT_EQ(outcome.ids, 23 * fanout);
   EXPECT_EQ(outcome.arrivals_us.size(), 32u);
 }
 
-TEST(LabEngines, KnowWhomAProbeHasFound) {
-  EngineCluster cluster(case_of("hops:1,1", 0), 2);  // told to one member, and by nobody else
+TEST(LabEngines, CountDeliveriesRepairedByProbes) {
+  EngineCluster cluster(case_of("hops:1,1", 0), 2);  // pushed to one member and not forwarded
   const Outcome outcome = cluster.run(parse_stop_rule("hops:1,1").value());
   EXPECT_EQ(outcome.arrivals_us.size(), 32u);
   EXPECT_EQ(outcome.told, 1u);

@@ -8,7 +8,7 @@ namespace {
 using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
-TEST(LabExperiment, HasTheTimesOfAgents) {
+TEST(LabExperiment, TimingMatchesAgentDefaults) {
   const Timing lan = Timing::of(Profile::lan);
   EXPECT_EQ(lan.gossip_interval, milliseconds(200));
   EXPECT_EQ(lan.gossip_nodes, 3u);
@@ -20,8 +20,8 @@ TEST(LabExperiment, HasTheTimesOfAgents) {
   EXPECT_EQ(wan.ask_again, milliseconds(300));
 }
 
-TEST(LabExperiment, SaysWhenAShareHadIt) {
-  Outcome outcome{.judged = 1'000};
+TEST(LabExperiment, ReturnsTimeUntilShareIsReached) {
+  Outcome outcome{.eligible = 1'000};
   for (std::uint32_t i = 0; i < 999; ++i) outcome.arrivals_us.push_back(i);
   EXPECT_EQ(outcome.time_until(0.5), microseconds(499));
   EXPECT_EQ(outcome.time_until(0.999), microseconds(998));  // the 999th, not the last

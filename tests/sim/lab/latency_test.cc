@@ -8,7 +8,7 @@ namespace {
 using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
-TEST(LabLatency, DrawsBetweenItsBounds) {
+TEST(LabLatency, SamplesUniformlyWithinBounds) {
   const Latency latency = Latency::of(Profile::wan);
   Random random(2);
   Duration sum{};
@@ -22,7 +22,7 @@ TEST(LabLatency, DrawsBetweenItsBounds) {
   EXPECT_EQ(latency.mean(), milliseconds(70));
 }
 
-TEST(LabLatency, ReadsATableOfPlaces) {
+TEST(LabLatency, ParsesTableOfSites) {
   const auto latency = Latency::measured(
       "# round trips in ms\n"
       "place, berlin, tokyo\n"
@@ -32,13 +32,13 @@ TEST(LabLatency, ReadsATableOfPlaces) {
   EXPECT_EQ(latency->places(), 2u);
   Random random(1);
   EXPECT_EQ(latency->draw(0, 1, random), milliseconds(120));
-  EXPECT_EQ(latency->draw(3, 4, random), milliseconds(119));  // members live there in turn
+  EXPECT_EQ(latency->draw(3, 4, random), milliseconds(119));  // members are assigned round-robin
   EXPECT_EQ(latency->draw(2, 4, random), microseconds(200));
   EXPECT_EQ(latency->low(), microseconds(200));
   EXPECT_EQ(latency->high(), milliseconds(120));
 }
 
-TEST(LabLatency, ReadsAListOfRoundTrips) {
+TEST(LabLatency, ParsesListOfRoundTrips) {
   const auto latency = Latency::measured("10\n20\n30\n");
   ASSERT_TRUE(latency) << latency.error();
   EXPECT_EQ(latency->places(), 0u);
@@ -49,13 +49,13 @@ TEST(LabLatency, ReadsAListOfRoundTrips) {
   EXPECT_TRUE(longest);
 }
 
-TEST(LabLatency, SaysWhatIsWrongWithATable) {
+TEST(LabLatency, RejectsInvalidTableWithMessage) {
   const auto error = [](std::string_view text) { return Latency::measured(text).error(); };
-  EXPECT_EQ(error("places: none\n"), "no round trips in it");
-  EXPECT_EQ(error("1 2\n3\n"), "line 2: 1 round trips, 2 in the lines before");
-  EXPECT_EQ(error("1 2\n3 4\n5 6\n"), "a table of 3 lines and 2 columns, it must be square");
-  EXPECT_EQ(error("1 -2\n"), "line 1: -2 is no round trip in milliseconds");
-  EXPECT_EQ(error("1 nan\n"), "line 1: nan is no round trip in milliseconds");
+  EXPECT_EQ(error("places: none\n"), "no round-trip times found");
+  EXPECT_EQ(error("1 2\n3\n"), "line 2: expected 2 values as in the previous lines, found 1");
+  EXPECT_EQ(error("1 2\n3 4\n5 6\n"), "the table must be square, but has 3 lines and 2 columns");
+  EXPECT_EQ(error("1 -2\n"), "line 1: -2 is not a valid round-trip time in milliseconds");
+  EXPECT_EQ(error("1 nan\n"), "line 1: nan is not a valid round-trip time in milliseconds");
 }
 
 }  // namespace

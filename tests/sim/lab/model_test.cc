@@ -1,6 +1,6 @@
-// The model against the tables that the rules were weighed with: 1 000 members, one seed, the
-// figures of means of thousands of runs. Where memberlist's gossip goes along with probes, which
-// the tables left out, the figures are those of engines.
+// Compares the model with the reference tables used to choose the stop rules, which hold means of
+// thousands of runs with 1000 members. The tables omit gossip piggybacked on probes; where that
+// matters, the expected values are measured with engines.
 #include "sim/lab/model.h"
 
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@ namespace starling::sim::lab {
 namespace {
 
 struct Figures {
-  double copies = 0, ids = 0, packets = 0, bytes = 0;  // for each member
+  double copies = 0, ids = 0, packets = 0, bytes = 0;  // per member
   std::uint64_t missed = 0;
   double half_ms = 0, most_ms = 0;  // medians
   Mean last_round;
@@ -30,7 +30,7 @@ Figures figures_of(const Experiment& experiment, std::uint32_t runs) {
     figures.ids += static_cast<double>(outcome.ids) * sent_by_one;
     figures.packets += static_cast<double>(outcome.packets) * sent_by_one;
     figures.bytes += static_cast<double>(outcome.bytes) * sent_by_one;
-    figures.missed += outcome.judged - outcome.arrivals_us.size();
+    figures.missed += outcome.eligible - outcome.arrivals_us.size();
     const auto ms = [&](double share) {
       const auto time = outcome.time_until(share);
       return time ? std::chrono::duration<double, std::milli>(*time).count() : 1e9;
@@ -54,11 +54,11 @@ Experiment with(std::string_view rule, double loss, Profile profile = Profile::l
           .timing = Timing::of(profile)};
 }
 
-TEST(LabModel, SendsAsManyMessagesARoundAsTheTablesSay) {
+TEST(LabModel, MessageCountsMatchReferenceTables) {
   struct Row {
     std::string_view rule;
     double loss, copies, ids;
-    double last_round;  // 0: varies too much to say
+    double last_round;  // 0: too variable to check
   };
   const std::vector<Row> rows{
       {"count", 0, 16.0, 0, 8.2},       {"count", 0.1, 16.0, 0, 8.8},
@@ -82,8 +82,8 @@ TEST(LabModel, SendsAsManyMessagesARoundAsTheTablesSay) {
   }
 }
 
-// e^(-m(1-p)), whatever the rule, where enough are missed to be counted.
-TEST(LabModel, MissesAsManyAsTheLawSays) {
+// For any rule, the missed share is e^(-m(1-p)). These rules miss enough members to measure it.
+TEST(LabModel, MissedShareMatchesTheory) {
   for (const std::string_view rule :
        {"hops:64,2", "hops:64,3", "hops:64,6", "compare:1", "decay:0.3"}) {
     for (const double loss : {0.0, 0.1}) {
@@ -91,9 +91,10 @@ TEST(LabModel, MissesAsManyAsTheLawSays) {
       std::vector<double> missed, expected;
       for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         const Outcome outcome = simulate(experiment, seed);
-        if (outcome.reached() < 0.1) continue;  // it died with the sender's first words
+        if (outcome.reached() < 0.1) continue;  // the gossip died out at the start
         missed.push_back(1 - outcome.reached());
-        expected.push_back(missed_share(static_cast<double>(outcome.told) / outcome.judged, loss));
+        expected.push_back(
+            missed_share(static_cast<double>(outcome.told) / outcome.eligible, loss));
       }
       EXPECT_TRUE(agree(mean_of(missed), mean_of(expected), 0.02))
           << rule << " with loss " << loss << ": " << mean_of(missed).value << ", not "
@@ -102,7 +103,7 @@ TEST(LabModel, MissesAsManyAsTheLawSays) {
   }
 }
 
-TEST(LabModel, IsAsFastAsTheTablesSay) {
+TEST(LabModel, LatencyMatchesReferenceTables) {
   struct Row {
     std::string_view rule;
     Profile profile;
@@ -116,7 +117,7 @@ TEST(LabModel, IsAsFastAsTheTablesSay) {
   };
   for (const Row& row : rows) {
     Experiment experiment = with(row.rule, row.loss, row.profile);
-    experiment.repair = row.rule != "count";  // memberlist has none
+    experiment.repair = row.rule != "count";  // memberlist has no repair
     const Figures figures = figures_of(experiment, 20);
     SCOPED_TRACE(std::string(row.rule) + " with loss " + std::to_string(row.loss));
     EXPECT_NEAR(figures.half_ms, row.half_ms, 0.15 * row.half_ms);
@@ -126,35 +127,35 @@ TEST(LabModel, IsAsFastAsTheTablesSay) {
   }
 }
 
-TEST(LabModel, GivesSerfMembersTheirCopies) {
+TEST(LabModel, CopiesGrowWithShareOfSerfPeers) {
   Experiment experiment = with("auto", 0.01);
-  experiment.strangers = 0.1;
+  experiment.serf_share = 0.1;
   EXPECT_NEAR(figures_of(experiment, 10).copies, 4.0, 0.1);
-  experiment.strangers = 0.5;
+  experiment.serf_share = 0.5;
   EXPECT_NEAR(figures_of(experiment, 10).copies, 12.5, 0.2);
-  experiment.strangers = 1;
+  experiment.serf_share = 1;
   EXPECT_NEAR(figures_of(experiment, 5).copies, 16.0, 0.1);
 }
 
-TEST(LabModel, LetsProbesFindWhomGossipMissed) {
+TEST(LabModel, ProbesRepairMembersThatGossipMissed) {
   Experiment experiment = with("hops:64,3", 0.1);
   EXPECT_EQ(figures_of(experiment, 5).missed, 0u);
   experiment.repair = false;
   EXPECT_GT(figures_of(experiment, 5).missed, 200u);
 }
 
-TEST(LabModel, JudgesOnlyWhoWasThere) {
+TEST(LabModel, ExcludesChurnedMembers) {
   Experiment experiment = with("auto", 0);
   experiment.churn = 20;
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     const Outcome outcome = simulate(experiment, seed);
-    EXPECT_LT(outcome.judged, 920u);
-    EXPECT_GT(outcome.judged, 800u);
-    EXPECT_EQ(outcome.arrivals_us.size(), outcome.judged);
+    EXPECT_LT(outcome.eligible, 920u);
+    EXPECT_GT(outcome.eligible, 800u);
+    EXPECT_EQ(outcome.arrivals_us.size(), outcome.eligible);
   }
 }
 
-TEST(LabModel, RunsSmallClusters) {
+TEST(LabModel, ReachesAllMembersOfSmallClusters) {
   for (const std::uint32_t members : {1u, 2u, 6u, 30u}) {
     for (const std::string_view rule :
          {"auto", "count", "saturate", "hops", "decay", "compare", "digest"}) {
@@ -166,13 +167,13 @@ TEST(LabModel, RunsSmallClusters) {
   }
 }
 
-TEST(LabModel, DependsOnItsSeedAlone) {
+TEST(LabModel, OutcomeDependsOnlyOnSeed) {
   const Experiment experiment = with("auto", 0.1);
   EXPECT_EQ(simulate(experiment, 7).arrivals_us, simulate(experiment, 7).arrivals_us);
   EXPECT_NE(simulate(experiment, 7).arrivals_us, simulate(experiment, 8).arrivals_us);
 }
 
-TEST(LabModel, KnowsItsSizes) {
+TEST(LabModel, ByteCountsMatchWireSizes) {
   const auto in_rounds = [](std::string_view rule) {
     return Experiment::in_rounds(parse_stop_rule(rule).value(), 1'000, 0);
   };

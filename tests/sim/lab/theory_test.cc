@@ -7,7 +7,7 @@
 namespace starling::sim::lab {
 namespace {
 
-TEST(LabTheory, KnowsTheTextbooks) {
+TEST(LabTheory, MatchesTextbookValues) {
   EXPECT_NEAR(missed_share(10, 0), 4.54e-5, 1e-7);
   EXPECT_NEAR(missed_share(10, 0.1), std::exp(-9), 1e-9);
   EXPECT_NEAR(residue(3, 0), 0.0595, 1e-4);
@@ -17,7 +17,7 @@ TEST(LabTheory, KnowsTheTextbooks) {
   EXPECT_NEAR(last_round_of_count(1'000), 8.14, 0.01);
 }
 
-TEST(LabTheory, KnowsHowFarMeansMayLieApart) {
+TEST(LabTheory, ComparesMeansByStandardError) {
   const std::vector<double> values{1, 2, 3, 4};
   const Mean mean = mean_of(values);
   EXPECT_DOUBLE_EQ(mean.value, 2.5);
@@ -25,19 +25,20 @@ TEST(LabTheory, KnowsHowFarMeansMayLieApart) {
   EXPECT_TRUE(agree(mean, {4.4, 0}));
   EXPECT_FALSE(agree(mean, {4.5, 0}));
   EXPECT_NEAR(chance_of_difference({0, 3}, {10, 4}), 0.0455, 1e-4) << "two standard errors";
-  EXPECT_NEAR(chance_of_difference({0, 3, 10}, {10, 4, 10}), 0.0734, 2e-3) << "of few values";
+  EXPECT_NEAR(chance_of_difference({0, 3, 10}, {10, 4, 10}), 0.0734, 2e-3)
+      << "few degrees of freedom";
   EXPECT_EQ(chance_of_difference({1, 0}, {1, 0}), 1);
   EXPECT_EQ(chance_of_difference({1, 0}, {2, 0}), 0);
   EXPECT_TRUE(agree({100, 0}, {102, 0}, 0.03));
   EXPECT_FALSE(agree({100, 0}, {104, 0}, 0.03));
 }
 
-// Runs whose members all get the event around a time of their own.
+// Returns runs in each of which all members receive the event close to one random time.
 std::vector<Outcome> runs(std::uint32_t from, std::uint64_t seed) {
   std::vector<Outcome> outcomes;
   Random random(seed);
   for (int run = 0; run < 40; ++run) {
-    Outcome outcome{.judged = 100};
+    Outcome outcome{.eligible = 100};
     const auto own = static_cast<std::uint32_t>(random.below(1'000));
     for (std::uint32_t i = 0; i < 100; ++i) outcome.arrivals_us.push_back(from + own + i);
     outcomes.push_back(outcome);
@@ -55,8 +56,8 @@ double chance(const std::vector<Outcome>& a, const std::vector<Outcome>& b) {
                             1);
 }
 
-TEST(LabTheory, TellsCurvesApartOnlyWhenTheyDiffer) {
-  // Arrivals of one run lie close together, so forty runs are forty values, not four thousand.
+TEST(LabTheory, DistinguishesCurvesOnlyWhenTheyDiffer) {
+  // Arrivals within a run are correlated, so forty runs are forty samples, not four thousand.
   EXPECT_GT(chance(runs(0, 1), runs(0, 2)), 0.01);
   EXPECT_GT(chance(runs(0, 3), runs(0, 4)), 0.01);
   EXPECT_LT(chance(runs(0, 1), runs(500, 2)), 0.01);

@@ -7,7 +7,7 @@
 namespace starling::sim::lab {
 namespace {
 
-TEST(LabWalks, LeadToEverybodyElseOnce) {
+TEST(LabWalks, VisitEveryOtherMemberOnce) {
   for (const std::uint32_t members : {2u, 3u, 7u, 64u, 1'000u}) {
     const Walks walks(members, 5);
     for (const std::uint32_t member : {0u, 1u, members / 2, members - 1}) {
@@ -20,7 +20,7 @@ TEST(LabWalks, LeadToEverybodyElseOnce) {
   }
 }
 
-TEST(LabWalks, LeadToAllAlike) {
+TEST(LabWalks, VisitMembersUniformly) {
   constexpr std::uint32_t members = 100;
   std::vector<double> visits(members);
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
@@ -29,7 +29,7 @@ TEST(LabWalks, LeadToAllAlike) {
       for (std::uint32_t step = 0; step < 5; ++step) ++visits[walks.target(member, step)];
     }
   }
-  // A thousand each; six standard deviations.
+  // Expect 1000 visits each, within six standard deviations.
   for (const double count : visits) EXPECT_NEAR(count, 1'000, 190);
 }
 

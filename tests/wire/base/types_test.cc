@@ -10,7 +10,7 @@
 namespace starling {
 namespace {
 
-TEST(Types, an_address_has_4_or_16_bytes_or_none) {
+TEST(Types, AddressIsEmptyUnless4Or16Bytes) {
   const std::vector<std::byte> raw(32, std::byte{9});
   for (std::size_t size = 0; size <= raw.size(); ++size) {
     const IpAddress address(Bytes(raw).first(size));
@@ -19,7 +19,7 @@ TEST(Types, an_address_has_4_or_16_bytes_or_none) {
   }
 }
 
-TEST(Types, a_mapped_address_is_not_the_short_one) {
+TEST(Types, MappedAddressDiffersFromIpv4Address) {
   const IpAddress shorter = IpAddress::v4(127, 0, 0, 1);
   std::array<std::byte, 16> mapped{};
   mapped[10] = mapped[11] = std::byte{0xff};
@@ -30,7 +30,7 @@ TEST(Types, a_mapped_address_is_not_the_short_one) {
   EXPECT_TRUE(equal(shorter.bytes(), as_bytes(std::string_view("\x7f\0\0\x01", 4))));
 }
 
-TEST(Types, endpoints_order_by_address_then_port) {
+TEST(Types, EndpointsOrderByAddressThenPort) {
   const Endpoint low{IpAddress::v4(127, 0, 0, 1), 9};
   const Endpoint high_port{IpAddress::v4(127, 0, 0, 1), 10};
   const Endpoint high_address{IpAddress::v4(127, 0, 0, 2), 1};
@@ -38,14 +38,14 @@ TEST(Types, endpoints_order_by_address_then_port) {
   EXPECT_LT(high_port, high_address);
 }
 
-TEST(Types, bytes_and_text_are_the_same_memory) {
+TEST(Types, ByteAndTextViewsShareMemory) {
   const std::string text("a\0b", 3);
   EXPECT_EQ(as_text(as_bytes(text)), text);
   EXPECT_EQ(as_text(as_bytes(text)).data(), text.data());
   EXPECT_FALSE(equal(as_bytes("ab"), as_bytes("a")));
 }
 
-TEST(Types, every_fault_has_its_own_text) {
+TEST(Types, EveryFaultHasUniqueText) {
   std::set<std::string_view> seen;
   for (std::uint8_t value = 0; value <= static_cast<std::uint8_t>(WireFault::not_encrypted);
        ++value) {
@@ -55,7 +55,7 @@ TEST(Types, every_fault_has_its_own_text) {
   }
 }
 
-TEST(Types, the_numbers_that_peers_see) {
+TEST(Types, EnumValuesMatchWireProtocol) {
   EXPECT_EQ(static_cast<int>(MemberState::alive), 0);
   EXPECT_EQ(static_cast<int>(MemberState::suspect), 1);
   EXPECT_EQ(static_cast<int>(MemberState::dead), 2);

@@ -1,4 +1,4 @@
-// An RpcSession without a socket, before a backend that does some of it later.
+// Test fixture: an RpcSession without a socket, with a partly asynchronous backend.
 #pragma once
 
 #include <functional>
@@ -11,7 +11,7 @@
 
 namespace starling::agent {
 
-// Does some of it later: what waits is in `pending`.
+// Defers some requests. Their completions are stored in `pending`.
 struct LateBackend : SmallBackend {
   std::vector<std::function<void()>> pending;
   std::vector<QueryCallbacks> queries;
@@ -46,18 +46,17 @@ struct RpcSessionFixture {
   std::vector<QueryCallbacks>& queries = backend.queries;
   std::shared_ptr<RpcSession> session =
       std::make_shared<RpcSession>(backend, access, "peer", [] {});
-  bool to_the_end = true;  // take() gives the session as many turns as it wants
+  bool to_the_end = true;  // take() calls go_on() until the session has finished
 
-  // On a busy machine a few requests take more than their turn: those that have just come, and
-  // those that have waited for an answer or for room.
-  void give_turns() {
+  // On a busy machine, even a few requests can exceed the time budget of one loop iteration.
+  void finish_work() {
     while (to_the_end && session->unfinished()) session->go_on();
   }
   std::string take() {
-    give_turns();
+    finish_work();
     std::string out(session->output());
     session->sent(out.size());
-    give_turns();
+    finish_work();
     return out;
   }
   std::string ask(std::string_view bytes) {

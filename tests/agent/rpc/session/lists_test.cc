@@ -1,4 +1,4 @@
-// Lists of members, which a session writes while they are sent.
+// Member lists, which a session encodes while they are sent.
 #include <set>
 #include <thread>
 
@@ -11,7 +11,7 @@
 namespace starling::agent {
 namespace {
 
-// Reads a header and a list, and gives the names in it; `after` is what follows.
+// Decodes a header and a list, and returns the names. `after` receives the remaining bytes.
 std::vector<std::string> list_in(const std::string& bytes, std::string& after) {
   Bytes rest = as_bytes(bytes).subspan(header("", 9).size());
   EXPECT_TRUE(bytes.starts_with(header("", 9)));
@@ -35,7 +35,7 @@ void fill(MembersMirror& members) {
   for (std::size_t i = 0; i < many; ++i) members.apply(joined("member-" + std::to_string(i)));
 }
 
-// However long the list is and however little the client takes at a time, little waits.
+// Pending output stays small, however long the list is and however slowly the client reads.
 TEST(RpcSession, ListsAreWrittenWhileTheyAreSent) {
   for (const std::size_t piece : {1'000UL, 50'000UL, 1'000'000UL}) {
     RpcSessionFixture f;
@@ -82,8 +82,8 @@ TEST(RpcSession, RecordsAndRequestsWaitForTheListToEnd) {
   EXPECT_EQ(after, expected + header("", 10));
 }
 
-// The number of members goes out first, so all of them must come, whatever happens to them.
-TEST(RpcSession, MembersMayGoWhileTheyAreListed) {
+// The count is sent first, so every member must be sent even if it is reaped meanwhile.
+TEST(RpcSession, MembersReapedDuringListingAreStillSent) {
   RpcSessionFixture f;
   f.greet();
   fill(f.members);
@@ -100,7 +100,7 @@ TEST(RpcSession, MembersMayGoWhileTheyAreListed) {
   EXPECT_TRUE(std::ranges::all_of(names, [](const auto& n) { return n.starts_with("member-"); }));
 }
 
-TEST(RpcSession, AClientThatDoesNotReadOnLosesTheList) {
+TEST(RpcSession, SlowClientIsClosedIfListChangesTooMuch) {
   RpcSessionFixture f;
   f.greet();
   fill(f.members);
@@ -111,7 +111,7 @@ TEST(RpcSession, AClientThatDoesNotReadOnLosesTheList) {
   EXPECT_NE(f.log.ring().back().text.find("too slow"), std::string::npos);
 }
 
-TEST(RpcSession, FilteredAndHostedLists) {
+TEST(RpcSession, FilteredAndHostedListsSelectMembers) {
   RpcSessionFixture f;
   f.greet();
   for (const char* name : {"a7", "b7", "b8"}) f.members.apply(joined(name));
@@ -124,7 +124,7 @@ TEST(RpcSession, FilteredAndHostedLists) {
   EXPECT_EQ(list_in(f.take(), after), (std::vector<std::string>{"a7", "b7"}));
 }
 
-TEST(RpcSession, SelectsMembersInPortions) {
+TEST(RpcSession, SelectsMembersInBatches) {
   RpcSessionFixture f;
   f.to_the_end = false;
   f.greet();

@@ -1,4 +1,5 @@
-// Queries that a node asks itself: stamped, gossiped, collected by one shard or several, ended.
+// Tests queries that a node starts: gossiping, collecting replies on one or several shards, and
+// ending.
 #include <set>
 
 #include "tests/core/shard/queries/fixture.h"
@@ -40,7 +41,7 @@ ByteVector answer_to(const Query& query, std::string_view from, std::uint32_t fl
                                      .payload = as_bytes(payload)});
 }
 
-TEST(QueriesAsked, AreStampedAndGossiped) {
+TEST(LocalQueries, AreGossipedWithAllFields) {
   LoneNode node = node_with_origin();
   const Filters filters({"a"}, {{"role", "web"}});
   commands::Query query = load;
@@ -64,25 +65,25 @@ TEST(QueriesAsked, AreStampedAndGossiped) {
   EXPECT_EQ(node.stats().query_time, 2u);
 }
 
-TEST(QueriesAsked, WithoutATimeOutGetSerfs) {
+TEST(LocalQueries, UseSerfDefaultTimeout) {
   LoneNode node = node_with_origin();  // two members: 200 ms * 16 * ceil(log10 3)
   commands::Query query = load;
   query.timeout = Duration::zero();
   const Command command = ask_command(query);
   node.command(command);
   EXPECT_EQ(Asked(node).query.timeout_ns, 3'200'000'000);
-  for (std::uint8_t i = 0; i < 8; ++i) {  // ten: ceil(log10 11)
+  for (std::uint8_t i = 0; i < 8; ++i) {  // ten members: ceil(log10 11)
     const std::string name = "m" + std::to_string(i);
     node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(20 + i)}.alive(1));
   }
   node.take_packets();
-  node.advance(10s);  // the first query has gone out
+  node.advance(10s);  // finish gossiping the first query
   node.take_packets();
   node.command(command);
   EXPECT_EQ(Asked(node).query.timeout_ns, 6'400'000'000);
 }
 
-TEST(QueriesAsked, CollectEachMembersAckAndAnswerOnce) {
+TEST(LocalQueries, ReportEachAckAndResponseOnce) {
   LoneNode node = node_with_origin();
   node.command(ask_command());
   node.take_events();
@@ -104,12 +105,12 @@ TEST(QueriesAsked, CollectEachMembersAckAndAnswerOnce) {
   EXPECT_EQ(node.stats().counters.query_responses_duplicate, 1u);
 }
 
-TEST(QueriesAsked, AreAnsweredByTheAskerItselfWithoutANetwork) {
+TEST(LocalQueries, OwnRepliesBypassNetwork) {
   LoneNode node = node_with_origin();
   node.command(ask_command());
   std::vector<KeptEvent> events = node.take_events();
   std::erase_if(events, [](const KeptEvent& kept) { return kept.is<events::Trace>(); });
-  ASSERT_EQ(events.size(), 3u);  // the answer to the command is the first
+  ASSERT_EQ(events.size(), 3u);  // the command's completion comes first
   EXPECT_TRUE(events[0].is<events::Done>());
   EXPECT_TRUE(events[1].is<events::QueryAck>());
   EXPECT_EQ(events[1].from(), "me");
@@ -118,7 +119,7 @@ TEST(QueriesAsked, AreAnsweredByTheAskerItselfWithoutANetwork) {
   EXPECT_EQ(respond(node, events[2].number(), "mine").result, CommandResult::ok);
 }
 
-TEST(QueriesAsked, EndAtTheirDeadlineAndTakeNothingAfterIt) {
+TEST(LocalQueries, EndAtDeadlineAndIgnoreLaterReplies) {
   LoneNode node = node_with_origin();
   node.command(ask_command());
   const Asked asked(node);  // a second has passed
@@ -133,7 +134,7 @@ TEST(QueriesAsked, EndAtTheirDeadlineAndTakeNothingAfterIt) {
   EXPECT_EQ(node.stats().counters.query_answers_unmatched, 1u);
 }
 
-TEST(QueriesAsked, EndSoonerWhenTheOwnerSaysSo) {
+TEST(LocalQueries, EndEarlyOnEndQueryCommand) {
   LoneNode node = node_with_origin();
   node.command(ask_command());
   const Asked asked(node);
@@ -141,11 +142,12 @@ TEST(QueriesAsked, EndSoonerWhenTheOwnerSaysSo) {
   node.take_events();
   for (int twice = 0; twice < 2; ++twice) {
     node.command({.request_id = 10, .what = commands::EndQuery{.asked_by = 9}});
-    EXPECT_TRUE(events_of<events::QueryDone>(node).empty()) << "clients need a moment";
+    EXPECT_TRUE(events_of<events::QueryDone>(node).empty())
+        << "QueryDone must be delayed for clients";
     node.advance(200ms);
     EXPECT_EQ(events_of<events::QueryDone>(node).size(), twice == 0 ? 1u : 0u);
   }
-  // A relayed copy that comes late is no stranger's answer, and nobody wants it.
+  // Late relayed copies are neither counted as unmatched nor reported.
   node.receive(answer_to(asked.query, "origin", QueryResponse::flag_ack));
   node.receive(answer_to(asked.query, "origin", 0, "late"));
   EXPECT_EQ(node.stats().counters.query_answers_unmatched, 0u);
@@ -155,7 +157,7 @@ TEST(QueriesAsked, EndSoonerWhenTheOwnerSaysSo) {
   }
 }
 
-TEST(QueriesAsked, AnswersWithAnotherIdOrTimeAreStray) {
+TEST(LocalQueries, RepliesWithWrongIdOrTimeAreUnmatched) {
   LoneNode node = node_with_origin();
   node.command(ask_command());
   const Asked asked(node);
@@ -177,7 +179,7 @@ TEST(QueriesAsked, AnswersWithAnotherIdOrTimeAreStray) {
             (std::vector<std::string>{"query reply ID mismatch", "reply for non-running query"}));
 }
 
-TEST(QueriesAsked, AcksNobodyAskedForAreIgnored) {
+TEST(LocalQueries, UnrequestedAcksAreIgnored) {
   LoneNode node = node_with_origin();
   commands::Query query = load;
   query.want_acks = false;
@@ -188,7 +190,7 @@ TEST(QueriesAsked, AcksNobodyAskedForAreIgnored) {
   EXPECT_TRUE(events_of<events::QueryAck>(node).empty());
 }
 
-TEST(QueriesAsked, TooLargeOnesAreRefusedAndTheClockStands) {
+TEST(LocalQueries, OversizedQueryFailsWithoutAdvancingClock) {
   LoneNode node = node_with_origin();
   const std::string payload(1000, 'x');
   commands::Query query = load;
@@ -200,7 +202,7 @@ TEST(QueriesAsked, TooLargeOnesAreRefusedAndTheClockStands) {
   EXPECT_EQ(node.stats().query_time, 1u);
 }
 
-TEST(QueriesAsked, AreBounded) {
+TEST(LocalQueries, AreLimitedByOpenQueriesMax) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.open_queries_max = 2;
   LoneNode node(options);
@@ -215,10 +217,9 @@ TEST(QueriesAsked, AreBounded) {
   EXPECT_EQ(finished(node)[0].result, CommandResult::ok);
 }
 
-// ---- several shards
-// ------------------------------------------------------------------------------
+// ---- several shards -----------------------------------------------------------------------------
 
-TEST(QueriesOfShards, AreSeenOnceAndCollectedWhereverAnswersArrive) {
+TEST(ShardedQueries, RepliesAreCollectedOnceFromAnyShard) {
   constexpr std::uint32_t shards = 3;
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = options.swim.probe_interval = Duration::zero();
@@ -253,7 +254,7 @@ TEST(QueriesOfShards, AreSeenOnceAndCollectedWhereverAnswersArrive) {
   EXPECT_EQ(acks, (std::multiset<std::string>{"me", "m0"}));
   EXPECT_EQ(responses, (std::multiset<std::string>{"m0", "m1", "m2"}));
 
-  // A query of another node, with relays that all shards choose.
+  // For a peer's query, the relays are chosen from all shards.
   Query query = load_query();
   query.relay_factor = 6;
   query.flags |= Query::flag_no_broadcast;

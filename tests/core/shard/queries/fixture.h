@@ -1,5 +1,5 @@
-// What tests of queries have in common: a node that knows "origin", that one's query, and what the
-// node sends and tells of it.
+// Helpers for the query tests: a node that knows the peer "origin", a query from that peer, and
+// accessors for the node's packets and events.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -20,7 +20,7 @@ inline ByteVector query_datagram(const Query& query) {
   return to_vector(out.written());
 }
 
-// A query of `origin` with id 77 at time 4.
+// Returns a query from `origin` with id 77 and Lamport time 4.
 inline Query load_query() {
   return {.time = LamportTime{4},
           .id = 77,
@@ -33,7 +33,8 @@ inline Query load_query() {
           .payload = as_bytes("now")};
 }
 
-// Serf messages of one type among packets, with where they went; without memberlist's type byte.
+// Returns the Serf messages of `type` in `packets` with their destinations, without memberlist's
+// type byte.
 inline std::vector<std::pair<Endpoint, ByteVector>> serf_messages(
     const std::vector<SentPacket>& packets, SerfType type) {
   std::vector<std::pair<Endpoint, ByteVector>> found;
@@ -79,7 +80,7 @@ inline Done respond(LoneNode& node, std::uint64_t query, std::string_view payloa
   return done.empty() ? Done{} : done.front();
 }
 
-// Encoded filters that live as long as this.
+// Encoded filters, valid for the lifetime of this object.
 struct Filters {
   Filters(std::vector<std::string_view> names, std::vector<TagFilter> tags = {}) {
     Writer out{MutableBytes(buffer)};
